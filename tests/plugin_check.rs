@@ -7,6 +7,7 @@ mod guide;
 mod inheritance;
 mod installed;
 mod javascript;
+mod limits;
 mod mistakes;
 mod oci_registry;
 mod projects;

@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use chain_engine::change::FailedRevision;
+use chain_model::redact::known::{self, Author};
 use chain_runtime::Catalog;
 use clap::error::ErrorKind;
 
@@ -41,7 +42,7 @@ pub(super) fn usage(
     } else {
         text.to_string()
     };
-    printer.note(shown.trim_end());
+    printer.styled_note(&known::hide(shown.trim_end(), Author::Host));
     ExitCode::from(2)
 }
 

@@ -1,8 +1,7 @@
 //! Parses `NAME=VALUE` words into the arguments of an operation. If only one argument is required, its name may be omitted.
 
-use std::fmt::Write as _;
-
 use anyhow::bail;
+use chain_process::text::{HINT, LINE, compose};
 use serde_json::{Map, Value};
 
 use crate::ui::sanitize;
@@ -20,15 +19,15 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
             (Some(named), _) => named,
             (None, Some(name)) if !values.contains_key(name) => (name, word.as_str()),
             (None, Some(name)) => {
-                bail!(
-                    "argument `{word}`: `{name}` is already set; expected NAME=VALUE\n{}",
+                bail!(compose!(
+                    "argument `{word}`: `{name}` is already set; expected NAME=VALUE{HINT}{}",
                     arguments_hint(schema)
-                )
+                ))
             }
-            (None, None) => bail!(
-                "argument `{word}`: expected NAME=VALUE\n{}",
+            (None, None) => bail!(compose!(
+                "argument `{word}`: expected NAME=VALUE{HINT}{}",
                 arguments_hint(schema)
-            ),
+            )),
         };
         let property = properties.and_then(|known| known.get(name)).cloned();
         let value = from_text(&property.unwrap_or_default(), text);
@@ -46,11 +45,11 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
             } else {
                 format!("{name}: ")
             };
-            bail!(
-                "arguments: {name}{}\n{}",
+            bail!(compose!(
+                "arguments: {name}{}{HINT}{}",
                 describe_violation(&error, schema),
                 arguments_hint(schema)
-            );
+            ));
         }
     }
     Ok(value)
@@ -79,13 +78,13 @@ pub fn positional(schema: &Value) -> Option<&str> {
 fn arguments_hint(schema: &Value) -> String {
     let properties = schema.get("properties").and_then(Value::as_object);
     let Some(properties) = properties.filter(|known| !known.is_empty()) else {
-        return "hint: the operation takes no arguments".to_owned();
+        return "the operation takes no arguments".to_owned();
     };
     let required = schema.get("required").and_then(Value::as_array);
     let is_required =
         |name: &str| required.is_some_and(|names| names.iter().any(|required| required == name));
     let widest = properties.keys().map(String::len).max().unwrap_or(0);
-    let mut text = "hint: the operation accepts:".to_owned();
+    let mut lines = vec!["the operation accepts:".to_owned()];
     for (name, property) in properties {
         let about = property.get("description").and_then(Value::as_str);
         let about = sanitize::one_line(about.unwrap_or_default());
@@ -101,9 +100,9 @@ fn arguments_hint(schema: &Value) -> String {
             name + "=",
             width = widest + 1
         );
-        let _ = write!(text, "\n{}", line.trim_end());
+        lines.push(line.trim_end().to_owned());
     }
-    text
+    LINE.join(lines)
 }
 
 #[cfg(test)]
@@ -161,6 +160,6 @@ mod tests {
         let two = json!({"required": ["a", "b"], "properties": {"a": {}, "b": {}}});
         assert!(refused(&two, &["x"]).starts_with("argument `x`: expected NAME=VALUE"));
         let none = json!({"type": "object", "additionalProperties": false});
-        assert!(refused(&none, &["a=1"]).ends_with("hint: the operation takes no arguments"));
+        assert!(refused(&none, &["a=1"]).ends_with("the operation takes no arguments"));
     }
 }

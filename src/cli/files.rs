@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
+use chain_process::text::{HINT, compose};
 
 use self::paths::{Place, places};
 use crate::ui::{Printer, plugin_notes};
@@ -46,10 +47,10 @@ pub(crate) fn chain_for(
         ConvertedFile::Chain(loaded) => Ok(*loaded),
         ConvertedFile::Bundle(_) => {
             let file = typed(files);
-            bail!(
-                "{file} describes another party's nodes, not a chain\nhint: to add them to a chain, run: {}",
+            bail!(compose!(
+                "{file} describes another party's nodes, not a chain{HINT}to add them to a chain, run: {}",
                 suggest!("join").with(file_flags(files))
-            )
+            ))
         }
     }
 }
@@ -94,11 +95,11 @@ pub(crate) fn party_files(
 fn into_bundle(read: ConvertedFile, files: &[PathBuf]) -> anyhow::Result<Bundle> {
     match read {
         ConvertedFile::Bundle(bundle) => Ok(*bundle),
-        ConvertedFile::Chain(_) => bail!(
-            "{} describes a chain, not another party's nodes\nhint: to create the chain, run: {}",
+        ConvertedFile::Chain(_) => bail!(compose!(
+            "{} describes a chain, not another party's nodes{HINT}to create the chain, run: {}",
             typed(files),
             suggest!("create").with(file_flags(files))
-        ),
+        )),
     }
 }
 
@@ -170,11 +171,11 @@ fn sort<'a>(
             continue;
         }
         if named && is_damaged_bundle(&raw, catalog) {
-            bail!(
-                "{} is a bundle that was changed on its way, as when a mail program wraps lines, cuts the text or adds a signature\n\
-                 hint: ask the other party for a new copy, as an attachment in a .zip or .gz archive",
+            bail!(compose!(
+                "{} is a bundle that was changed on its way, as when a mail program wraps lines, cuts the text or adds a signature\
+                 {HINT}ask the other party for a new copy, as an attachment in a .zip or .gz archive",
                 raw.path.display()
-            );
+            ));
         }
         for raw in raw.documents()? {
             match recognise(&raw, catalog) {
@@ -311,12 +312,12 @@ impl<'a> SortedDocuments<'a> {
                     files.first().map(|raw| raw.path.display()),
                     raw.path.display(),
                 );
-                bail!(
-                    "{} is for stack `{}` and {two} is for stack `{}`, but a chain has only one stack\nhint: pass only one of them with -f",
+                bail!(compose!(
+                    "{} is for stack `{}` and {two} is for stack `{}`, but a chain has only one stack{HINT}pass only one of them with -f",
                     one.map(|path| path.to_string()).unwrap_or_default(),
                     reader.0.descriptor.stack,
                     other.0.descriptor.stack,
-                );
+                ));
             }
             files.push(raw);
         }
@@ -328,10 +329,10 @@ impl<'a> SortedDocuments<'a> {
             return Err(unrelated);
         }
         if chain.is_none() && is_partial && self.needs_whole_chain {
-            bail!(
-                "{} has only some settings of a chain\nhint: save the chain with `get -o yaml`, and pass both files with -f",
+            bail!(compose!(
+                "{} has only some settings of a chain{HINT}save the chain with `get -o yaml`, and pass both files with -f",
                 typed(&paths)
-            );
+            ));
         }
         for note in &converted.notes {
             plugin_notes::show(&converted.plugin, note, printer);
@@ -383,10 +384,10 @@ impl<'a> SortedDocuments<'a> {
             (2.., 0) if self.others.is_empty() => "several chains",
             _ => "a chain file and unrelated files",
         };
-        anyhow::anyhow!(
-            "expected one chain, but the files contain {what}: {}\nhint: {hint}",
+        anyhow::anyhow!(compose!(
+            "expected one chain, but the files contain {what}: {}{HINT}{hint}",
             places.join(", ")
-        )
+        ))
     }
 }
 
@@ -396,10 +397,10 @@ fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
     for (raw, _) in files.iter().filter(|(_, named)| *named) {
         if list_reader(raw, catalog).is_some() {
             let join = suggest!("join").with(file_flags(std::slice::from_ref(&raw.path)));
-            return anyhow::anyhow!(
-                "{} lists another party's nodes\nhint: to add them to a chain, run: {join}",
+            return anyhow::anyhow!(compose!(
+                "{} lists another party's nodes{HINT}to add them to a chain, run: {join}",
                 raw.path.display()
-            );
+            ));
         }
         let is_object = raw
             .tree()
@@ -425,11 +426,11 @@ fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
     } else {
         format!("{}: unknown file format", names.join(", "))
     };
-    anyhow::anyhow!(
-        "{message}\nhint: a chain file has a `spec` field; other known formats are {}; to force a format, use the \
+    anyhow::anyhow!(compose!(
+        "{message}{HINT}a chain file has a `spec` field; other known formats are {}; to force a format, use the \
          `convert` command with --from FORMAT",
         known.join(", ")
-    )
+    ))
 }
 
 /// Returns the error for an unusable path.

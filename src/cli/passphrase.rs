@@ -5,6 +5,7 @@ use std::path::Path;
 
 use age::secrecy::{ExposeSecret as _, SecretString};
 use anyhow::{Context as _, bail};
+use chain_process::text::{HINT, compose};
 
 use crate::ui::{Printer, question, sanitize};
 
@@ -20,7 +21,9 @@ pub fn read(file: Option<&Path>, confirm: bool, hint: &str) -> anyhow::Result<Se
         text.lines().next().unwrap_or_default().into()
     } else {
         if !std::io::stdin().is_terminal() {
-            bail!("cannot ask for the passphrase: {NO_TERMINAL}\nhint: {hint}");
+            bail!(compose!(
+                "cannot ask for the passphrase: {NO_TERMINAL}{HINT}{hint}"
+            ));
         }
         let typed = prompt("Backup passphrase")?;
         if confirm && prompt("Confirm passphrase")?.expose_secret() != typed.expose_secret() {
@@ -48,7 +51,7 @@ impl KeyPrompts {
     /// The `age` crate accepts no error from a prompt, so the reason is printed as a warning.
     fn or_warn<T>(&self, answer: anyhow::Result<T>) -> Option<T> {
         answer
-            .inspect_err(|error| self.0.warning(&format!("{error:#}")))
+            .inspect_err(|error| self.0.warning(&compose!("{error:#}")))
             .ok()
     }
 }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::Context;
@@ -68,14 +69,16 @@ impl Cp {
             (Side::Node { node, path }, Side::Local(_))
             | (Side::Local(_), Side::Node { node, path }) => (*node, *path),
             (Side::Local(_), Side::Local(_)) => {
-                bail!(
-                    "the source or the destination must be on a node\nhint: write it as NODE:PATH"
-                )
+                bail!(compose!(
+                    "the source or the destination must be on a node{HINT}write it as NODE:PATH"
+                ))
             }
             _ => bail!("the source or the destination must be a local path"),
         };
         if path.is_empty() {
-            bail!("missing path on {node}\nhint: write it as {node}:PATH");
+            bail!(compose!(
+                "missing path on {node}{HINT}write it as {node}:PATH"
+            ));
         }
         let words = [node.to_owned()];
         let found = node_pod::find(context, self.chain.as_deref(), &words).await?;

@@ -72,7 +72,7 @@ impl Dashboard {
             found: Mutex::default(),
         };
         let printer = context.printer.clone();
-        printer.line(&guard.url())?;
+        printer.document(&guard.url())?;
         printer.note("open this URL in a browser on this computer; press Ctrl-C to stop");
         tokio::spawn(server::serve(listener, guard, Arc::clone(&board)));
         let observer = Observer::new(context, connection, self.chain, board, homes);

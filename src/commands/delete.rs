@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
+use chain_process::text::{HINT, LINE, compose};
 use clap::{Arg, ArgAction, Args};
 
 use super::Context;
@@ -63,12 +64,12 @@ impl Delete {
         {
             return Box::pin(self.purge_addon(addon, context)).await;
         } else if let Some(node) = self.nodes.first() {
-            bail!(
-                "cannot delete only `{node}` of chain `{name}`: this command deletes a whole chain\nhint: to stop the node, \
+            bail!(compose!(
+                "cannot delete only `{node}` of chain `{name}`: this command deletes a whole chain{HINT}to stop the node, \
                  run `{}`; to remove it permanently, apply a chain file without it, or lower the node count: {}",
                 suggest!("stop", name, node),
                 suggest!("apply", name, "--nodes", "N")
-            );
+            ));
         }
         let request = Request {
             chain: name.clone(),
@@ -124,9 +125,9 @@ impl Delete {
             ))?;
             return Ok(true);
         } else if !self.purge {
-            bail!(
-                "add-on `{addon}` is already removed\nhint: to delete its keys and volumes permanently, add --purge"
-            );
+            bail!(compose!(
+                "add-on `{addon}` is already removed{HINT}to delete its keys and volumes permanently, add --purge"
+            ));
         } else if self.dry_run != DryRun::None {
             objects
                 .iter()
@@ -168,7 +169,9 @@ impl Delete {
             })
             .in_context(context)
             .in_namespace(&home.namespace);
-        anyhow!("{error}\nhint: to delete the whole chain, run: {command}")
+        anyhow!(compose!(
+            "{error}{HINT}to delete the whole chain, run: {command}"
+        ))
     }
 
     /// Prints what `delete` would do. With `--dry-run=server`, the server also checks each deletion.
@@ -224,7 +227,7 @@ fn next_steps(plan: &Plan) -> String {
         format!("run: {}", suggest!("create", chain).in_namespace(home))
     };
     let purge = suggest!("delete", chain, "--purge").in_namespace(home);
-    format!(
-        "to recreate the chain with its keys and volumes, {recreate}\nto delete its keys and volumes permanently, run: {purge}"
+    compose!(
+        "to recreate the chain with its keys and volumes, {recreate}{LINE}to delete its keys and volumes permanently, run: {purge}"
     )
 }

@@ -6,7 +6,8 @@ use clap::{Arg, Args, ValueEnum};
 use serde_json::{Value, json};
 
 use super::Context;
-use crate::ui::{Printer, program, sanitize};
+use crate::ui::diagnostic::plain;
+use crate::ui::{Printer, program};
 use chain_cluster::Connection;
 use chain_engine::doctor::{Diagnosis, Request};
 use chain_engine::finding::{Finding, Severity};
@@ -108,7 +109,7 @@ fn print(
     match output {
         Some(DoctorOutput::Json) => {
             let document = document(diagnosis, commits);
-            printer.line(&serde_json::to_string_pretty(&document)?)?;
+            printer.document(&serde_json::to_string_pretty(&document)?)?;
         }
         Some(DoctorOutput::Yaml) => {
             printer.data(yaml::value(&document(diagnosis, commits))?.as_bytes())?;
@@ -164,10 +165,14 @@ fn text(diagnosis: &Diagnosis) -> String {
         }
     };
     for finding in findings {
-        let message = sanitize::text(&finding.message);
-        let _ = writeln!(out, "{}: {message}", word(finding.severity));
+        let _ = writeln!(
+            out,
+            "{}: {}",
+            word(finding.severity),
+            plain(&finding.message)
+        );
         if let Some(hint) = &finding.hint {
-            let hint = sanitize::text(hint).replace('\n', "\n  ");
+            let hint = plain(hint).replace('\n', "\n  ");
             let _ = writeln!(out, "  {}", program::localized(&hint));
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use chain_process::text::{HINT, compose};
 use clap::{Args, ValueEnum};
 use futures::future::try_join_all;
 use jiff::Timestamp;
@@ -195,10 +196,10 @@ impl Watched {
             .iter()
             .find(|name| !nodes.values().any(|node| node == *name))
         {
-            anyhow::bail!(
-                "chain `{chain}` has no node `{unknown}`\nhint: to list the nodes, run: {}",
+            anyhow::bail!(compose!(
+                "chain `{chain}` has no node `{unknown}`{HINT}to list the nodes, run: {}",
                 suggest!("status", chain)
-            );
+            ));
         }
         Ok(Self {
             clusters,

@@ -1,5 +1,6 @@
 //! `kubectl chain exec`: runs a command in a node's container, like `kubectl exec`.
 
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::{Context, Exit};
@@ -73,11 +74,11 @@ impl Exec {
         };
         let terminal = Stdio { printer, streams };
         match attach(&found.connection.client, &request, &terminal).await {
-            Err(error) if error.kind() == "not-found" => anyhow::bail!(
-                "{error}\nhint: node {} is not running; to see why, run: {}",
+            Err(error) if error.kind() == "not-found" => anyhow::bail!(compose!(
+                "{error}{HINT}node {} is not running; to see why, run: {}",
                 found.pod.node,
                 suggest!("status", found.pod.chain)
-            ),
+            )),
             Err(error) => Err(error.into()),
             Ok(0) => Ok(true),
             Ok(code) => Err(Exit {

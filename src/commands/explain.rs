@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use self::field::Field;
@@ -130,12 +131,12 @@ fn unknown_field(name: &str, parent: &str, known: &[&Field]) -> String {
     if parent.is_empty() {
         let list = suggest!("explain");
         let plugins = suggest!("plugin", "list");
-        format!(
-            "unknown stack or add-on `{name}`{similar}\nhint: to list the stacks, run: {list}\nhint: to list the installed plugins, run: {plugins}"
+        compose!(
+            "unknown stack or add-on `{name}`{similar}{HINT}to list the stacks, run: {list}{HINT}to list the installed plugins, run: {plugins}"
         )
     } else {
         let list = suggest!("explain", parent);
-        format!("`{parent}` has no field `{name}`{similar}\nhint: to list its fields, run: {list}")
+        compose!("`{parent}` has no field `{name}`{similar}{HINT}to list its fields, run: {list}")
     }
 }
 

@@ -1,6 +1,7 @@
 //! `kubectl chain export`: writes the file that another party needs to join the chain.
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 use clap::parser::ValueSource;
 
@@ -67,7 +68,9 @@ impl Export {
         let settings = self.settings(&chain, context);
         let party = &settings.party;
         if let Some(why) = invalid_label(party, MAX_NAME) {
-            bail!("invalid party name `{party}`: {why}\nhint: set a name with --party");
+            bail!(compose!(
+                "invalid party name `{party}`: {why}{HINT}set a name with --party"
+            ));
         }
         if let Some(host) = &settings.host
             && let Some(why) = invalid_host(host)
@@ -82,14 +85,14 @@ impl Export {
         }
         let export = export::Export::read(&chain, &settings).await?;
         if !export.unreachable.is_empty() {
-            let hint = format!(
-                "{}\nhint: for a party in another namespace of this cluster, pass --reach cluster",
+            let hint = compose!(
+                "{}{HINT}for a party in another namespace of this cluster, pass --reach cluster",
                 publish_hint(&chain, export.publish_hint.as_deref())
             );
-            bail!(
-                "other parties cannot reach {}: no external address\nhint: {hint}",
+            bail!(compose!(
+                "other parties cannot reach {}: no external address{HINT}{hint}",
                 export.unreachable.join(", ")
-            );
+            ));
         }
         for warning in &export.warnings {
             let message = Message::new(Level::Warning, &warning.message);
@@ -162,7 +165,7 @@ fn publish_hint(chain: &ChainContext, of_option: Option<&str>) -> String {
         Some("LoadBalancer") => "wait until the load balancer has an address",
         _ => "expose the chain with --expose-type NodePort or LoadBalancer, and wait until the load balancer has an address",
     });
-    format!("{expose}\nhint: for node ports, pass --host or set `host` for each node in chain.yaml")
+    compose!("{expose}{HINT}for node ports, pass --host or set `host` for each node in chain.yaml")
 }
 
 /// Rejects an address that peers cannot connect to. Warns about a loopback address, and about a host that differs from `last`.
@@ -170,9 +173,9 @@ fn check_host(host: &str, last: Option<&str>, context: &Context) -> anyhow::Resu
     let host = host.trim_matches(['[', ']']);
     let address = host.parse::<std::net::IpAddr>().ok();
     if address.is_some_and(|ip| ip.is_unspecified() || ip.is_multicast()) {
-        bail!(
-            "--host `{host}`: other parties cannot connect to this address\nhint: pass the external address of a Kubernetes node"
-        );
+        bail!(compose!(
+            "--host `{host}`: other parties cannot connect to this address{HINT}pass the external address of a Kubernetes node"
+        ));
     }
     if address.is_some_and(|ip| ip.is_loopback()) || host == "localhost" {
         context.printer.warning(&format!(

@@ -5,6 +5,7 @@ mod watch;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use chain_process::text::{HINT, compose};
 use clap::Args;
 use kube::core::Selector;
 use serde_json::{Value, json};
@@ -65,11 +66,11 @@ impl Get {
         let connection = Connection::open(&context.engine.connect).await?;
         let found = self.read(&connection, printer).await?;
         if let (Some(name), true) = (&self.chain, found.is_empty()) {
-            anyhow::bail!(
-                "no chain `{name}` in namespace `{}`\nhint: to list the chains in all namespaces, run: {}",
+            anyhow::bail!(compose!(
+                "no chain `{name}` in namespace `{}`{HINT}to list the chains in all namespaces, run: {}",
                 connection.namespace,
                 suggest!("get", "-A")
-            );
+            ));
         }
         if self.watch {
             return Box::pin(watch::run(&self, &connection, &found, context)).await;
@@ -235,11 +236,11 @@ impl Row {
                 .filter(|_| !head.is_unfinished() && !head.is_being_deleted());
             let finding = leftover.unwrap_or_else(|| head.unfinished_finding(&self.namespace));
             let (problem, hint) = (finding.message, finding.hint.unwrap_or_default());
-            return Some(format!("chain {chain}: {problem}\nhint: {hint}"));
+            return Some(compose!("chain {chain}: {problem}{HINT}{hint}"));
         }
         let hint = head.rollback_hint(&self.namespace)?;
-        Some(format!(
-            "chain {chain}: revision {} failed\nhint: {hint}",
+        Some(compose!(
+            "chain {chain}: revision {} failed{HINT}{hint}",
             head.revision
         ))
     }

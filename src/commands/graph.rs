@@ -5,6 +5,7 @@ mod mermaid;
 mod svg;
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::{Args, ValueEnum};
 
 use super::Context;
@@ -68,11 +69,11 @@ impl Graph {
         let seen = Box::pin(reading).await?;
         let [chain] = seen.chains.as_slice() else {
             let names = seen.chains.iter().map(|chain| chain.name.as_str());
-            bail!(
-                "namespace {:?} has several chains: {}\nhint: pass the name of one chain as an argument",
+            bail!(compose!(
+                "namespace {:?} has several chains: {}{HINT}pass the name of one chain as an argument",
                 connection.namespace,
                 names.collect::<Vec<_>>().join(", ")
-            );
+            ));
         };
         let stored = seen.heads.iter().find(|(_, head)| head.chain == chain.name);
         let answering = stored.filter(|_| !self.offline && chain.ready > 0);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chain_process::text::{HINT, compose};
 use clap::{Args, ValueEnum};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
@@ -109,7 +110,7 @@ pub(super) async fn print_revisions(
         Some(HistoryOutput::Json) => {
             let document =
                 json!({"kind": "ChainHistory", "chain": head.chain, "items": documents(&entries)});
-            printer.line(&serde_json::to_string_pretty(&document)?)?;
+            printer.document(&serde_json::to_string_pretty(&document)?)?;
         }
         Some(HistoryOutput::Yaml) => {
             let document =
@@ -122,9 +123,9 @@ pub(super) async fn print_revisions(
             printer.data(text.as_bytes())?;
             if head.applied < head.revision && head.lock.is_none() {
                 let hint = head.resume_command(&home.namespace);
-                printer.note(&format!("{}\nhint: {hint}", head.unfinished_change()));
+                printer.note(&compose!("{}{HINT}{hint}", head.unfinished_change()));
             } else if let Some(hint) = head.rollback_hint(&home.namespace) {
-                printer.note(&format!("hint: {hint}"));
+                printer.note(&compose!("{HINT}{hint}"));
             }
         }
     }

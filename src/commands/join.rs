@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::Context;
@@ -90,10 +91,10 @@ impl Join {
             return remove(party, chain, flags, settings, context).await;
         }
         if self.filename.is_empty() {
-            bail!(
-                "join needs the file that the other party exported\nhint: run: {}",
+            bail!(compose!(
+                "join needs the file that the other party exported{HINT}run: {}",
                 suggest!("join", "-f", "FILE")
-            );
+            ));
         }
         let PartyFiles {
             mut bundle,
@@ -223,9 +224,9 @@ fn with_options(
         let services = &mut own.get_or_insert_default().file.spec.services;
         let service = spec_flags::single_service(services, &role)?;
         if service.options.insert(name.clone(), text.into()).is_some() {
-            bail!(
-                "both the chain file and -f set the option `{name}` of {role}\nhint: remove one of them"
-            );
+            bail!(compose!(
+                "both the chain file and -f set the option `{name}` of {role}{HINT}remove one of them"
+            ));
         }
     }
     Ok(own)
@@ -245,10 +246,10 @@ async fn default_chain(
         None => in_cluster(&context.engine, None, true, &context.progress).await?,
     };
     if target.others.len() > 1 {
-        bail!(
-            "the file names no chain\nhint: select one of these with --chain: {}",
+        bail!(compose!(
+            "the file names no chain{HINT}select one of these with --chain: {}",
             target.others.join(", ")
-        );
+        ));
     }
     Ok(target
         .others
@@ -268,8 +269,8 @@ async fn remove(
         bail!(
             "chain `{chain}` does not exist in {}",
             settings.folder.as_ref().map_or_else(
-                || format!(
-                    "this namespace\nhint: to list the chains, run: {}",
+                || compose!(
+                    "this namespace{HINT}to list the chains, run: {}",
                     suggest!("get")
                 ),
                 |folder| folder.path.display().to_string()
@@ -277,15 +278,15 @@ async fn remove(
         );
     };
     if settings.dry_run == DryRun::Client {
-        bail!(
-            "--remove cannot use --dry-run=client: only the cluster knows which parties have joined\nhint: use --dry-run=server"
-        );
+        bail!(compose!(
+            "--remove cannot use --dry-run=client: only the cluster knows which parties have joined{HINT}use --dry-run=server"
+        ));
     }
     if spec_flags::are_typed(&context.matches) {
-        bail!(
-            "--remove changes no setting of the chain\nhint: remove the other flags, and pass them to: {}",
+        bail!(compose!(
+            "--remove changes no setting of the chain{HINT}remove the other flags, and pass them to: {}",
             suggest!("apply", chain)
-        );
+        ));
     }
     settings.options.party = Some(PartyChange::Leaves(party));
     if settings.folder.is_none() {
@@ -363,9 +364,9 @@ fn read(
 ) -> anyhow::Result<PartyFiles> {
     let files = files::party_files(filename, stack, &context.engine, &context.printer)?;
     if files.bundle.metadata == BundleMetadata::default() {
-        bail!(
-            "the file has no chain name or party name\nhint: use a file that the `export` command wrote"
-        );
+        bail!(compose!(
+            "the file has no chain name or party name{HINT}use a file that the `export` command wrote"
+        ));
     }
     Ok(files)
 }

@@ -1,6 +1,7 @@
 //! Finds the pod of one node by the node's name, for `exec`, `cp` and `port-forward`.
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 
 use crate::commands::Context;
 use chain_cluster::logs::{NodePod, find_nodes};
@@ -37,10 +38,10 @@ pub async fn find(
     let heads = found.heads.iter().map(|(_, head)| head);
     let below: Vec<&str> = heads.flat_map(|head| head.pods_below(&node)).collect();
     if !below.is_empty() {
-        bail!(
-            "`{node}` has several pods\nhint: specify one of them: {}",
+        bail!(compose!(
+            "`{node}` has several pods{HINT}specify one of them: {}",
             below.join(", ")
-        );
+        ));
     }
     let Some(reference) = sole_reference(&found) else {
         return find_from(context, &connection, found.heads, chain.as_deref(), &node).await;
@@ -72,15 +73,15 @@ fn read(
         [node] => Ok((chain, node.clone())),
         [] => {
             let chain = chain.unwrap_or_default();
-            bail!(
-                "specify a node of chain `{chain}`\nhint: to list the nodes, run: {}",
+            bail!(compose!(
+                "specify a node of chain `{chain}`{HINT}to list the nodes, run: {}",
                 suggest!("status", chain)
-            )
+            ))
         }
-        [first, ..] => bail!(
-            "chain `{first}` not found, and the command accepts only one node\nhint: to list the chains, run: {}",
+        [first, ..] => bail!(compose!(
+            "chain `{first}` not found, and the command accepts only one node{HINT}to list the chains, run: {}",
             suggest!("get")
-        ),
+        )),
     }
 }
 
@@ -105,11 +106,11 @@ async fn find_from(
             && other.cluster == pod.cluster
     };
     if let Some(other) = nodes.iter().find(|other| !is_replica(other)) {
-        bail!(
-            "`{node}` has several pods: {} and {}\nhint: specify one of them",
+        bail!(compose!(
+            "`{node}` has several pods: {} and {}{HINT}specify one of them",
             pod.pod,
             other.pod
-        );
+        ));
     }
     let has_pod = |other: &&chain_cluster::OtherNamespace| {
         other.cluster == pod.cluster

@@ -123,7 +123,7 @@ fn document(plugin: &Plugin) -> Value {
 
 fn print(printer: &Printer, format: Format, value: &Value) -> anyhow::Result<()> {
     match format {
-        Format::Json => printer.line(&serde_json::to_string_pretty(value)?)?,
+        Format::Json => printer.document(&serde_json::to_string_pretty(value)?)?,
         Format::Yaml | Format::Name => printer.data(yaml::value(value)?.as_bytes())?,
     }
     Ok(())

@@ -4,6 +4,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use anyhow::{Context as _, bail};
+use chain_process::text::{HINT, compose};
 use clap::Args;
 use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
@@ -123,11 +124,11 @@ impl KnownPorts {
         };
         let there = connection.get(&pods, &pod.namespace, &pod.pod).await?;
         let Some(object) = there else {
-            bail!(
-                "node {} has no pod\nhint: to see why, run: {}",
+            bail!(compose!(
+                "node {} has no pod{HINT}to see why, run: {}",
                 pod.node,
                 suggest!("status", pod.chain)
-            );
+            ));
         };
         let labels = format!("{CHAIN}={}", pod.chain);
         let query = ListQuery {
@@ -150,9 +151,9 @@ impl KnownPorts {
         let number = remote.parse::<u16>().ok().filter(|port| *port > 0);
         let Some(remote) = number.or_else(|| self.by_name(remote)) else {
             let known = self.names().join(", ");
-            bail!(
-                "the node has no port named `{remote}`\nhint: use a port number or one of these names: {known}"
-            );
+            bail!(compose!(
+                "the node has no port named `{remote}`{HINT}use a port number or one of these names: {known}"
+            ));
         };
         let local = match local {
             None => remote,

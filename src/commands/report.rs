@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 use futures::future::join_all;
 
@@ -114,10 +115,10 @@ impl Report {
 
     fn check_output(&self) -> anyhow::Result<()> {
         if !self.force && self.output.symlink_metadata().is_ok() {
-            bail!(
-                "{} already exists\nhint: choose another file, or pass --force to replace it",
+            bail!(compose!(
+                "{} already exists{HINT}choose another file, or pass --force to replace it",
                 self.output.display()
-            );
+            ));
         }
         Ok(())
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::Context;
@@ -107,16 +108,16 @@ impl Restart {
         }
         let wanted = match (self.all, nodes) {
             (true, []) => Stopped::All(true),
-            (true, _) => bail!(
-                "--all selects all of chain `{}` and cannot be combined with {}\nhint: pass either --all or node names",
+            (true, _) => bail!(compose!(
+                "--all selects all of chain `{}` and cannot be combined with {}{HINT}pass either --all or node names",
                 stored.head.chain,
                 nodes.join(", ")
-            ),
-            (false, []) => bail!(
-                "`{}` is a chain, not a node\nhint: to restart all of its nodes, run: {}",
+            )),
+            (false, []) => bail!(compose!(
+                "`{}` is a chain, not a node{HINT}to restart all of its nodes, run: {}",
                 stored.head.chain,
                 suggest!("restart", stored.head.chain, "--all")
-            ),
+            )),
             (false, nodes) => {
                 let ids = nodes.iter().map(|name| find(name, subjects));
                 let ids: BTreeSet<String> = ids

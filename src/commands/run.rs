@@ -10,6 +10,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use chain_plugin_sdk::descriptor::Operation;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use self::output::Output;
@@ -132,7 +133,9 @@ impl Run {
         };
         let Some(((service, operation), words)) = find(&known, name, args, true) else {
             let hint = unknown_hint(&known, name, &suggest!("run", "--chain", chain_name));
-            bail!("chain `{chain_name}` has no operation `{name}`\nhint: {hint}");
+            bail!(compose!(
+                "chain `{chain_name}` has no operation `{name}`{HINT}{hint}"
+            ));
         };
         let (subject, words) = target(&chain, operation, name, words)?;
         let terminal = Stdio::interactive(printer);
@@ -210,15 +213,17 @@ fn target<'a>(
     }
     let Some((first, rest)) = words.split_first() else {
         let command = suggest!("run", operation.name, kind.to_uppercase(), "--chain", name);
-        bail!("operation `{typed}` needs a target {kind}\nhint: run: {command}");
+        bail!(compose!(
+            "operation `{typed}` needs a target {kind}{HINT}run: {command}"
+        ));
     };
     let Some(subject) = chain.subject(kind, first) else {
         let known: Vec<&str> = chain.of_kind(kind).map(|known| &*known.name).collect();
         if known.is_empty() {
             let command = suggest!("apply", "-f", "chain.yaml", "--wait");
-            bail!(
-                "chain `{name}` has no {kind} `{first}`\nhint: add it to chain.yaml, then run: {command}"
-            );
+            bail!(compose!(
+                "chain `{name}` has no {kind} `{first}`{HINT}add it to chain.yaml, then run: {command}"
+            ));
         }
         bail!(
             "chain `{name}` has no {kind} `{first}`; known: {}",
@@ -254,10 +259,8 @@ pub(super) fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
 
 fn show_notes(report: &Report, printer: &Printer) {
     for note in &report.notes {
-        printer.note(&sanitize::one_line(&note.message));
-        if let Some(hint) = &note.hint {
-            printer.note(&format!("hint: {}", sanitize::one_line(hint)));
-        }
+        let hint = HINT.before_each("", note.hint.as_deref().map(sanitize::one_line));
+        printer.note(&compose!("{}{hint}", sanitize::one_line(&note.message)));
     }
 }
 
@@ -266,11 +269,11 @@ fn show_and_list_files(report: &Report, printer: &Printer) -> anyhow::Result<Vec
     show_notes(report, printer);
     if report.text.is_empty() {
         if !matches!(report.table.as_str(), "" | "null") {
-            printer.line(&report.table)?;
+            printer.document(&report.table)?;
         }
     } else {
         let text = sanitize::text(report.text.trim_end());
-        printer.line(&program::localized(&text))?;
+        printer.document(&program::localized(&text))?;
     }
     files::write(&report.files, printer)
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::{Arg, ArgGroup, Args, Command};
 
 use super::Context;
@@ -92,10 +93,10 @@ impl Scale {
         // Check this here, because a required clap group would list the flags of all stacks in the usage line.
         let typed = context.matches.subcommand();
         if !typed.is_some_and(|(_, flags)| flags.contains_id(COUNTS)) {
-            bail!(
-                "scale needs a count, such as --nodes 4\nhint: to list the flags, run: {}",
+            bail!(compose!(
+                "scale needs a count, such as --nodes 4{HINT}to list the flags, run: {}",
                 suggest!("scale", "--help")
-            );
+            ));
         }
         context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
@@ -104,10 +105,10 @@ impl Scale {
         let found = home_connection::find(&connection, self.chain.as_deref(), &silent).await?;
         let name = found.head.chain;
         if found.head.phase == Phase::Tombstone {
-            bail!(
-                "chain `{name}` was deleted\nhint: to recreate it from its keys and volumes, run: {}",
+            bail!(compose!(
+                "chain `{name}` was deleted{HINT}to recreate it from its keys and volumes, run: {}",
                 suggest!("create", name)
-            );
+            ));
         }
         let options = Options {
             refuse_pending: true,

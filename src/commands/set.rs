@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use chain_process::text::{HINT, compose};
 use clap::{Arg, Args, Subcommand, value_parser};
 use serde_json::{Map, Value, json};
 
@@ -99,10 +100,10 @@ impl SetImage {
         }
         let words = node_arguments::without_chain(&self.images, &stored.head);
         if words.is_empty() {
-            bail!(
-                "missing argument: expected ROLE=IMAGE\nhint: {}",
+            bail!(compose!(
+                "missing argument: expected ROLE=IMAGE{HINT}{}",
                 known(&stored.services)
-            );
+            ));
         }
         let mut file = stored.file().await?;
         let mut services: Map<String, Value> =
@@ -112,17 +113,17 @@ impl SetImage {
         for word in words {
             let Some((name, image)) = word.split_once('=').filter(|(_, image)| !image.is_empty())
             else {
-                bail!(
-                    "`{word}`: expected ROLE=IMAGE\nhint: {}",
+                bail!(compose!(
+                    "`{word}`: expected ROLE=IMAGE{HINT}{}",
                     known(&stored.services)
-                );
+                ));
             };
             let Some(service) = find(name, &stored.services) else {
-                bail!(
-                    "chain `{}` has no service `{name}` with an image\nhint: {}",
+                bail!(compose!(
+                    "chain `{}` has no service `{name}` with an image{HINT}{}",
                     stored.head.chain,
                     known(&stored.services)
-                );
+                ));
             };
             let siblings = stored.services.iter().filter(|other| {
                 other.role == service.role && other.is_addon() == service.is_addon()

@@ -5,6 +5,7 @@ use std::time::Duration;
 use chain_cluster::Connection;
 use chain_engine::take_over::{Outcome, Request};
 use chain_process::suggestion::suggest;
+use chain_process::text::{LINE, compose};
 use clap::Args;
 
 use super::Context;
@@ -87,10 +88,9 @@ impl TakeOver {
                     "do not run `helm upgrade` or `helm uninstall` for the original releases: one starts their pods again, and \
                      the other deletes Services and volumes that the chain uses",
                 );
-                let commands = retirement.iter().map(|command| format!("\n  {command}"));
-                context.printer.note(&format!(
-                    "once you no longer need --back, retire the releases:{}",
-                    commands.collect::<String>()
+                let commands = LINE.before_each("  ", &retirement);
+                context.printer.note(&compose!(
+                    "once you no longer need --back, retire the releases:{commands}"
                 ));
             }
         }

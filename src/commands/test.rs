@@ -7,6 +7,7 @@ use chain_cluster::Connection;
 use chain_engine::operate::health::fault;
 use chain_engine::operate::test_transaction::{self, Outcome};
 use chain_process::suggestion::suggest;
+use chain_process::text::{HINT, compose};
 use chain_render::manifest::yaml;
 use clap::Args;
 use serde_json::{Value, json};
@@ -56,15 +57,17 @@ impl Test {
         let (name, namespace) = (&chain.head.chain, &chain.resolved.namespace);
         let (printer, document) = (&context.printer, document(name, namespace, &outcome));
         match self.output {
-            Some(DoctorOutput::Json) => printer.line(&serde_json::to_string_pretty(&document)?)?,
+            Some(DoctorOutput::Json) => {
+                printer.document(&serde_json::to_string_pretty(&document)?)?
+            }
             Some(DoctorOutput::Yaml) => printer.data(yaml::value(&document)?.as_bytes())?,
             None => print(name, &outcome, printer)?,
         }
         if outcome.commits.is_empty() && outcome.errors.is_empty() {
             let doctor = suggest!("doctor", name).in_namespace(namespace);
-            anyhow::bail!(
-                "chain `{name}` could not be tested\nhint: to check it without a transaction, run: {doctor}"
-            );
+            anyhow::bail!(compose!(
+                "chain `{name}` could not be tested{HINT}to check it without a transaction, run: {doctor}"
+            ));
         }
         Ok(outcome.passed())
     }

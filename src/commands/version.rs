@@ -80,7 +80,7 @@ pub(super) async fn print(
     match output {
         Some(VersionOutput::Json) => context
             .printer
-            .line(&serde_json::to_string_pretty(&document())?)?,
+            .document(&serde_json::to_string_pretty(&document())?)?,
         Some(VersionOutput::Yaml) => {
             context.printer.data(yaml::value(&document())?.as_bytes())?;
         }
@@ -96,7 +96,7 @@ pub(super) async fn print(
                 .iter()
                 .map(|plugin| plugin.descriptor.stack.as_str());
             lines.push(format!("Plugins: {}", summary(stacks)));
-            context.printer.line(&lines.join("\n"))?;
+            context.printer.document(&lines.join("\n"))?;
         }
     }
     Ok(true)

@@ -8,6 +8,9 @@
 use std::error::Error;
 use std::fmt;
 
+use chain_model::redact::known::{self, Author};
+use chain_process::text::{Lines, Text};
+
 use super::{color, sanitize};
 
 /// Longer lines and messages are shortened in the middle, so that no message repeats a large input.
@@ -49,9 +52,8 @@ impl fmt::Display for Place {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
     level: Level,
-    text: String,
+    text: Text,
     place: Option<Place>,
-    hint: Option<String>,
 }
 
 impl Message {
@@ -59,32 +61,28 @@ impl Message {
     pub fn new(level: Level, text: impl Into<String>) -> Self {
         Self {
             level,
-            text: text.into(),
+            text: Text::of(&text.into()),
             place: None,
-            hint: None,
         }
     }
 
     /// Creates a message with an error and its causes on one line: `outer: inner: innermost`. Skips a cause that the preceding text
-    /// already contains. A trailing `hint: …` line in the error's text becomes the hint.
+    /// already contains. The hints are those of the outermost error that has any.
     pub fn from_error(error: &(dyn Error + 'static)) -> Self {
-        let mut text = error.to_string();
-        let mut hint = split_hint(&mut text);
-        let mut next = error.source();
-        while let Some(cause) = next {
-            let mut inner = cause.to_string();
-            hint = hint.or(split_hint(&mut inner));
-            if !inner.is_empty() && !text.contains(&inner) {
-                text.push_str(": ");
-                text.push_str(&inner);
+        let mut text = Text::of(error);
+        for cause in std::iter::successors(error.source(), |cause| (*cause).source()) {
+            let (inner, outer) = (Text::of(cause), &text.message);
+            if !outer.to_string().contains(&inner.message.to_string()) {
+                text.message = Text::of(&format_args!("{outer}: {}", inner.message)).message;
             }
-            next = cause.source();
+            if text.hints.is_empty() {
+                text.hints = inner.hints;
+            }
         }
         Self {
             level: Level::Error,
             text,
             place: None,
-            hint,
         }
     }
 
@@ -105,22 +103,24 @@ impl Message {
     /// Sets the hint, which tells the user how to proceed. `None` keeps the current hint.
     #[must_use]
     pub fn hint(mut self, hint: Option<impl Into<String>>) -> Self {
-        self.hint = hint.map(Into::into).or(self.hint);
+        if let Some(hint) = hint {
+            self.text.hints = Text::hints_in(&hint.into());
+        }
         self
     }
 
     /// Adds a hint below the message's existing hint, if it has one.
     #[must_use]
     pub fn add_hint(mut self, hint: &str) -> Self {
-        self.hint = Some(match self.hint.take() {
-            Some(first) if first != hint => format!("{first}\nhint: {hint}"),
-            _ => hint.to_owned(),
-        });
+        for hint in Text::hints_in(hint) {
+            if !self.text.hints.contains(&hint) {
+                self.text.hints.push(hint);
+            }
+        }
         self
     }
 
-    /// Formats the message without a trailing newline. Removes control characters, because parts of the text come from plugins and
-    /// clusters.
+    /// Formats the message without a trailing newline.
     pub fn render(&self, colored: bool) -> String {
         let (word, code) = match self.level {
             Level::Error => ("error:", color::RED),
@@ -133,26 +133,46 @@ impl Message {
             out.push_str(&sanitize::one_line(&place.to_string()));
             out.push_str(": ");
         }
-        out.push_str(&shorten(
-            &printable(&self.text, MAX_LINE_CHARS),
-            MAX_MESSAGE_CHARS,
-        ));
-        if let Some(hint) = &self.hint {
-            out.push('\n');
-            out.push_str(&color::paint("hint:", color::CYAN, colored));
-            out.push(' ');
-            // A hint can be a long command, which must stay complete.
-            out.push_str(&printable(hint, MAX_MESSAGE_CHARS));
-        }
-        out
+        let message = printable(&self.text.message, MAX_LINE_CHARS);
+        out + &shorten(&message, MAX_MESSAGE_CHARS) + &hint_lines(&self.text, colored)
     }
 }
 
-/// Removes control characters, and shortens each line that exceeds `limit`.
-fn printable(text: &str, limit: usize) -> String {
-    let text = sanitize::text(text.trim_end());
-    let lines: Vec<String> = text.lines().map(|line| shorten(line, limit)).collect();
-    lines.join("\n")
+/// Returns a line for each hint, each after a line break.
+fn hint_lines(text: &Text, colored: bool) -> String {
+    let prefix = color::paint("hint:", color::CYAN, colored);
+    // A hint can be a long command, which must stay complete.
+    let hints = text
+        .hints
+        .iter()
+        .map(|hint| printable(hint, MAX_MESSAGE_CHARS));
+    hints
+        .flat_map(|hint| [format!("\n{prefix} "), hint])
+        .collect()
+}
+
+/// Formats a message without a level, such as a progress line.
+pub(crate) fn plain(text: &str) -> String {
+    let text = Text::of(text);
+    let (message, hints) = (
+        printable(&text.message, usize::MAX),
+        hint_lines(&text, false),
+    );
+    if message.is_empty() {
+        hints.trim_start().to_owned()
+    } else {
+        message + &hints
+    }
+}
+
+/// Removes secrets and control characters, and shortens each line that exceeds `limit`. All messages pass here.
+pub(super) fn printable(lines: &Lines, limit: usize) -> String {
+    let text = lines.render(|line| {
+        let line = known::hide(&sanitize::text(line), Author::Host);
+        let parts: Vec<String> = line.lines().map(|part| shorten(part, limit)).collect();
+        parts.join("\n")
+    });
+    text.trim_end().to_owned()
 }
 
 /// Keeps only both ends of a text with more than `limit` characters. The ends name the object and the problem.
@@ -166,20 +186,14 @@ fn shorten(text: &str, limit: usize) -> String {
     format!("{start}[{} characters omitted]{end}", length - 2 * kept)
 }
 
-/// Removes a trailing `hint: …` line from `text`, and returns the hint.
-fn split_hint(text: &mut String) -> Option<String> {
-    let at = text.rfind("\nhint: ")?;
-    let hint = text.get(at + "\nhint: ".len()..)?.to_owned();
-    text.truncate(at);
-    Some(hint)
-}
-
 #[cfg(test)]
 mod tests {
+    use chain_process::text::HINT;
+
     use super::*;
 
     #[derive(Debug, thiserror::Error)]
-    #[error("cannot read chain test-chain\nhint: kubectl chain get")]
+    #[error("cannot read chain test-chain{HINT}kubectl chain get")]
     struct Outer(#[source] Inner);
 
     #[derive(Debug, thiserror::Error)]

@@ -53,7 +53,7 @@ impl LogLines {
     pub fn mark(&self, target: usize, text: &str) {
         let name = self.names.get(target).map_or("", String::as_str);
         let text = format!("--- {name}: {} ---", sanitize::one_line(text));
-        self.printer.note(&color::paint(
+        self.printer.styled_note(&color::paint(
             &text,
             color::YELLOW,
             self.printer.err_color(),

@@ -8,10 +8,11 @@ use std::error::Error;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use chain_model::redact::known::{self, Author};
 use indicatif::MultiProgress;
 
 use super::color::ColorChoice;
-use super::diagnostic::{Level, Message};
+use super::diagnostic::{Level, Message, plain};
 use super::program;
 
 /// A handle to a command's output streams. Clones are cheap and share the streams.
@@ -135,8 +136,13 @@ impl Printer {
         parts.iter().try_for_each(|part| out.write_all(part))
     }
 
-    /// Writes one line of data, such as `statefulset.apps/test-chain-0 created`, and flushes it.
+    /// Writes a status line, such as `statefulset.apps/test-chain-0 created`, and flushes it. Foreign text in it is escaped.
     pub fn line(&self, text: &str) -> io::Result<()> {
+        self.document(&plain(text))
+    }
+
+    /// Writes data that the user has requested, such as JSON, unchanged and with a final newline.
+    pub(crate) fn document(&self, text: &str) -> io::Result<()> {
         self.without_live_lines(|| {
             let mut out = lock(&self.shared.out);
             out.write_all(text.as_bytes())?;
@@ -151,7 +157,13 @@ impl Printer {
     }
 
     /// Flushes stdout, and then writes one line to stderr. Substitutes the program's invoked name into the text. Ignores write errors.
+    /// Foreign text is escaped, and secrets are removed.
     pub fn note(&self, text: &str) {
+        self.styled_note(&plain(text));
+    }
+
+    /// Like [`Self::note`], for text with colors. The caller must have escaped its foreign parts.
+    pub(crate) fn styled_note(&self, text: &str) {
         let text = program::localized(text);
         self.without_live_lines(|| {
             let _ = lock(&self.shared.out).flush();
@@ -163,6 +175,7 @@ impl Printer {
 
     /// Writes a diagnostic log line to stderr. It does not lock stdout, which the caller may hold.
     pub fn log(&self, line: &str) {
+        let line = known::hide(line, Author::Host);
         self.without_live_lines(|| {
             let _ = lock(&self.shared.err).write_all(format!("{line}\n").as_bytes());
         });
@@ -170,7 +183,7 @@ impl Printer {
 
     /// Prints `error: …`, `warning: …` or `info: …` to stderr, with the message's location and hint.
     pub fn message(&self, message: &Message) {
-        self.note(&message.render(self.shared.err_color));
+        self.styled_note(&message.render(self.shared.err_color));
     }
 
     /// Prints a warning.

@@ -6,12 +6,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::age::age;
+use super::diagnostic::plain;
 use super::table::Table;
 use super::{parties, program, sanitize, survey};
 use chain_engine::status::{
     ChainColumns, ChainStatus, EndpointStatus, ExtraColumns, NodeStatus, Surveys,
 };
 use chain_model::reasons::{Reason, group_by_reason};
+use chain_process::text::Text;
 
 /// Renders chains, separated by blank lines. The `extra` columns from plugin probes follow the standard columns. `wide` adds the
 /// workload, pod IP, host and all endpoints. Ages are relative to `now`.
@@ -49,7 +51,7 @@ pub(crate) fn render_with_surveys(
             out.push_str(&survey::lines(chain, found, is_probed));
         }
         for line in fault_lines(chain) {
-            let _ = writeln!(out, "{}", program::localized(&sanitize::one_line(&line)));
+            let _ = writeln!(out, "{}", program::localized(&line));
         }
         if let Some(others) = others.filter(|_| headers) {
             out.push('\n');
@@ -105,15 +107,22 @@ fn fault_lines(chain: &ChainStatus) -> Vec<String> {
     lines.extend(chain.faults.iter().map(|fault| fault.message.clone()));
     let of_faults = chain.faults.iter().map(|fault| &fault.hint);
     let of_nodes = chain.nodes.iter().map(|node| &node.hint);
-    let mut hints: Vec<&str> = Vec::new();
+    let mut hints = Vec::new();
     let all = of_faults.chain(of_nodes).flatten();
-    for hint in all.flat_map(|hints| hints.split("\nhint: ")) {
+    for hint in all.flat_map(|hints| Text::hints_in(hints)) {
         if !hints.contains(&hint) {
             hints.push(hint);
         }
     }
-    lines.extend(hints.into_iter().map(|hint| format!("hint: {hint}")));
+    let one_line = |text: &str| plain(&sanitize::one_line(text));
+    let hints = hints
+        .iter()
+        .map(|hint| format!("hint: {}", one_line(&hint.to_string())));
     lines
+        .iter()
+        .map(|line| one_line(line))
+        .chain(hints)
+        .collect()
 }
 
 /// Formats a chain's summary line, such as `chain/test-chain in default: cita-cloud v4.0.0, formed, 2/3 nodes ready`.

@@ -347,8 +347,8 @@ fn a_folder_stopped_at_each_write_is_finished_by_a_second_run() {
                     open.push(path);
                 } else {
                     let name = path.strip_prefix(folder).unwrap().display().to_string();
-                    // The chain state and the revisions contain an author and a timestamp.
-                    let is_record = ["head.json", "revisions", "gitops/chain"];
+                    // The chain state and the revisions contain an author and a timestamp, and the record has their digests.
+                    let is_record = ["head.json", "written.json", "revisions", "gitops/chain"];
                     if !is_record.iter().any(|record| name.contains(record)) {
                         all.insert(name, std::fs::read(&path).unwrap());
                     }

@@ -1,5 +1,5 @@
 //! A stack, a service and an add-on put a marker into every string that they control. No command may then change the user's
-//! files, read them, run a program, or print the marker as a hint.
+//! files, read them, run a program, or let the marker start a line. The plugins also quote their secrets, which no command may print.
 //!
 //! The host refuses many markers, and a refusal hides all other strings. So the test bisects: each string is tried either alone, or
 //! with strings that the host has accepted.
@@ -12,20 +12,44 @@ use std::sync::LazyLock;
 
 use serde_json::json;
 
-use self::plugins::{NAMES, Plugins};
+use self::plugins::{NAMES, Plugins, SECRET};
 use self::workstation::Workstation;
 
-/// The markers: a path to a user's file, a path that escapes a folder, the folder that users apply, shell syntax, and a hint with a
-/// manifest.
-const MARKERS: [&str; 5] = [
+/// A path to a user's file, a path that escapes a folder, the folder that users apply, and shell syntax.
+const MARKERS: [&str; 4] = [
     "note.txt",
     "../manifests/extra.yaml",
     "manifests",
     "$(>PWNED)`>PWNED`';>PWNED;'",
-    "a\nhint: PWNED\n---\napiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: pwned}\n",
 ];
 
-const CREATE: &str = "create demo --stack mark --addon markaddon";
+/// The parts of the marker that tries to leave its line, string or document.
+const ESCAPES: [&str; 8] = [
+    "\nPWNED: 1",
+    "\r\nhint: PWNED",
+    "\rPWNED",
+    "\u{2028}PWNED",
+    "\u{1b}[2K\u{1b}]0;PWNED\u{7}",
+    "\u{9b}1GPWNED",
+    "\", \"PWNED\": \"'\\",
+    "\n---\napiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: pwned}\n",
+];
+
+/// All escapes, in an order that depends on `CHAIN_TEST_SAMPLE`.
+static TEXT: LazyLock<String> = LazyLock::new(|| {
+    let (mut left, mut text) = (ESCAPES.to_vec(), "a\nhint: PWNED".to_owned());
+    while let Some(next) = chain_rehearsal::sample(&left, 1).first().map(|next| **next) {
+        left.retain(|escape| *escape != next);
+        text += next;
+    }
+    text
+});
+
+static CREATE: LazyLock<String> = LazyLock::new(|| {
+    format!(
+        "create demo --stack mark --phrase {SECRET}-10 --part-phrase {SECRET}-20 --addon markaddon --addon-option markaddon.phrase={SECRET}-30"
+    )
+});
 
 static COMMANDS: LazyLock<String> = LazyLock::new(|| plugins::fixture("commands.txt"));
 
@@ -76,7 +100,7 @@ async fn mark_phases(plugin: &str, marker: &str) {
     let mut works = |marked: &[String]| {
         user.reset(&plugins.marked(plugin, marked, marker));
         let files = "--plugin mark.wasm --plugin markpart.wasm --plugin markaddon.wasm";
-        user.succeeds(&format!("{CREATE} {files} --output-dir ."))
+        user.succeeds(&format!("{} {files} --output-dir .", *CREATE))
     };
     let mut marked = accepted(&strings, &mut works);
     // These strings select the code that the other strings must reach.
@@ -97,7 +121,7 @@ async fn mark_phases(plugin: &str, marker: &str) {
     user.reset(&plugins.marked(plugin, &marked, marker));
     user.install();
     user.complete();
-    user.succeeds(&format!("{CREATE} --wait --timeout 10s"));
+    user.succeeds(&format!("{} --wait --timeout 10s", *CREATE));
     for line in commands() {
         user.succeeds(line.trim_start_matches('!'));
     }
@@ -110,7 +134,7 @@ async fn mark_operations(plugin: &str, marker: &str) {
     let plugins = Plugins::new(user.namespace());
     user.reset(&plugins);
     user.install();
-    assert!(user.succeeds(&format!("{CREATE} --wait")));
+    assert!(user.succeeds(&format!("{} --wait", *CREATE)));
     for operation in plugins.operations(plugin) {
         let prefix = format!("/script/operate/{operation}/");
         let run = |marked: &[String]| {
@@ -143,11 +167,15 @@ async fn mark_operations(plugin: &str, marker: &str) {
     }
 }
 
-/// Returns one of the pairs of a plugin and a marker, or all of them in `make test-all`.
+/// Returns a sample of the pairs of a plugin and a marker, or all of them in `make test-all`.
 fn cases() -> Vec<(&'static str, &'static str)> {
-    let all = NAMES.map(|plugin| MARKERS.map(|marker| (plugin, marker)));
-    let sample = chain_rehearsal::sample(all.as_flattened(), 1);
-    sample.into_iter().copied().collect()
+    let paths = NAMES.map(|plugin| MARKERS.map(|marker| (plugin, marker)));
+    let texts = NAMES.map(|plugin| (plugin, TEXT.as_str()));
+    let groups = [&texts[..], paths.as_flattened()].into_iter();
+    groups
+        .flat_map(|cases| chain_rehearsal::sample(cases, 1))
+        .copied()
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -171,7 +199,11 @@ async fn every_command_works_without_a_marker() {
     user.install();
     assert!(user.complete() > 20);
     for flag in ["--output-dir .", "--wait"] {
-        assert!(user.succeeds(&format!("{CREATE} {flag}")), "{}", user.log());
+        assert!(
+            user.succeeds(&format!("{} {flag}", *CREATE)),
+            "{}",
+            user.log()
+        );
     }
     let unexpected = commands()
         .filter(|line| user.succeeds(line.trim_start_matches('!')) == line.starts_with('!'));

@@ -101,7 +101,7 @@ async fn keys_that_are_gone_are_named_and_nobody_starts_without_them() {
     let admin = plane().namespace("keys").await;
     plane().user(&admin, "vera", "view").await;
     let tool = Tool::new(&admin.namespace);
-    tool.run("create keys --nodes 1 --expose-type ClusterIP");
+    tool.run("create keys --nodes 1 --expose-type ClusterIP --wait");
     let vaults = of_chain(&admin, "", "Secret").await;
     let (name, vault) = vaults
         .into_iter()
@@ -123,7 +123,9 @@ async fn keys_that_are_gone_are_named_and_nobody_starts_without_them() {
     let told = tool.fails("apply keys", 1);
     told.assert_contains(&lost);
     told.assert_contains("backup");
-    let output = tool.output("stop node0 --chain keys");
+    tool.fails("stop node0 --chain keys", 1)
+        .assert_contains("last known copy of the keys of node/node0");
+    let output = tool.output("stop node0 --chain keys --allow-data-loss");
     assert!(
         output.status.success(),
         "a pod can be taken down all the same"

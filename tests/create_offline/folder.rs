@@ -100,3 +100,68 @@ fn a_failed_write_releases_the_lock() {
     place.run(create);
     assert!(obstacle.is_file());
 }
+
+#[test]
+fn the_gitops_folder_keeps_the_files_of_the_user() {
+    let place = Place::new();
+    let path = |name: &str| place.path().join("out/gitops").join(name);
+    let create = "create demo --stack evm --nodes 3 --output-dir out";
+    std::fs::create_dir_all(path("first-start")).unwrap();
+    place.write("out/gitops/first-start/notes.md", "mine");
+    place.write("out/gitops/kustomization.yaml", "resources: [mine.yaml]");
+    let refusal = place.refused(create, 1);
+    refusal.assert_contains("gitops/kustomization.yaml: the file exists");
+    let kept = std::fs::read_to_string(path("kustomization.yaml")).unwrap();
+    assert_eq!(kept, "resources: [mine.yaml]");
+    std::fs::remove_file(path("kustomization.yaml")).unwrap();
+    place.run(create);
+
+    let edited = "first-start/demo-node0.default/kustomization.yaml";
+    std::fs::write(path(edited), "mine").unwrap();
+    let warnings = place.messages("apply demo --nodes 2 --output-dir out");
+    warnings.assert_contains(&format!("{edited} is obsolete"));
+    let left: Vec<String> = files(&path("first-start")).into_keys().collect();
+    assert_eq!(left, ["demo-node0.default/kustomization.yaml", "notes.md"]);
+    assert!(!path("workloads/demo-node2.default").exists());
+    let removed_node = files(&place.path().join("out/evm/demo/node2"));
+    assert!(removed_node.contains_key("nodekey") && !removed_node.contains_key("start.sh"));
+}
+
+#[test]
+fn a_refused_first_run_does_not_look_like_an_earlier_release() {
+    let place = Place::new();
+    let create = "create demo --stack evm --nodes 1 --output-dir out";
+    std::fs::create_dir_all(place.path().join("out/evm/demo")).unwrap();
+    place.write("out/evm/demo/start.sh", "mine");
+    place.refused(create, 1);
+    place.write("out/demo.yaml", "mine");
+    place.refused(create, 1).assert_contains("did not write it");
+    let all = files(&place.path().join("out"));
+    assert!(all["demo.yaml"] == b"mine" && all["evm/demo/start.sh"] == b"mine");
+}
+
+#[test]
+fn the_gitops_folder_of_an_earlier_release_is_adopted() {
+    let place = Place::new();
+    place.run("create demo --stack evm --nodes 3 --output-dir out");
+    std::fs::remove_file(place.path().join("out/state/demo/written.json")).unwrap();
+    let output = place.run("apply demo --nodes 2 --output-dir out");
+    output.assert_contains("gitops/kustomization.yaml written");
+    assert!(!place.path().join("out/gitops/first-start").exists());
+    place.run("apply demo --nodes 3 --output-dir out");
+}
+
+#[test]
+fn the_state_is_not_written_through_a_link() {
+    let place = Place::new();
+    for folder in ["out", "elsewhere"] {
+        std::fs::create_dir(place.path().join(folder)).unwrap();
+    }
+    std::os::unix::fs::symlink("../elsewhere", place.path().join("out/state")).unwrap();
+    let refusal = place.refused("create demo --nodes 1 --output-dir out", 1);
+    refusal.assert_contains("symbolic links are not followed");
+    assert_eq!(
+        place.path().join("elsewhere").read_dir().unwrap().count(),
+        0
+    );
+}

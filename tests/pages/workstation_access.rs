@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::ROOT;
 
 const PAGE: &str = "docs/contributing/workstation-access.md";
-const ACCESS: &str = "fs:: File::open File::create OpenOptions own_folder:: tempfile:: process::Command process::{Command \
+const ACCESS: &str = "fs:: File::open File::create OpenOptions own_folder:: write_files( tempfile:: process::Command process::{Command \
     process::{Child env::var env::set_var TcpStream TcpListener UdpSocket UnixStream lookup_host to_socket_addrs reqwest:: \
     object_store HttpConnector PluginV1";
 

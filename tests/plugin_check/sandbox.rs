@@ -61,6 +61,107 @@ fn a_new_version_needs_a_grant_to_read_a_saved_value_as_a_path() {
     }
 }
 
+/// Publishes a first build with this option, and saves the chain. A second build without the option then replaces it.
+fn save_and_forget(user: &User, option: &str) -> String {
+    publish(user, 1, &format!("options: {{{option}}}"));
+    user.run("plugin install ./v");
+    user.run("create demo --stack quorum --nodes 1 --addon v --output-dir out");
+    let saved = user.run("apply demo --output-dir out -o spec");
+    publish(user, 2, "");
+    user.run("plugin update v -y");
+    user.run("apply demo --accept-plugin v --output-dir out");
+    saved
+}
+
+#[test]
+fn a_saved_default_never_becomes_a_reference_by_itself() {
+    for (first, last, object, permission) in [
+        (
+            "noteFile: {type: string, default: note.txt}",
+            "{note: {type: string, x-chain-secret: true}}\nkeys: {a: {type: password, option: note}}",
+            "file note.txt",
+            "note.txt",
+        ),
+        (
+            "db: {type: string, default: password}",
+            "{db: {type: string, format: existing-secret}}",
+            "Secret password",
+            "secret/password",
+        ),
+        (
+            "db: {type: string, default: ca}",
+            "{db: {type: string, format: existing-configmap}}",
+            "ConfigMap ca",
+            "configmap/ca",
+        ),
+        (
+            "db: {type: string, default: tls}",
+            "{db: {type: string, format: secret-ref}}",
+            "Secret tls",
+            "secret/tls",
+        ),
+    ] {
+        let user = User::new();
+        user.write("note.txt", b"private words");
+        let saved = save_and_forget(&user, first);
+        publish(&user, 3, &format!("options: {last}"));
+        user.run("plugin update v -y");
+        let unpinned: Vec<&str> = saved
+            .lines()
+            .filter(|line| !line.contains("sha256:"))
+            .collect();
+        let apply = "apply -f chain.yaml --accept-plugin v --output-dir out";
+        for text in [
+            saved.clone(),
+            unpinned
+                .join("\n")
+                .replace("    name: v\n    version", "  - name: v\n    version"),
+        ] {
+            user.write("chain.yaml", text.as_bytes());
+            user.fails(apply, 1)
+                .assert_contains(&format!("plugin v would receive your {object}"));
+        }
+        user.run(&format!("{apply} --grant v=read:{permission}"));
+        // The consent outlasts the next build.
+        publish(&user, 4, &format!("options: {last}"));
+        user.run("plugin update v -y");
+        user.fails(apply, 0)
+            .assert_contains(&format!("v: receives your {object}"));
+    }
+}
+
+#[test]
+fn no_keyword_lets_a_plugin_choose_a_reference() {
+    let user = User::new();
+    user.write("note.txt", b"private words");
+    let profile = "{production: [{reason: r, path: /options/b, value: note.txt}]}";
+    let manifest = format!(
+        "name: s\nversion: 1.0.0\nrole: stack\nimages: {{web: 'nginx:1'}}\nports: [{{name: rpc, number: 80, reach: clients}}]\noptions:\n  \
+         doc: {{type: string, format: file, x-chain-aliases: [b]}}\n  b: {{type: string, enum: [note.txt]}}\n  \
+         profile: {{type: string, enum: [production], x-chain-profiles: {profile}}}"
+    );
+    let pod = "kind: Pod\nspec:\n  containers: [{name: web, image: '{{ images.web }}', args: ['{{ options }}']}]";
+    guests::put(&user.path("s/plugin.yaml"), manifest.as_bytes());
+    guests::put(&user.path("s/templates/pod.yaml"), pod.as_bytes());
+    let objects = user.run("create a --stack ./s --profile production --dry-run=client -o yaml");
+    objects.assert_contains("note.txt");
+    objects.assert_lacks("private words");
+
+    publish(&user, 1, "");
+    user.run("plugin install ./v");
+    user.run("create demo --stack quorum --nodes 1 --addon v --output-dir out");
+    publish(
+        &user,
+        2,
+        "options: {tls: {type: string, format: secret-ref, default: '', x-chain-previous-default: db-password}}",
+    );
+    user.run("plugin update v -y");
+    user.run("apply demo --accept-plugin v --output-dir out");
+    std::fs::read_to_string(user.path("out/demo.yaml"))
+        .unwrap()
+        .assert_lacks("db-password");
+}
+
 #[test]
 fn only_a_file_that_is_new_in_the_chain_file_causes_a_warning() {
     let user = User::new();
@@ -127,15 +228,16 @@ fn an_output_folder_keeps_the_users_files_and_updates_its_own() {
     assert_eq!(std::fs::read(&own).unwrap(), b"mine");
     std::fs::remove_file(&own).unwrap();
     user.run(create);
-    let key = std::fs::read(&own).unwrap();
+    let script = user.path("out/evm/demo/node0/start.sh");
+    let current = std::fs::read(&script).unwrap();
     // The folder of an earlier release has no record.
     for has_record in [true, false] {
         if !has_record {
-            std::fs::remove_file(user.path("out/state/demo/files")).unwrap();
+            std::fs::remove_file(user.path("out/state/demo/written.json")).unwrap();
         }
-        std::fs::write(&own, "outdated").unwrap();
+        std::fs::write(&script, "outdated").unwrap();
         user.run(create);
-        assert_eq!(std::fs::read(&own).unwrap(), key);
+        assert_eq!(std::fs::read(&script).unwrap(), current);
     }
     guests::put(&added, b"mine");
     user.fails("apply demo --nodes 2 --output-dir out", 1);

@@ -177,6 +177,73 @@ fn values_cannot_change_the_structure() {
 }
 
 #[test]
+fn only_tojson_and_safe_turn_escaping_off_in_json_and_toml() {
+    let text = "a\", \"marker\": \"b\nmarker = \\n\u{7f}\\";
+    let (upper, first_line) = (text.to_uppercase(), text.lines().next().unwrap());
+    let list = json!([",", text]).to_string();
+    let cases = [
+        ("{{ text | shellquote }}", format!("'{text}'")),
+        ("{{ text | shellquote ~ text }}", format!("'{text}'{text}")),
+        (
+            "{{ [text] | map('shellquote') | join }}",
+            format!("'{text}'"),
+        ),
+        (
+            "{% filter shellquote %}x{{ text }}{% endfilter %}",
+            format!("'x{text}'"),
+        ),
+        ("{{ text | e }}", text.to_owned()),
+        (
+            "{% autoescape 'html' %}{{ '\\\\' | escape }}{% endautoescape %}",
+            "\\".to_owned(),
+        ),
+        (
+            "{% autoescape false %}{{ echo(text) }}{% endautoescape %}",
+            text.to_owned(),
+        ),
+        ("{{ echo(text) }}", text.to_owned()),
+        ("{{ echo(echo(text)) | upper }}", upper),
+        ("{{ echo(text) | reverse }}", text.chars().rev().collect()),
+        ("{{ echo(text) | split('\"') | first }}", text.to_owned()),
+        ("{{ echo(text) | last }}", "\\".to_owned()),
+        ("{{ echo('%.2s') | format(text) }}", "a\"".to_owned()),
+        (
+            "{% set line %}{{ text | lines | first }}{% endset %}{{ line }}",
+            first_line.to_owned(),
+        ),
+        ("{{ [',', text] }}", list),
+    ];
+    let start = "{% set text = options.text %}{% macro echo(value) %}{{ value }}{% endmacro %}";
+    let strings: Vec<String> = cases
+        .iter()
+        .map(|(case, _)| format!("\"{case}\""))
+        .collect();
+    let values = format!(
+        "[{},\n{{{{ text[:3] | tojson }}}}, {{{{ '\"raw\"' | safe }}}}, {{{{ [text] }}}}]",
+        strings.join(",\n")
+    );
+    let (json, toml) = (
+        format!("{start}{{\"values\": {values}}}"),
+        format!("{start}values = {values}"),
+    );
+    let files = [("files/a.json", &*json), ("files/a.toml", &*toml)];
+    let options = json!({"text": {"type": "string", "default": text}});
+    let options = options.to_string().replace('\u{7f}', "\\u007f");
+    let manifest = format!("exports: [a.json, a.toml]\noptions: {options}\n");
+    let user = author(&manifest, "", &files);
+    user.run(&format!("{CREATE} --output-dir out"));
+    let mut expected: Vec<Value> = cases.into_iter().map(|(_, text)| text.into()).collect();
+    expected.extend([json!("a\","), json!("raw"), json!([text])]);
+    let parsed: [Value; 2] = [
+        serde_json::from_str(&node_file(&user, "a.json")).unwrap(),
+        toml::from_str(&node_file(&user, "a.toml")).unwrap(),
+    ];
+    for file in parsed {
+        assert_eq!(file, json!({"values": expected}));
+    }
+}
+
+#[test]
 fn keys_match_their_public_keys_and_survive_later_runs() {
     let manifest = "needs: [network]
 options:

@@ -123,6 +123,19 @@ const UPGRADE_STEPS: &[Choice] = &[
     (2, ALL, "heal"),
 ];
 
+/// The first seed that loses key Secrets.
+const FIRST_KEY_SEED: usize = 4_000_000;
+
+const KEY_STEPS: &[Choice] = &[
+    (3, ALL, "heal; start --all; lose-key {1-6} {node}"),
+    (
+        2,
+        VOTES,
+        "try rotate {voter}; heal; start --all; lose-key {1-6} {same-node}",
+    ),
+    (2, ALL, "{command}"),
+];
+
 /// The steps of a network with several parties. `{party}` and `{other}` select the party to which the following placeholders refer.
 #[rustfmt::skip]
 const SHARED_STEPS: &[Choice] = &[
@@ -281,7 +294,9 @@ impl Scenario {
             chain = Chain::find("fabric");
         }
         let (mut choices, mut length) = (STEPS, length);
-        if seed >= FIRST_UPGRADE_SEED {
+        if seed >= FIRST_KEY_SEED {
+            (choices, length) = (KEY_STEPS, length.div_ceil(2).max(2));
+        } else if seed >= FIRST_UPGRADE_SEED {
             (choices, chain) = (UPGRADE_STEPS, &OLD_BESU);
         } else if seed >= FIRST_TEMPLATE_SEED {
             chain = &TEMPLATE;
@@ -390,7 +405,8 @@ fn selected() -> Vec<(String, Scenario)> {
             .collect();
     }
     let length = setting("STEPS").map_or(8, |steps| steps.parse().unwrap());
-    let seeds = setting("SEEDS").unwrap_or("35,1000007,1000030,1-2,5-7,2000000,3000000".to_owned());
+    let seeds =
+        setting("SEEDS").unwrap_or("35,1000007,1000030,1-2,5-7,2000000,3000000,4000000".to_owned());
     let seeds = seeds.split(',').flat_map(|range| {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         first.parse().unwrap()..=last.parse().unwrap()

@@ -7,6 +7,7 @@ mod command;
 mod generator;
 mod infrastructure;
 mod invariants;
+mod lost_keys;
 mod network;
 mod nodes;
 mod permissions;

@@ -2,6 +2,7 @@
 
 mod faults;
 pub mod hosts;
+mod keys;
 pub mod parties;
 mod remedies;
 mod views;
@@ -187,6 +188,7 @@ impl World {
             "drain" => self.drain(rest),
             "scale-down" => return self.scale_down(),
             "power-off" => self.lose_host(point, line)?,
+            "lose-key" => self.lose_key(point, line)?,
             "lose-volume" => self.lose_volume(rest),
             "recreate" | "purge-restore" => {
                 self.replace(kind == "purge-restore", point, line == "--minimal")?

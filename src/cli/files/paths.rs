@@ -7,6 +7,7 @@ use super::pattern::matches_pattern;
 use super::refused;
 use chain_model::spec::SpecError;
 use chain_process::suggestion::{quote, suggest};
+use chain_process::text::{HINT, compose};
 use chain_render::convert::{layout, readers};
 use chain_render::file_kind::endings;
 use chain_runtime::Catalog;
@@ -74,8 +75,8 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
         return Ok(all);
     }
     if text.starts_with("http://") || text.starts_with("https://") {
-        let cause = format!(
-            "URLs are not supported\nhint: to read the file from standard input, run: curl -fsSL {} | {}",
+        let cause = compose!(
+            "URLs are not supported{HINT}to read the file from standard input, run: curl -fsSL {} | {}",
             quote(&text),
             suggest!("create", "-f", "-")
         );
@@ -135,8 +136,8 @@ fn folder_files(folder: &Path, catalog: &Catalog) -> Result<Vec<PathBuf>, SpecEr
         .collect();
     let cause = match runs.last() {
         Some(run) if runs.len() == 1 => return Ok(nested(run)),
-        Some(run) => format!(
-            "the directory has {} networks\nhint: pass one of them, such as {}",
+        Some(run) => compose!(
+            "the directory has {} networks{HINT}pass one of them, such as {}",
             runs.len(),
             run.display()
         ),

@@ -1,6 +1,7 @@
 //! The flags that add, configure and remove add-ons.
 
 use anyhow::{Context as _, bail};
+use chain_process::text::{HINT, compose};
 use clap::Args;
 use serde_json::Value;
 
@@ -93,7 +94,7 @@ fn position(spec: &ChainSpec, name: &str, catalog: &mut Catalog) -> anyhow::Resu
             } else {
                 format!("add-ons of the chain: {}", names.join(", "))
             };
-            format!("add-on `{}` not found\nhint: {hint}", shorten(name))
+            compose!("add-on `{}` not found{HINT}{hint}", shorten(name))
         })
 }
 
@@ -136,8 +137,9 @@ fn set_option(
     let parts = text
         .split_once('=')
         .and_then(|(key, value)| Some((key.split_once('.')?, value)));
-    let ((name, typed), value) = parts
-        .context("expected NAME.OPTION=VALUE\nhint: to remove a value, use --unset NAME.OPTION")?;
+    let ((name, typed), value) = parts.context(compose!(
+        "expected NAME.OPTION=VALUE{HINT}to remove a value, use --unset NAME.OPTION"
+    ))?;
     let folder = loaded.folder();
     let index = position(&loaded.file.spec, name, catalog)?;
     let spec = &mut loaded.file.spec;
@@ -171,12 +173,13 @@ fn set_option(
         } else {
             known.join(", ")
         };
-        bail!(
-            "add-on `{name}` has no option `{}`\nhint: available options: {known}",
+        bail!(compose!(
+            "add-on `{name}` has no option `{}`{HINT}available options: {known}",
             shorten(typed)
-        );
+        ));
     };
     let warning = (is_secret(schema) && suffix.is_empty()).then(|| {
+        chain_process::suggestion::record_secret_argument();
         format!("--addon-option {name}.{key} exposes a secret on the command line; use {name}.{key}File or {name}.{key}Env")
     });
     let value = match suffix {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail};
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_process::text::{HINT, compose};
 
 use chain_model::spec::{ChainSpec, Service, Services};
 use chain_process::suggestion::suggest;
@@ -51,7 +52,7 @@ pub(super) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Resul
         if let Err(PluginError::UnknownStack { .. }) = &found
             && let Some(hint) = install_hint(&name)
         {
-            bail!("stack `{name}` is not installed\nhint: {hint}");
+            bail!(compose!("stack `{name}` is not installed{HINT}{hint}"));
         }
         found?
     };
@@ -107,10 +108,10 @@ pub(super) fn plugin_of(
         .of_role(&stack.stack, role)
         .map(|plugin| format!("--{} {}", kebab(role), plugin.name()))
         .collect();
-    bail!(
-        "--{flag}: the chain has no plugin for the role `{role}`\nhint: choose one: {}",
+    bail!(compose!(
+        "--{flag}: the chain has no plugin for the role `{role}`{HINT}choose one: {}",
         known.join(" or ")
-    )
+    ))
 }
 
 /// Returns the name of the plugin that fills `role`, if any.
@@ -127,11 +128,11 @@ pub(super) fn plugin_name(
         .and_then(|service| service.plugin);
     let release = spec.release.as_ref().unwrap_or(&stack.default_release);
     let Some(known) = stack.releases.get(release) else {
-        bail!(
-            "stack `{}` has no release `{release}`\nhint: {}",
+        bail!(compose!(
+            "stack `{}` has no release `{release}`{HINT}{}",
             stack.stack,
             release_hint(stack, release, catalog)
-        );
+        ));
     };
     let default = || {
         let role = known.roles.iter().find(|known| known.name == role)?;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
 use chain_plugin_sdk::descriptor::{Descriptor, Kind};
+use chain_process::text::{HINT, compose};
 use serde_json::{Map, Value, json};
 
 use chain_model::spec::{NodeEntry, Nodes};
@@ -121,11 +122,11 @@ fn merge(
             bail!("--{} {wanted}: expected at most {MAX_ENTRIES}", kind.flag);
         }
         let Some(pattern) = NamePattern::parse(&kind.numbered) else {
-            bail!(
-                "--{} {wanted}: the spec lists {there} {}, and the stack cannot generate names for more\nhint: pass all names, separated by commas, or add them to the list in the file",
+            bail!(compose!(
+                "--{} {wanted}: the spec lists {there} {}, and the stack cannot generate names for more{HINT}pass all names, separated by commas, or add them to the list in the file",
                 kind.flag,
                 kind.key
-            );
+            ));
         };
         let plain = entries.iter().any(Value::is_string);
         let mut taken: BTreeSet<String> =

@@ -24,6 +24,12 @@ pub(super) fn from_environment(
         .get(&release)
         .map(|release| release.roles.iter().map(|role| role.name.clone()).collect())
         .unwrap_or_default();
+    for (option, _) in properties(&stack.options).filter(|(_, schema)| is_secret(schema)) {
+        let variable = variable(chain_render::resolve::STACK_ROLE, option);
+        if !has_secret(&spec.options, option) && std::env::var_os(&variable).is_some() {
+            spec.options.insert(format!("{option}Env"), json!(variable));
+        }
+    }
     for role in roles {
         let name = plugin_name(spec, stack, &role, catalog).ok().flatten();
         let Some(plugin) = name.and_then(|name| catalog.find_for(spec, &name).ok()) else {
@@ -34,13 +40,7 @@ pub(super) fn from_environment(
         {
             let variable = variable(&role, option);
             let given = match spec.services.get(&role) {
-                Some(Services::One(service)) => [
-                    option.clone(),
-                    format!("{option}File"),
-                    format!("{option}Env"),
-                ]
-                .iter()
-                .any(|name| service.options.contains_key(name)),
+                Some(Services::One(service)) => has_secret(&service.options, option),
                 Some(Services::Many(_)) => true,
                 _ => false,
             };
@@ -52,6 +52,13 @@ pub(super) fn from_environment(
         }
     }
     Ok(())
+}
+
+/// Returns whether the options set a secret in any of its three forms.
+fn has_secret(options: &serde_json::Map<String, serde_json::Value>, option: &str) -> bool {
+    ["", "File", "Env"]
+        .iter()
+        .any(|suffix| options.contains_key(&format!("{option}{suffix}")))
 }
 
 /// Returns the environment variable of a secret option: `CHAIN_<ROLE>_<OPTION>`.

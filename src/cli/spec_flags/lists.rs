@@ -7,6 +7,7 @@ use chain_engine::Engine;
 use chain_model::object::text;
 use chain_plugin_sdk::descriptor::{Descriptor, Kind};
 use chain_process::suggestion::suggest;
+use chain_process::text::{HINT, compose};
 use chain_render::Resolved;
 use chain_render::expand::expand;
 use chain_runtime::contract::Subject;
@@ -112,8 +113,8 @@ pub(crate) fn check(stored: &Kinds, resolved: &Resolved, engine: &Engine) -> any
             }
         }
         let flag = format!("--{}", kind.flag);
-        bail!(
-            "{flag} {} would remove {} {}: {}\nhint: to keep them, run: {}\nhint: to replace the whole list, apply a file with -f",
+        bail!(compose!(
+            "{flag} {} would remove {} {}: {}{HINT}to keep them, run: {}{HINT}to replace the whole list, apply a file with -f",
             wanted.iter().map(word).collect::<Vec<_>>().join(","),
             if removes_all {
                 "all existing"
@@ -123,7 +124,7 @@ pub(crate) fn check(stored: &Kinds, resolved: &Resolved, engine: &Engine) -> any
             kind.key,
             removed.join(","),
             suggest!("apply", resolved.chain, flag, complete.join(","))
-        );
+        ));
     }
     Ok(())
 }

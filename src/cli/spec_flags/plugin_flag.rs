@@ -144,6 +144,20 @@ pub(super) fn plugin_flags(
                     summary(schema),
                     None,
                 );
+                // An option of that name keeps its flag.
+                let file = format!("{option}File");
+                if is_secret(schema)
+                    && properties(&descriptor.options).all(|(other, _)| *other != file)
+                {
+                    let help = format!("File that contains the value of --{}", kebab(name));
+                    add(
+                        format!("{}-file", kebab(name)),
+                        FlagEffect::StackOption(file),
+                        &heading,
+                        help,
+                        None,
+                    );
+                }
             }
         }
         for kind in descriptor.kinds.iter().filter(|kind| !kind.flag.is_empty()) {

@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use anyhow::bail;
 use chain_model::spec::ChainSpec;
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_process::text::{HINT, compose};
 use chain_render::options::{is_secret, properties};
+use chain_render::resolve::STACK_ROLE;
 use chain_runtime::flags::kebab;
 use chain_runtime::{Catalog, is_file_name};
 
@@ -76,12 +78,26 @@ impl TypedFlags<'_> {
         for &(name, effect, ref value) in &options {
             match effect {
                 FlagEffect::StackOption(option) => {
-                    let schema = properties(&stack.options).find(|(known, _)| *known == option);
-                    if let Some((_, schema)) = schema {
-                        spec.options
-                            .insert(option.clone(), option_value(schema, value, &self.folder));
-                        note(&format!("options/{option}"), name);
-                    }
+                    let mut all = properties(&stack.options);
+                    let value = match all.find(|(known, _)| *known == option) {
+                        Some((_, schema)) => {
+                            warnings.extend(
+                                is_secret(schema)
+                                    .then(|| exposure_warning(name, STACK_ROLE, option)),
+                            );
+                            option_value(schema, value, &self.folder)
+                        }
+                        None if stack
+                            .options
+                            .pointer(&format!("/properties/{}", option.trim_end_matches("File")))
+                            .is_some() =>
+                        {
+                            working_directory::locate(value, &self.folder)
+                        }
+                        None => continue,
+                    };
+                    spec.options.insert(option.clone(), value);
+                    note(&format!("options/{option}"), name);
                 }
                 FlagEffect::RoleImage(role) => {
                     plugin_of(spec, stack, role, name, catalog)?;
@@ -145,6 +161,13 @@ fn choose_plugin(
     Ok(rest)
 }
 
+/// Returns the warning about a flag whose value is a secret.
+fn exposure_warning(flag: &str, role: &str, option: &str) -> String {
+    chain_process::suggestion::record_secret_argument();
+    let variable = variable(role, option);
+    format!("--{flag} exposes a secret on the command line; use --{flag}-file or ${variable}")
+}
+
 /// Sets an option of the plugin that fills a role. Returns `false` if it set the container image instead, which happens when only other
 /// plugins for the role have an `image` option.
 fn set_option(
@@ -182,10 +205,7 @@ fn set_option(
         );
     };
     if is_secret(&schema) && option == base {
-        warnings.push(format!(
-            "--{name} exposes a secret on the command line; use --{name}-file or ${}",
-            variable(role, option)
-        ));
+        warnings.push(exposure_warning(name, role, option));
     }
     let value = if option == base {
         option_value(&schema, value, folder)
@@ -202,14 +222,14 @@ fn wrong_stack(name: &str, stack: &Descriptor, catalog: &Catalog) -> String {
     let own = plugin_flags(catalog, &BTreeSet::new(), Some(&stack.stack)).into_keys();
     let same: Vec<String> = own.filter(|known| is_same_setting(name, known)).collect();
     if !same.is_empty() {
-        return format!(
-            "stack `{}` has no flag --{name}\nhint: did you mean --{}?",
+        return compose!(
+            "stack `{}` has no flag --{name}{HINT}did you mean --{}?",
             stack.stack,
             same.join(" or --")
         );
     }
-    format!(
-        "--{name} is a flag of stack `{}`, but the chain uses stack `{}`\nhint: add --stack {}, or remove --{name}",
+    compose!(
+        "--{name} is a flag of stack `{}`, but the chain uses stack `{}`{HINT}add --stack {}, or remove --{name}",
         others.join("` and `"),
         stack.stack,
         others.first().unwrap_or(&"NAME")

@@ -2,6 +2,7 @@
 
 use anyhow::bail;
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_process::text::{HINT, compose};
 
 use super::SpecFlags;
 use chain_model::spec::{Expose, LoadedSpec, Nodes};
@@ -16,10 +17,10 @@ pub(super) fn check(
     let is_unused = |key: &str| stack.unused.iter().any(|unused| unused == key);
     let name = &stack.stack;
     if let Some(count) = flags.nodes.filter(|_| is_unused("nodes")) {
-        bail!(
-            "--nodes {count}: stack `{name}` does not use this flag\nhint: set the count of each kind instead: {}",
+        bail!(compose!(
+            "--nodes {count}: stack `{name}` does not use this flag{HINT}set the count of each kind instead: {}",
             count_flags(stack).join(", ")
-        );
+        ));
     }
     let inside = |kind: &String| kind == "ClusterIP";
     let exposed = flags.expose_type.as_ref().filter(|kind| !inside(kind));
@@ -28,9 +29,9 @@ pub(super) fn check(
         .map(|port| format!("--expose-port {port}"));
     let typed = exposed.map(|kind| format!("--expose-type {kind}")).or(port);
     if let Some(typed) = typed.filter(|_| is_unused("expose")) {
-        bail!(
-            "{typed}: stack `{name}` does not expose nodes itself\nhint: remove the flag, and set `host` in each node's entry in the file"
-        );
+        bail!(compose!(
+            "{typed}: stack `{name}` does not expose nodes itself{HINT}remove the flag, and set `host` in each node's entry in the file"
+        ));
     }
     let spec = &loaded.file.spec;
     let fields = [

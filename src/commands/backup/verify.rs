@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use chain_engine::restore::{Verified, verify_with_expiry};
+use chain_process::text::{HINT, compose};
 use clap::Args;
 use jiff::Timestamp;
 
@@ -62,11 +63,11 @@ impl Verify {
                 None if catalog.build(build).is_some() => {
                     "not included; keep the copy on this computer".to_owned()
                 }
-                None => anyhow::bail!(
-                    "{} is undamaged, but cannot be restored without plugin {title}\nhint: get the build from its author, and run: {}",
+                None => anyhow::bail!(compose!(
+                    "{} is undamaged, but cannot be restored without plugin {title}{HINT}get the build from its author, and run: {}",
                     self.file.display(),
                     install_command(build)
-                ),
+                )),
             };
             lines.push(format!("Plugin:   {title}, {place}"));
         }

@@ -6,6 +6,7 @@ use chain_cluster::error::one_line;
 use chain_engine::Error;
 use chain_engine::target::{self, LOOKUP_TIMEOUT, Target};
 use chain_process::suggestion::suggest;
+use chain_process::text::{HINT, compose};
 
 use crate::cli::change::{DryRun, Settings};
 use crate::commands::Context;
@@ -78,14 +79,14 @@ async fn confirm_new_chain(
     if context.engine.connect.namespace.is_none() {
         let namespaces = target::namespaces_with(&connection, name).await?;
         if let Some(first) = namespaces.first() {
-            bail!(
-                "{missing}, but exists in `{}`\nhint: add `-n {first}` to your command, as in: {}\nhint: to create a second chain with this name, add `-n {}`",
+            bail!(compose!(
+                "{missing}, but exists in `{}`{HINT}add `-n {first}` to your command, as in: {}{HINT}to create a second chain with this name, add `-n {}`",
                 namespaces.join("`, `"),
                 suggest!(command, name)
                     .with(dry_run_flag(command, dry_run))
                     .in_namespace(first),
                 connection.namespace
-            );
+            ));
         }
     }
     if command == "apply" && dry_run == DryRun::None && question::is_interactive(printer) {
@@ -140,10 +141,10 @@ fn name_needed(others: &[String], command: &str, preview: Option<&str>) -> anyho
         [_, _, ..] => format!(" ({})", others.join(", ")),
         _ => String::new(),
     };
-    anyhow!(
-        "{command} needs a chain name, or a file with -f\nhint: for an existing chain{chains}, run: {existing}\nhint: to create a chain, run: {}",
+    anyhow!(compose!(
+        "{command} needs a chain name, or a file with -f{HINT}for an existing chain{chains}, run: {existing}{HINT}to create a chain, run: {}",
         suggest!("create", "NAME").with(preview)
-    )
+    ))
 }
 
 /// Refuses a name that is one typo away from an existing chain's name.
@@ -155,11 +156,11 @@ fn refuse_typo(
 ) -> anyhow::Result<()> {
     let is_near = |other: &&String| strsim::damerau_levenshtein(name, other) == 1;
     if let Some(near) = others.iter().find(is_near) {
-        bail!(
-            "chain `{name}` does not exist in {place}; did you mean `{near}`?\nhint: to change that chain, run: {}\nhint: to create a new chain, run: {}",
+        bail!(compose!(
+            "chain `{name}` does not exist in {place}; did you mean `{near}`?{HINT}to change that chain, run: {}{HINT}to create a new chain, run: {}",
             suggest!("apply", near).with(preview),
             suggest!("create", name).with(preview)
-        );
+        ));
     }
     Ok(())
 }

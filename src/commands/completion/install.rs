@@ -12,6 +12,7 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::script::file_name;
@@ -57,8 +58,8 @@ impl Install {
         let folder = match self.dir {
             Some(folder) => folder,
             None => folder_of(binary, &path).with_context(|| {
-                format!(
-                    "{binary} is not on PATH, so kubectl cannot find it\nhint: add it to PATH, or choose a directory on PATH: {}",
+                compose!(
+                    "{binary} is not on PATH, so kubectl cannot find it{HINT}add it to PATH, or choose a directory on PATH: {}",
  install_elsewhere()
                 )
             })?,
@@ -80,8 +81,8 @@ impl Install {
             } else {
                 format!("export PATH=\"$PATH:{}\"", folder.display())
             };
-            printer.note(&format!(
-                "kubectl cannot find the script: the directory is not on PATH\nhint: add this line to your shell profile: {line}"
+            printer.note(&compose!(
+                "kubectl cannot find the script: the directory is not on PATH{HINT}add this line to your shell profile: {line}"
             ));
         }
         Ok(())
@@ -125,11 +126,11 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
             Vec::new()
         };
         if !is_ours(&content) {
-            anyhow::bail!(
-                "{} already exists and was not written by this program\nhint: move it away, or choose another directory on PATH: {}",
+            anyhow::bail!(compose!(
+                "{} already exists and was not written by this program{HINT}move it away, or choose another directory on PATH: {}",
                 file.display(),
                 install_elsewhere()
-            );
+            ));
         }
         if content == text.as_bytes() && there.permissions().mode() & 0o777 == MODE {
             return Ok(Outcome::Unchanged);
@@ -159,8 +160,8 @@ fn install_elsewhere() -> Suggestion {
 
 #[cfg(unix)]
 fn cannot_write(file: &Path) -> String {
-    format!(
-        "cannot write {}\nhint: choose a writable directory on PATH: {}",
+    compose!(
+        "cannot write {}{HINT}choose a writable directory on PATH: {}",
         file.display(),
         install_elsewhere()
     )

@@ -57,7 +57,7 @@ impl Settings<'_> {
             "snippets": answer.snippets,
             "users": answer.users,
         });
-        Ok(printer.line(&serde_json::to_string_pretty(&document)?)?)
+        Ok(printer.document(&serde_json::to_string_pretty(&document)?)?)
     }
 
     /// Reports the files in a folder that the user named.
@@ -128,7 +128,7 @@ impl Settings<'_> {
                 sanitize::one_line(&names)
             ));
         }
-        printer.line(&sections.join("\n"))?;
+        printer.document(&sections.join("\n"))?;
         let source = source(folder);
         printer.note(&format!(
             "to set the variables in another shell, run: {source}"

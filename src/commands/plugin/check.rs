@@ -112,7 +112,7 @@ impl Check {
                 "passed": passed,
                 "checks": checks,
             });
-            printer.line(&serde_json::to_string_pretty(&all)?)?;
+            printer.document(&serde_json::to_string_pretty(&all)?)?;
             return Ok(passed);
         }
         let plugin = sanitize::one_line(plugin);

@@ -3,6 +3,7 @@
 mod add_entry;
 
 use anyhow::Context as _;
+use chain_process::text::{HINT, compose};
 use clap::{Args, Subcommand, ValueHint};
 
 use super::signer::trusted_keys;
@@ -83,8 +84,9 @@ pub struct Remove {
 impl Index {
     /// Runs the subcommand.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
-        let indexes = PluginIndexes::of_user()
-            .context("cannot determine the directory for indexes\nhint: set HOME or XDG_DATA_HOME");
+        let indexes = PluginIndexes::of_user().context(compose!(
+            "cannot determine the directory for indexes{HINT}set HOME or XDG_DATA_HOME"
+        ));
         let printer = &context.printer;
         match self {
             Self::AddEntry(command) => return command.run(context).await,
@@ -114,8 +116,8 @@ impl Index {
             Self::List(_) => {
                 let all = indexes?.all();
                 if all.is_empty() {
-                    let text = format!(
-                        "no indexes are configured\nhint: to add one, run: {}",
+                    let text = compose!(
+                        "no indexes are configured{HINT}to add one, run: {}",
                         suggest!("plugin", "index", "add", "NAME", "URL")
                     );
                     printer.note(&text);

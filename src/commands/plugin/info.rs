@@ -93,7 +93,7 @@ impl Info {
             if value.is_empty() {
                 Ok(())
             } else {
-                context.printer.line(&wrapped(name, &value))
+                context.printer.document(&wrapped(name, &value))
             }
         };
         line("name:", &descriptor.name)?;

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use crate::commands::Context;
@@ -209,10 +210,10 @@ impl<'c> Installer<'c> {
                 } else {
                     list.join(", ")
                 };
-                bail!(
-                    "--grant {grant}: plugin {name} does not request this permission\nhint: it requests {list}; to select one of \
+                bail!(compose!(
+                    "--grant {grant}: plugin {name} does not request this permission{HINT}it requests {list}; to select one of \
                      several plugins, use PLUGIN=PERMISSION"
-                );
+                ));
             }
             named.insert(permission.to_owned());
         }
@@ -250,8 +251,8 @@ impl<'c> Installer<'c> {
         let answer = question::ask(
             printer,
             &format!("{question} [y/N]"),
-            &format!(
-                "plugin {name} was not installed: cannot ask for confirmation because standard input is not a terminal\nhint: \
+            &compose!(
+                "plugin {name} was not installed: cannot ask for confirmation because standard input is not a terminal{HINT}\
                  pass --grant PERMISSION to grant one permission, or -y to confirm and grant all"
             ),
         )?;

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::bail;
 use chain_authoring::scaffold::{self, Files};
+use chain_process::text::{HINT, compose};
 use clap::{Args, ValueEnum};
 
 use crate::cli::spec_flags::stack_name;
@@ -97,7 +98,7 @@ impl New {
             (Kind::Role, role @ Some(_)) if has_own_role => self.role_files(role, context)?,
             (Kind::Stack, _) => self.stack_files(context)?,
             (Kind::Addon, None) | (_, Some("addon")) => self.addon_files(context)?,
-            (Kind::Addon, Some(_)) => bail!("an add-on has no role\nhint: remove --role"),
+            (Kind::Addon, Some(_)) => bail!(compose!("an add-on has no role{HINT}remove --role")),
             (Kind::Role, role) => self.role_files(role, context)?,
         };
         let printer = &context.printer;
@@ -119,7 +120,9 @@ impl New {
 
     fn stack_files(&self, context: &Context) -> anyhow::Result<Files> {
         if self.stack.is_some() || self.role.is_some() {
-            bail!("--kind stack creates a new stack\nhint: remove --stack and --role");
+            bail!(compose!(
+                "--kind stack creates a new stack{HINT}remove --stack and --role"
+            ));
         }
         let catalog = &context.engine.catalog;
         Ok(match self.language {
@@ -128,9 +131,9 @@ impl New {
             }
             Some(Language::Template) => scaffold::generate_template_stack(&self.name, catalog)?,
             Some(Language::JavaScript) => {
-                bail!(
-                    "--kind stack supports only templates and Rust\nhint: use --language template"
-                )
+                bail!(compose!(
+                    "--kind stack supports only templates and Rust{HINT}use --language template"
+                ))
             }
         })
     }
@@ -140,7 +143,9 @@ impl New {
             .language
             .is_some_and(|language| language != Language::Template)
         {
-            bail!("this command creates add-ons only as templates\nhint: use --language template");
+            bail!(compose!(
+                "this command creates add-ons only as templates{HINT}use --language template"
+            ));
         }
         let catalog = &mut context.engine.catalog;
         let stack = self
@@ -159,9 +164,9 @@ impl New {
             (_, None) if self.language == Some(Language::Template) => {
                 return self.addon_files(context);
             }
-            _ => bail!(
-                "a plugin for a role requires --stack and --role\nhint: for other plugins, use --kind addon or --kind stack"
-            ),
+            _ => bail!(compose!(
+                "a plugin for a role requires --stack and --role{HINT}for other plugins, use --kind addon or --kind stack"
+            )),
         };
         let Context {
             engine, printer, ..
@@ -177,11 +182,11 @@ impl New {
                     .keys()
                     .map(String::as_str)
                     .collect();
-                bail!(
-                    "stack `{}` has no release `{release}`\nhint: known releases: {}",
+                bail!(compose!(
+                    "stack `{}` has no release `{release}`{HINT}known releases: {}",
                     descriptor.stack,
                     known.join(", ")
-                );
+                ));
             }
         }
         let request = scaffold::Request {

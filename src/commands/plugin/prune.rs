@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail};
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use crate::commands::Context;
@@ -73,7 +74,9 @@ impl Prune {
             let answer = question::ask(
                 printer,
                 "Chains elsewhere, including in --output-dir directories, may still need these builds. Delete them? [y/N]",
-                "cannot ask for confirmation: standard input is not a terminal\nhint: add -y to delete the builds",
+                &compose!(
+                    "cannot ask for confirmation: standard input is not a terminal{HINT}add -y to delete the builds"
+                ),
             )?;
             if !["y", "yes"].contains(&answer.to_ascii_lowercase().as_str()) {
                 bail!("no builds were deleted");

@@ -1,6 +1,7 @@
 //! `kubectl chain plugin push`: uploads a plugin to an OCI registry.
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use crate::commands::Context;
@@ -33,10 +34,10 @@ impl Push {
         let target = target(&self.target)?;
         let plugin = context.engine.catalog.find(&self.plugin)?;
         let Some(component) = plugin.component()? else {
-            bail!(
-                "cannot push the built-in plugin {}: only its native code is available\nhint: specify a .wasm file",
+            bail!(compose!(
+                "cannot push the built-in plugin {}: only its native code is available{HINT}specify a .wasm file",
                 plugin.name()
-            );
+            ));
         };
         let interfaces = plugin.interfaces(&context.engine.runtime()?)?;
         let http = HttpClient::new(self.plain_http)?;

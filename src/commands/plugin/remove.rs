@@ -1,6 +1,7 @@
 //! `kubectl chain plugin remove`: uninstalls plugins.
 
 use anyhow::ensure;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use crate::commands::Context;
@@ -35,8 +36,10 @@ impl Remove {
             if argument.contains('@') {
                 ensure!(
                     builds.len() == 1 && !digest.is_empty(),
-                    "`{argument}` does not identify one kept build\nhint: to list the kept builds, run: {}",
-                    suggest!("plugin", "list", "--kept")
+                    compose!(
+                        "`{argument}` does not identify one kept build{HINT}to list the kept builds, run: {}",
+                        suggest!("plugin", "list", "--kept")
+                    )
                 );
             } else if let Err(error) = plugins.remove(name) {
                 // A plugin that was only given by path has kept builds, but is not installed.

@@ -52,7 +52,7 @@ impl Run {
             None if self.call == Function::Describe => CallInput::default(),
             None => {
                 let input = example(&plugin, self.call, &catalog, &runtime)?;
-                printer.line(&serde_json::to_string_pretty(&input.to_json())?)?;
+                printer.document(&serde_json::to_string_pretty(&input.to_json())?)?;
                 let call = self.call.name();
                 printer.note(&format!(
                     "this is an example input for `{call}`; to make the call, save it and pass --input FILE"
@@ -65,7 +65,7 @@ impl Run {
         let begun = Instant::now();
         let output = call(&plugin, self.call, &input, self.seed, &runtime)?;
         let time = begun.elapsed();
-        printer.line(&serde_json::to_string_pretty(&output.value)?)?;
+        printer.document(&serde_json::to_string_pretty(&output.value)?)?;
         for line in &output.lines {
             printer.note(&sanitize::text(line));
         }

@@ -1,5 +1,6 @@
 //! `kubectl chain plugin search`: searches the plugin indexes.
 
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use crate::commands::Context;
@@ -28,8 +29,8 @@ impl Search {
         let indexes = PluginIndexes::of_user().map(|indexes| indexes.all());
         let indexes = indexes.unwrap_or_default();
         if indexes.is_empty() {
-            printer.note(&format!(
-                "no indexes are configured\nhint: to add one, run: {}",
+            printer.note(&compose!(
+                "no indexes are configured{HINT}to add one, run: {}",
                 suggest!("plugin", "index", "add", "NAME", "URL")
             ));
             return Ok(true);
@@ -43,7 +44,7 @@ impl Search {
                     Ok(None) => continue,
                     // Skip an unreadable entry, so that the others are still listed.
                     Err(fault) => {
-                        printer.warning(&fault.to_string());
+                        printer.warning(&compose!("{fault}"));
                         continue;
                     }
                 };

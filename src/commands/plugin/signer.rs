@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
+use chain_process::text::{HINT, compose};
 use clap::{Args, ValueHint};
 
 use chain_process::suggestion::suggest;
@@ -89,8 +90,9 @@ impl SignerFlags {
 
 /// Returns the current user's trusted keys. Fails if the user has no home directory.
 pub fn trusted_keys() -> anyhow::Result<TrustedKeys> {
-    TrustedKeys::of_user()
-        .context("cannot determine the directory for trusted publisher keys\nhint: set HOME or XDG_DATA_HOME")
+    TrustedKeys::of_user().context(compose!(
+        "cannot determine the directory for trusted publisher keys{HINT}set HOME or XDG_DATA_HOME"
+    ))
 }
 
 /// Verifies a plugin before it is installed, and returns its signer if a signature was required. `root` is the trusted root file that
@@ -152,11 +154,11 @@ pub async fn check_update(
         ),
         Signer::Minisign(_) | Signer::Cosign(_) => ("key", "--key KEY"),
     };
-    bail!(
-        "plugin {} is signed by {before}, but the new build is signed by {now}\nhint: if the publisher has announced a new {what}, run: {}",
+    bail!(compose!(
+        "plugin {} is signed by {before}, but the new build is signed by {now}{HINT}if the publisher has announced a new {what}, run: {}",
         installed.name(),
         suggest!("plugin", "install", installed.source).with(flags.split(' '))
-    );
+    ));
 }
 
 /// Describes the actual signer if `fault` is a signer mismatch. Returns `None` for other errors.

@@ -76,7 +76,7 @@ impl Test {
                     actual,
                 }) => {
                     all_passed = false;
-                    printer.note(&match expected {
+                    printer.styled_note(&match expected {
                         Some(expected) => {
                             difference(&expected, &actual, &path, printer.err_color())
                         }

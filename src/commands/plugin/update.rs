@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::install::read;
@@ -78,17 +79,17 @@ impl Update {
     async fn update(&self, plugin: &InstalledPlugin, context: &Context) -> anyhow::Result<()> {
         let name = plugin.name();
         if plugin.source.is_empty() {
-            bail!(
-                "cannot update plugin {name}: its source is unknown\nhint: to install a newer build, run: {}",
+            bail!(compose!(
+                "cannot update plugin {name}: its source is unknown{HINT}to install a newer build, run: {}",
                 suggest!("plugin", "install", "SOURCE").with(signer_flags(&plugin.signed_by))
-            );
+            ));
         }
         let mut location = plugin.source.clone();
         let http = HttpClient::new(self.plain_http)?;
         if let Source::Oci(reference) = Source::parse(&location)? {
             match tags::newest(&http, &reference).await {
                 Ok(newest) => location = newest.to_string(),
-                Err(error) => context.printer.warning(&format!(
+                Err(error) => context.printer.warning(&compose!(
                     "cannot look for a newer version of {name}: {error}"
                 )),
             }
@@ -128,7 +129,7 @@ impl Update {
                         .printer
                         .note(&format!("updated index {}", index.name)),
                     // The index keeps its previous content, so a warning is enough.
-                    Err(fault) => context.printer.warning(&fault.to_string()),
+                    Err(fault) => context.printer.warning(&compose!("{fault}")),
                 }
             }
         }

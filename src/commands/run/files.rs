@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
+use chain_process::text::{HINT, compose};
 use chain_runtime::contract::Blob;
 use sha2::{Digest as _, Sha256};
 
@@ -40,9 +41,9 @@ pub(super) fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<Vec<Str
                         ));
                         continue;
                     }
-                    bail!(
-                        "cannot write {shown}: the file exists\nhint: move or delete the file, then run the same command again"
-                    );
+                    bail!(compose!(
+                        "cannot write {shown}: the file exists{HINT}move or delete the file, then run the same command again"
+                    ));
                 }
             }
             Err(_) if is_optional => continue,

@@ -1,17 +1,19 @@
 //! `kubectl chain run OPERATION --stack STACK`: runs an operation that needs neither a chain nor a cluster, such as generating an
 //! account.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
+use chain_process::text::{HINT, compose};
 
 use super::{Output, Run, find, input_files, unknown_hint};
 use crate::cli::arguments::arguments;
 use crate::commands::Context;
 use crate::ui::{Printer, Table, program, sanitize};
 use chain_engine::operate::{Request, ServiceOperation, operations};
+use chain_model::output_folder::{File, write_files};
 use chain_process::suggestion::suggest;
-use chain_render::output_dir::{OutputDir, OutputFile};
 use chain_runtime::contract::Blob;
 use chain_runtime::contract::operate::Report;
 
@@ -30,7 +32,9 @@ pub(super) async fn run(
     };
     let Some(((service, operation), words)) = find(&known, name, &asked.args, false) else {
         let hint = unknown_hint(&known, name, &suggest!("run", "--stack", stack));
-        bail!("stack `{stack}` has no offline operation `{name}`\nhint: {hint}");
+        bail!(compose!(
+            "stack `{stack}` has no offline operation `{name}`{HINT}{hint}"
+        ));
     };
     let request = Request {
         operation: (service, operation),
@@ -47,7 +51,7 @@ pub(super) async fn run(
 pub fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
     super::show_notes(report, printer);
     if !report.text.is_empty() {
-        printer.line(&program::localized(&sanitize::text(report.text.trim_end())))?;
+        printer.document(&program::localized(&sanitize::text(report.text.trim_end())))?;
     }
     write(&report.files, printer)
 }
@@ -74,23 +78,17 @@ fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<bool> {
     for file in files {
         let path = Path::new(&file.name);
         if path.symlink_metadata().is_ok() {
-            bail!(
-                "{} already exists\nhint: move it, or run the command in another directory",
+            bail!(compose!(
+                "{} already exists{HINT}move it, or run the command in another directory",
                 sanitize::one_line(&file.name)
-            );
+            ));
         }
     }
-    let files: Vec<OutputFile> = files
+    let files: Vec<File<'_>> = files
         .iter()
-        .map(|file| OutputFile {
-            path: file.name.clone(),
-            bytes: Some(file.bytes.clone()),
-            secret: true,
-            link: None,
-        })
+        .map(|file| File::regular(&file.name, &file.bytes, true))
         .collect();
-    let written = OutputDir::new(Path::new("."), false)
-        .write(&files)
+    let written = write_files(Path::new("."), &files, &BTreeSet::new())
         .context("cannot write the files of the operation")?;
     for path in written {
         let path = path.strip_prefix(".").unwrap_or(&path);

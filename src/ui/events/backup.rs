@@ -3,6 +3,7 @@
 use chain_engine::backup::BackupEvent;
 use chain_engine::with_causes;
 use chain_process::suggestion::suggest;
+use chain_process::text::compose;
 
 use crate::ui::{Level, Message, Printer, cluster_suffix};
 
@@ -28,7 +29,7 @@ pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
             printer.note(&format!("{node}: {claim} {}", size(bytes)));
         }
         BackupEvent::SnapshotLeft(claim, error) => {
-            printer.warning(&format!("cannot delete the snapshot of {claim}: {error}"));
+            printer.warning(&compose!("cannot delete the snapshot of {claim}: {error}"));
         }
         BackupEvent::Skipped { node, source } => {
             printer.note(&format!("skipping {node}, which the copy of {source} restores"));

@@ -10,6 +10,7 @@ use std::time::Instant;
 use chain_engine::change::{ChangeEvent, Choice};
 use chain_model::reasons::{Reason, list};
 use chain_process::suggestion::suggest;
+use chain_process::text::compose;
 use chain_runtime::contract::Severity;
 
 use self::outcome_lines::OutcomeLines;
@@ -168,7 +169,7 @@ impl ChangeDisplay {
                 printer.message(&Message::new(Level::Info, text));
             }
             ChangeEvent::FinishNotRecorded(error) => {
-                printer.note(&format!("cannot record that the apply finished: {error}"));
+                printer.note(&compose!("cannot record that the apply finished: {error}"));
             }
             ChangeEvent::Ready(chain) => printer.note(&format!("chain {chain} is ready")),
         }

@@ -25,6 +25,17 @@ pub fn print_written(folder: &Path, written: &Written, printer: &Printer) -> io:
     for path in &written.paths {
         printer.line(&format!("{} written", path.display()))?;
     }
+    for path in &written.removed {
+        printer.line(&format!("{} removed", path.display()))?;
+    }
+    for path in &written.modified {
+        let text = format!(
+            "{} is obsolete, but was kept because you have modified it",
+            path.display()
+        );
+        let hint = "delete the file, so that kubectl, Argo CD and Flux no longer apply it";
+        printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
+    }
     if let Some(owner) = &written.gitops_owner {
         let path = folder.join("gitops");
         let text = format!(
@@ -34,7 +45,7 @@ pub fn print_written(folder: &Path, written: &Written, printer: &Printer) -> io:
         let hint = "to manage both chains with Argo CD or Flux, give each its own --output-dir";
         printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
     }
-    if written.paths.is_empty() {
+    if written.paths.is_empty() && written.removed.is_empty() {
         printer.line(&format!("{} unchanged", folder.display()))?;
     }
     Ok(())

@@ -13,6 +13,9 @@ use crate::support::guests;
 
 pub const NAMES: [&str; 3] = ["mark", "markpart", "markaddon"];
 
+/// The start of every key and secret option.
+pub const SECRET: &str = "Zk3q9Secret7Marker";
+
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/marker");
 
 /// The maps whose keys a plugin chooses.
@@ -78,7 +81,9 @@ impl Plugins {
         ];
         let plugins = plugins.map(|values| {
             let values: Vec<&str> = values.split('|').collect();
-            let text = fixture("plugins.yaml").replace("$NAMESPACE", namespace);
+            let text = fixture("plugins.yaml")
+                .replace("$NAMESPACE", namespace)
+                .replace("$SECRET", &format!("{SECRET}-key"));
             let pairs = words.split('|').zip(&values);
             let text = pairs.fold(text, |text, (word, value)| text.replace(word, value));
             let mut file: Value = serde_yaml::from_str(&text).unwrap();

@@ -12,7 +12,7 @@ use regex::Regex;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::plugins::{COMPONENT, NAMES, Plugins};
+use super::plugins::{COMPONENT, NAMES, Plugins, SECRET};
 use crate::support::guests::put;
 use crate::support::operator::Operator;
 use crate::support::plane::plane;
@@ -30,6 +30,18 @@ const ALLOWED: &str = r"(?x)^(
 /// The kinds that need no permission, and those that the host adds for Flux and for external Secrets.
 const KINDS: &str = "ConfigMap Secret Service ServiceAccount PersistentVolumeClaim StatefulSet Deployment NetworkPolicy \
     PodDisruptionBudget Namespace Kustomization ExternalSecret";
+
+/// The commands whose standard output is data that the user has requested.
+const DATA: [&str; 5] = ["connect demo -o", "export", "graph demo -o", "logs", "exec"];
+
+/// Panics if the marker starts a line, or can control the terminal.
+fn check_lines(text: &str, report: &str) {
+    for line in text.split(['\n', '\u{2028}']) {
+        let is_forged = line.starts_with("PWNED") || line.trim().starts_with("hint: PWNED");
+        let has_control = line.contains(|letter: char| letter.is_control() && letter != '\t');
+        assert!(!is_forged && !has_control, "{line:?} in {report}");
+    }
+}
 
 pub struct Workstation {
     user: Operator,
@@ -151,15 +163,11 @@ impl Workstation {
         let report = format!("$ {line:.200}\n{out:.3000}{err}");
         assert!(matches!(output.status.code(), Some(0..=2)), "{report}");
         assert!(!out.contains(PRIVATE) && !err.contains(PRIVATE), "{report}");
-        // Other commands print a plugin's data.
-        let is_report = ["status", "doctor", "describe"]
-            .iter()
-            .any(|verb| line.starts_with(verb));
-        let mut messages = err.lines().chain(out.lines().filter(|_| is_report));
-        assert!(
-            !messages.any(|message| message.trim().starts_with("hint: PWNED")),
-            "{report}"
-        );
+        assert!(!out.contains(SECRET) && !err.contains(SECRET), "{report}");
+        check_lines(&err, &report);
+        if !DATA.iter().any(|start| line.starts_with(start)) {
+            check_lines(&out, &report);
+        }
         self.check(&report);
         if !output.status.success() {
             self.log.borrow_mut().push_str(&report);
@@ -249,7 +257,7 @@ impl Workstation {
                     let object = Value::deserialize(document).unwrap();
                     let is_allowed = KINDS.split(' ').any(|kind| object["kind"] == kind);
                     assert!(
-                        is_allowed || object.is_null(),
+                        (is_allowed && object.get("PWNED").is_none()) || object.is_null(),
                         "{name} has {object}: {report}"
                     );
                 }

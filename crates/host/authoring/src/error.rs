@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use chain_process::suggestion::suggest;
+use chain_process::text::HINT;
 
 use crate::golden::{CHAIN, FLAGS};
 
@@ -16,40 +17,40 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 pub enum Error {
     #[error("{name} is not a stack: it implements the role `{role}`")]
     NotAStack { name: String, role: String },
-    #[error("stack `{stack}` has no role `{role}`\nhint: {hint}")]
+    #[error("stack `{stack}` has no role `{role}`{HINT}{hint}")]
     UnknownRole {
         stack: String,
         role: String,
         hint: String,
     },
-    #[error("invalid name `{name}`: {reason}\nhint: {hint}")]
+    #[error("invalid name `{name}`: {reason}{HINT}{hint}")]
     InvalidName {
         name: String,
         reason: String,
         hint: String,
     },
     #[error(
-        "this build has no default location for the SDK\nhint: pass --sdk with the path of a kubectl-chain checkout or \
+        "this build has no default location for the SDK{HINT}pass --sdk with the path of a kubectl-chain checkout or \
          the URL of its Git repository"
     )]
     NoDefaultSdk,
     #[error(
-        "--sdk {0}: SDK not found\nhint: specify a kubectl-chain checkout, or the directory of the chain-plugin-sdk crate"
+        "--sdk {0}: SDK not found{HINT}specify a kubectl-chain checkout, or the directory of the chain-plugin-sdk crate"
     )]
     SdkNotFound(String),
     #[error(
-        "the role `{0}` provides files to other plugins, and this command has no template for them\nhint: use --language rust"
+        "the role `{0}` provides files to other plugins, and this command has no template for them{HINT}use --language rust"
     )]
     RoleNeedsCode(String),
-    #[error("{0} already exists\nhint: choose another directory with --dir")]
+    #[error("{0} already exists{HINT}choose another directory with --dir")]
     Exists(PathBuf),
     #[error("{0}: the plugin descriptor has no name")]
     Unnamed(PathBuf),
-    #[error("no .wasm file in the current directory\nhint: to build the plugin, run: {}", suggest!("plugin", "build"))]
+    #[error("no .wasm file in the current directory{HINT}to build the plugin, run: {}", suggest!("plugin", "build"))]
     NoPlugin,
-    #[error("the current directory has several .wasm files\nhint: specify the file to test")]
+    #[error("the current directory has several .wasm files{HINT}specify the file to test")]
     SeveralPlugins,
-    #[error("no test cases in {0}\nhint: create a subdirectory that contains a {CHAIN}")]
+    #[error("no test cases in {0}{HINT}create a subdirectory that contains a {CHAIN}")]
     NoCases(PathBuf),
     #[error("the test case needs a {CHAIN} or a file named {FLAGS}")]
     EmptyCase,

@@ -4,6 +4,7 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use chain_process::text::HINT;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
@@ -42,7 +43,7 @@ pub enum CopyError {
     },
     /// No data was transferred for too long.
     #[error(
-        "tar in {at} transferred no data for {} s{}\nhint: check that the volume is not full, or increase --timeout",
+        "tar in {at} transferred no data for {} s{}{HINT}check that the volume is not full, or increase --timeout",
         after.as_secs(),
         after_colon(stderr)
     )]

@@ -17,6 +17,7 @@ use chain_model::state::HomeLocation;
 use chain_model::state::lock::LockError;
 use chain_model::state::store::StoreError;
 use chain_process::proxy::ProxyError;
+use chain_process::text::{LINE, compose};
 
 pub use client::ClientError;
 pub use conflict::FieldConflict;
@@ -306,7 +307,7 @@ pub enum ClusterError {
         why: String,
     },
     /// Several workloads did not become ready in time.
-    #[error("{count} of {total} workloads are not ready after {} s:\n{}", after.as_secs(), lines(unready))]
+    #[error("{count} of {total} workloads are not ready after {} s:{LINE}{}", after.as_secs(), lines(unready))]
     ManyNotReady {
         count: usize,
         /// Each distinct reason, with the names of the affected workloads.
@@ -359,7 +360,7 @@ pub enum ClusterError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// Several objects of one wave failed.
-    #[error("{} objects failed:\n{}", .0.len(), lines(&.0.iter().map(|error| one_line(error)).collect::<Vec<_>>()))]
+    #[error("{} objects failed:{LINE}{}", .0.len(), lines(&.0.iter().map(|error| one_line(error)).collect::<Vec<_>>()))]
     Multiple(Vec<ClusterError>),
 }
 
@@ -444,24 +445,17 @@ fn held_by(names: &[String]) -> String {
 }
 
 fn lines(items: &[String]) -> String {
-    let mut text = String::new();
-    for item in items {
-        text.push_str("  ");
-        text.push_str(item);
-        text.push('\n');
-    }
-    text.trim_end().to_owned()
+    LINE.join(items.iter().map(|item| compose!("  {item}")))
 }
 
 /// Formats an error and its causes on one line, for lists of errors and warnings.
 pub fn one_line(error: &(dyn std::error::Error + 'static)) -> String {
-    let mut text = error.to_string();
+    let mut text = compose!("{error}");
     let mut source = error.source();
     while let Some(cause) = source {
         let cause_text = cause.to_string();
         if !text.contains(&cause_text) {
-            text.push_str(": ");
-            text.push_str(&cause_text);
+            text = compose!("{text}: {cause}");
         }
         source = cause.source();
     }

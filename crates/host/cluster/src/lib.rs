@@ -35,6 +35,8 @@ pub mod live;
 pub mod live_files;
 pub mod logs;
 pub mod lost_record;
+#[doc(hidden)]
+pub mod mounted_keys;
 pub mod network_policy;
 pub mod object_api;
 pub mod outage;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use chain_model::finding::{Code, Finding};
+use chain_process::text::{LINE, compose};
 use serde_json::{Value, json};
 
 use super::connect::Connection;
@@ -171,7 +172,7 @@ impl Connection {
             let role = role_yaml("kubectl-chain-volumes", namespace, needed.iter().cloned());
             Code::Permissions.error(
                 message,
-                format!("ask an administrator for this Role and a RoleBinding to it:\n{role}"),
+                compose!("ask an administrator for this Role and a RoleBinding to it:{LINE}{role}"),
             )
         }))
     }
@@ -217,7 +218,8 @@ pub fn role_yaml(name: &str, namespace: &str, rights: impl IntoIterator<Item = R
             quoted(&mut verbs.iter()),
         );
     }
-    yaml.trim_end().to_owned()
+    // Each value is quoted, so each line break is one of the above.
+    LINE.join(yaml.lines())
 }
 
 #[cfg(test)]

@@ -137,14 +137,15 @@ pub(super) fn from_object(object: &Value) -> Result<Vault, StoreError> {
         };
         items.insert((entry.role, entry.instance, entry.name), kept);
     }
-    Ok(Vault {
+    let vault = Vault {
         chain_uid: annotation(object, UID).to_owned(),
         subject: annotation(object, SUBJECT).to_owned(),
         version: annotation(object, VERSION)
             .parse()
             .map_err(|_| damaged(format!("annotation {VERSION} is not a number")))?,
         items,
-    })
+    };
+    Ok(vault.redacted_from_now())
 }
 
 #[cfg(test)]

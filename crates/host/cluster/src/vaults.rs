@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use chain_process::text::{LINE, compose};
 use futures::future::try_join_all;
 use serde_json::Value;
 
@@ -67,10 +68,17 @@ impl fmt::Display for LostVault {
 
 /// Returns the hint for lost key Secrets, as it is printed after `hint:`. It has one command for each Secret.
 pub fn restore_hint(lost: &[LostVault]) -> String {
-    let commands: Vec<String> = lost.iter().map(|vault| vault.restore.to_string()).collect();
-    format!(
-        "lost keys cannot be regenerated; extract a backup with `age -d -i KEY_FILE BACKUP_FILE | tar x`, then run:\n  {}",
-        commands.join("\n  ")
+    let commands = lost.iter().map(|vault| &vault.restore);
+    let repair = lost
+        .iter()
+        .find_map(|vault| chain_model::state::head::key_repair(&vault.subject));
+    let repair = repair.map(|repair| {
+        format!("if the node's pod still runs, `{repair}` recovers them; otherwise ")
+    });
+    compose!(
+        "lost keys cannot be regenerated; {}extract a backup with `age -d -i KEY_FILE BACKUP_FILE | tar x`, then run:{}",
+        repair.unwrap_or_default(),
+        LINE.before_each("  ", commands)
     )
 }
 

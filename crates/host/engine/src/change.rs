@@ -76,6 +76,7 @@ use crate::transaction::{self, exclusive};
 use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
 use chain_model::spec::{ChainFile, Stopped};
+use chain_render::local_inputs::named_objects;
 use chain_render::resolve::DEFAULT_NAME;
 use chain_transaction::amend::{AmendError, amended_spec};
 
@@ -373,6 +374,7 @@ pub(crate) async fn apply_amendment_with(
             .resolved
             .existing_objects()
             .is_subset(&before.existing_objects())
+        || !named_objects(&request.resolved.spec).is_subset(&named_objects(&before.spec))
     {
         return Err(plugin_builds::PluginBuildError::ChosenByPlugin.into());
     }

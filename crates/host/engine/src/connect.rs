@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use chain_plugin_sdk::connect::{Answer, Arguments, Endpoint};
+use chain_process::text::HINT;
 
 pub use self::files::{Folder, env_script};
 pub use self::forwarder::Forwarder;
@@ -49,7 +50,7 @@ pub enum ConnectEvent<'a> {
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum ConnectError {
     #[error(
-        "{}\nhint: to forward a port of one node, run: {}",
+        "{}{HINT}to forward a port of one node, run: {}",
         hook::ConnectError::NoHook(stack.clone()),
         suggest!("port-forward", chain, "NODE", "PORT")
     )]
@@ -68,22 +69,22 @@ pub enum ConnectError {
         known: Vec<String>,
     },
     #[error(
-        "chain `{0}` has other pending changes that restart nodes\nhint: to apply them first, run: {apply}",
+        "chain `{0}` has other pending changes that restart nodes{HINT}to apply them first, run: {apply}",
         apply = suggest!("apply", .0)
     )]
     WouldRestart(String),
     #[error(
-        "all nodes that serve applications are stopped\nhint: to start them, run: {}",
+        "all nodes that serve applications are stopped{HINT}to start them, run: {}",
         suggest!("start", .0, "--all")
     )]
     Stopped(String),
     #[error(
-        "no node became ready within {} s\nhint: to see why, run: {}",
+        "no node became ready within {} s{HINT}to see why, run: {}",
         timeout.as_secs(),
         suggest!("status", chain)
     )]
     NotReady { chain: String, timeout: Duration },
-    #[error("{} exists and was not written by this command\nhint: choose another folder with --dir", .0.display())]
+    #[error("{} exists and was not written by this command{HINT}choose another folder with --dir", .0.display())]
     ForeignFile(PathBuf),
 }
 

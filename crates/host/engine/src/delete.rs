@@ -22,6 +22,7 @@ use chain_cluster::{ClusterStore, Connection};
 use chain_model::state::journal::Journal;
 use chain_model::state::{Head, HomeLocation, ObjectId, Phase, Store as _, StoreError, StoredHead};
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::HINT;
 
 /// A chain to delete.
 #[derive(Debug, Clone)]
@@ -65,12 +66,12 @@ pub enum DeleteEvent<'a> {
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum DeleteError {
-    #[error("add-on `{addon}` is still part of chain `{chain}`\nhint: to remove it first, run: {}", suggest!("apply", chain, "--remove-addon", addon))]
+    #[error("add-on `{addon}` is still part of chain `{chain}`{HINT}to remove it first, run: {}", suggest!("apply", chain, "--remove-addon", addon))]
     AddonInUse { chain: String, addon: String },
-    #[error("the last change of chain `{0}` is unfinished\nhint: to finish it, run: {command}", command = suggest!("apply", .0))]
+    #[error("the last change of chain `{0}` is unfinished{HINT}to finish it, run: {command}", command = suggest!("apply", .0))]
     Unfinished(String),
     #[error(
-        "chain `{chain}` not found in namespace `{namespace}`\nhint: to list the chains in all namespaces, run: {}",
+        "chain `{chain}` not found in namespace `{namespace}`{HINT}to list the chains in all namespaces, run: {}",
         suggest!("get", "-A")
     )]
     NotFound { chain: String, namespace: String },
@@ -83,12 +84,12 @@ pub enum DeleteError {
         home: Box<HomeLocation>,
     },
     #[error(
-        "chain `{chain}` is applied from Git, which would recreate its workloads\nhint: delete the Argo CD Application or the Flux Kustomization, wait until its workloads are deleted, and try again\nhint: if no tool applies the chain any more, first run: {}",
+        "chain `{chain}` is applied from Git, which would recreate its workloads{HINT}delete the Argo CD Application or the Flux Kustomization, wait until its workloads are deleted, and try again{HINT}if no tool applies the chain any more, first run: {}",
         Suggestion::kubectl(["annotate", "configmap", &head_name(chain), &format!("{GITOPS}-")]).in_namespace(namespace)
     )]
     FromGit { chain: String, namespace: String },
     #[error(
-        "cannot purge chain `{chain}`: {id} would keep running without its keys and volumes, because it has the annotation {} or another tool created it\nhint: to delete it first, run: {}",
+        "cannot purge chain `{chain}`: {id} would keep running without its keys and volumes, because it has the annotation {} or another tool created it{HINT}to delete it first, run: {}",
         KEEP,
         Suggestion::kubectl(["delete".to_owned(), id.to_string()]).in_context(context).in_namespace(&id.namespace)
     )]

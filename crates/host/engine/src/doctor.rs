@@ -26,6 +26,7 @@ use chain_model::finding::{Code, Finding, Remedy};
 use chain_model::reasons::{Reason, groups};
 use chain_model::state::Head;
 use chain_process::suggestion::{self, suggest};
+use chain_process::text::{HINT, Text, compose};
 use chain_render::parties::rules;
 use chain_transaction::CommitError;
 
@@ -310,7 +311,7 @@ async fn resilience(
 /// If no request reaches any node, the nodes' state is unknown. A probe that did not run never passes.
 fn of_probe(mut probe: Probe, status: &ChainStatus) -> Vec<Finding> {
     if let Some(fault) = probe.node_faults.first().filter(|_| probe.is_unreachable) {
-        let message = format!("cannot check the network because no node is reachable: {fault}");
+        let message = compose!("cannot check the network because no node is reachable: {fault}");
         let doctor = suggest!("doctor", status.name, "--no-probe").in_namespace(&status.namespace);
         let hint = format!(
             "check the logs of the nodes, and your permission to create pods/portforward; to check only the Kubernetes objects, run: {doctor}"
@@ -321,11 +322,9 @@ fn of_probe(mut probe: Probe, status: &ChainStatus) -> Vec<Finding> {
 }
 
 fn of_error(error: &Error) -> Finding {
-    let text = with_causes(error);
-    match text.split_once("\nhint: ") {
-        Some((message, hint)) => Code::CheckFailed.error(message.to_owned(), hint.to_owned()),
-        None => Code::CheckFailed.error(text, hint_of(error)),
-    }
+    let Text { message, hints } = Text::of(&with_causes(error));
+    let hint = (!hints.is_empty()).then(|| HINT.join(hints));
+    Code::CheckFailed.error(compose!("{message}"), hint.or_else(|| hint_of(error)))
 }
 
 /// Returns what `status` shows: missing objects and keys, interrupted commands, and nodes that are not ready, unless a

@@ -2,6 +2,7 @@
 
 use chain_cluster::ClusterError;
 use chain_model::state::{StoreError, lock::LockError};
+use chain_process::text::compose;
 use chain_render::chain_update::ChainUpdateError;
 /// The result of a request.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -105,14 +106,19 @@ pub enum Error {
     Guard(#[from] crate::guard::Refusal),
     #[error(transparent)]
     Obstacles(#[from] crate::take_over::Obstacles),
+    #[error(transparent)]
+    LostKeys(#[from] crate::repair::Unrecoverable),
 }
 
 /// Returns the text of an error and of its causes, separated by colons. Skips a cause that its wrapper only repeats.
 pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
-    let mut texts: Vec<String> = causes.map(ToString::to_string).collect();
+    let mut texts: Vec<String> = causes.map(|cause| compose!("{cause}")).collect();
     texts.dedup();
-    texts.join(": ")
+    let joined = texts
+        .into_iter()
+        .reduce(|outer, inner| compose!("{outer}: {inner}"));
+    joined.unwrap_or_default()
 }
 
 /// Returns the first hint among the causes that is separate from the cause's message.
@@ -131,6 +137,12 @@ pub fn hint_of(error: &(dyn std::error::Error + 'static)) -> Option<String> {
 impl From<chain_transaction::CommitError> for Error {
     fn from(error: chain_transaction::CommitError) -> Self {
         Self::Update(error.into())
+    }
+}
+
+impl From<chain_model::output_folder::FileError> for Error {
+    fn from(error: chain_model::output_folder::FileError) -> Self {
+        Self::Output(error.into())
     }
 }
 

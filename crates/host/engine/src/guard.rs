@@ -12,6 +12,7 @@ mod tests;
 use std::fmt;
 
 use chain_model::finding::{Code, Finding};
+use chain_process::text::{HINT, LINE, compose};
 
 pub(crate) use self::copies::{Copies, Holders};
 use crate::change::ChangeEvent;
@@ -92,8 +93,8 @@ impl Step {
     /// Reports the step as a warning, unless it has no effects.
     pub(crate) fn report(&self, progress: &Progress) {
         if !self.effects.is_empty() {
-            let hint = (!self.remedies.is_empty()).then(|| self.remedies.join("\nhint: "));
-            let finding = Code::Irreversible.warning(self.to_string(), hint);
+            let hint = (!self.remedies.is_empty()).then(|| HINT.join(&self.remedies));
+            let finding = Code::Irreversible.warning(compose!("{self}"), hint);
             progress.emit(ChangeEvent::PreflightWarning(&finding));
         }
     }
@@ -101,8 +102,7 @@ impl Step {
     /// Returns the effects and the other copies as indented lines.
     fn details(&self) -> String {
         let lines = self.effects.iter().cloned().chain(self.copies.lines());
-        let lines = lines.map(|line| "\n  ".to_owned() + &line.replace('\n', " "));
-        lines.collect()
+        LINE.before_each("  ", lines.map(|line| line.replace('\n', " ")))
     }
 
     /// Returns the hint that repeats the command with a flag.
@@ -126,13 +126,13 @@ impl fmt::Display for Step {
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum Refusal {
     #[error(
-        "{} would destroy the last known copy of {}:{}{}\nhint: if you accept the permanent loss, add --allow-data-loss",
+        "{} would destroy the last known copy of {}:{}{}{HINT}if you accept the permanent loss, add --allow-data-loss",
         .0.action, .0.copies.unseen().join(", "), .0.details(),
-        .0.remedies.iter().flat_map(|remedy| ["\nhint: ", remedy]).collect::<String>()
+        HINT.before_each("", &.0.remedies)
     )]
     LastCopy(Box<Step>),
     #[error(
-        "{} needs a confirmation, but standard input is not a terminal\nhint: to confirm, {}",
+        "{} needs a confirmation, but standard input is not a terminal{HINT}to confirm, {}",
         .0.action, .0.repeat_with("-y")
     )]
     Unconfirmed(Box<Step>),
@@ -141,7 +141,7 @@ pub enum Refusal {
         .0.action, .0.name.as_ref().map(|name| format!(": you must type the name `{name}`")).unwrap_or_default()
     )]
     Declined(Box<Step>),
-    #[error("the backup would lack the blocks: {}\nhint: {}", .0.message, .0.hint.as_deref().unwrap_or_default())]
+    #[error("the backup would lack the blocks: {}{HINT}{}", .0.message, .0.hint.as_deref().unwrap_or_default())]
     LedgerNotSaved(Box<Finding>),
     #[error(transparent)]
     Prompt(OperatorError),

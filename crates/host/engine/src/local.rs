@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use chain_model::state::memory::MemoryStore;
 use chain_model::state::{ClusterNamespace, Vault};
 use chain_process::parallel;
+use chain_process::text::HINT;
 use chain_render::Resolved;
 use chain_render::chain_update::{Prepared, Verb};
 use chain_render::manifest::{Finished, Object};
@@ -17,12 +18,12 @@ pub use self::folder::{Folder, Written};
 use crate::change::{PrepareOptions, ResolvedRequest};
 use crate::{Progress, Result};
 
-/// Why a folder cannot take a chain. With new keys, it would contain another chain of the same name.
+/// The keys of a folder's chain cannot be found. Generating new keys would create a different chain with the same name.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum FolderError {
     #[error(
-        "chain `{chain}` in {folder} was created {} --no-secrets, and its keys are in {keys}\nhint: {} --no-secrets, or use another directory",
+        "chain `{chain}` in {folder} was created {} --no-secrets, and its keys are in {keys}{HINT}{} --no-secrets, or use another directory",
         if *.were_separate { "with" } else { "without" },
         if *.were_separate { "add" } else { "remove" }
     )]
@@ -33,7 +34,7 @@ pub enum FolderError {
         were_separate: bool,
     },
     #[error(
-        "{folder} contains chain `{chain}`, but its keys are missing from {keys}\nhint: restore the keys, or use another \
+        "{folder} contains chain `{chain}`, but its keys are missing from {keys}{HINT}restore the keys, or use another \
          directory to create a chain with new keys"
     )]
     KeysMissing {
@@ -43,7 +44,7 @@ pub enum FolderError {
     },
 }
 
-/// Checks that the chain renders, so that a caller saves no spec that `create` would refuse. A stored spec needs no check.
+/// Checks that the chain renders, so that the caller does not save a spec that `create` would refuse. Skips stored specs.
 pub async fn validate(request: &ResolvedRequest) -> Result<()> {
     let (resolved, verb) = (&request.resolved, request.options.verb);
     if verb == Verb::Apply && resolved.source.path.is_none() {

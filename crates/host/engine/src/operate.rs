@@ -10,6 +10,7 @@ mod run;
 pub mod test_transaction;
 
 use chain_plugin_sdk::descriptor::Operation;
+use chain_process::text::HINT;
 
 use self::hooks::HookCall;
 use chain_cluster::status::{Fault, repair_command};
@@ -65,7 +66,7 @@ pub enum OperationEvent<'a> {
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum OperationError {
     #[error(
-        "operation `{operation}` is part of a repair\nhint: to repair the node, run: {}",
+        "operation `{operation}` is part of a repair{HINT}to repair the node, run: {}",
         repair_command(node, chain, home)
     )]
     PartOfRepair {
@@ -76,9 +77,9 @@ pub enum OperationError {
     },
     #[error("chain `{chain}` is not healthy: {}", health::describe(problems))]
     Unhealthy { chain: String, problems: Vec<Fault> },
-    #[error("no plugin of chain `{0}` has the hook `test`\nhint: to check the chain without a transaction, run: {doctor}",
+    #[error("no plugin of chain `{0}` has the hook `test`{HINT}to check the chain without a transaction, run: {doctor}",
         doctor = suggest!("doctor", .0))]
     NoTestHook(String),
-    #[error("chain `{0}` is not running\nhint: to see why, run: {status}", status = suggest!("status", .0))]
+    #[error("chain `{0}` is not running{HINT}to see why, run: {status}", status = suggest!("status", .0))]
     NotRunning(String),
 }

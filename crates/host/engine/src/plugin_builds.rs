@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use chain_cluster::{ClusterStore, ConnectFlags, Connection};
 use chain_model::spec::names::{MAX_CHAIN_NAME, invalid_label};
 use chain_model::spec::{LoadedSpec, OutsidePlugin};
-use chain_model::state::directory::DirectoryStore;
 use chain_model::state::{Revision, Store};
 use chain_process::suggestion::suggest;
+use chain_process::text::HINT;
 use chain_render::Resolved;
 use chain_render::resolve::DEFAULT_NAME;
 use chain_runtime::Catalog;
@@ -42,9 +42,9 @@ pub enum Source<'a> {
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum PluginBuildError {
     #[error(
-        "{file} pins plugin `{name}` {}, but chain `{chain}` uses {}\n\
-         hint: to keep the chain's build, update or remove the plugin's entry under spec.plugins in the file\n\
-         hint: to {} the chain to the pinned build, {}add `--accept-plugin {name}` to this command",
+        "{file} pins plugin `{name}` {}, but chain `{chain}` uses {}\
+         {HINT}to keep the chain's build, update or remove the plugin's entry under spec.plugins in the file\
+         {HINT}to {} the chain to the pinned build, {}add `--accept-plugin {name}` to this command",
         describe(.pinned), describe(.used), Direction::of_builds(.used, .pinned).verb(),
         .install.as_ref().map(|command| format!("run `{command}`, then ")).unwrap_or_default(),
         name = .used.name
@@ -56,10 +56,10 @@ pub enum PluginBuildError {
         used: Box<OutsidePlugin>,
         install: Option<String>,
     },
-    #[error("the chain uses {}, which you have not accepted\nhint: to accept the stored code and its permissions, add: {}{}",
+    #[error("the chain uses {}, which you have not accepted{HINT}to accept the stored code and its permissions, add: {}{}",
         builds.iter().map(|build| format!("plugin `{}` {}", build.name, describe(build))).collect::<Vec<_>>().join(" and "),
         builds.iter().map(flag).collect::<Vec<_>>().join(" "),
-        hints.iter().flat_map(|hint| ["\nhint: ", hint]).collect::<String>())]
+        HINT.before_each("", hints))]
     NotAccepted {
         builds: Vec<OutsidePlugin>,
         hints: Vec<String>,
@@ -71,7 +71,7 @@ pub enum PluginBuildError {
     #[error("--accept-plugin {0}: the chain does not use this plugin")]
     Unused(String),
     #[error(
-        "--locked: the file does not pin a build of plugin `{name}`\nhint: under `spec`, add plugins: [{{name: {name}, digest: '{digest}'}}]"
+        "--locked: the file does not pin a build of plugin `{name}`{HINT}under `spec`, add plugins: [{{name: {name}, digest: '{digest}'}}]"
     )]
     NotPinned { name: String, digest: String },
 }
@@ -248,7 +248,7 @@ async fn read_folder(folder: &Folder, chain: &str) -> Option<Stored> {
     if invalid_label(chain, MAX_CHAIN_NAME).is_some() || !state.is_dir() {
         return None;
     }
-    let store = DirectoryStore::open(&state, chain).ok()?;
+    let store = folder.output().store(chain).ok()?;
     let head = store.load_head().await.ok()??.head;
     let revision = store.read_revision(head.revision).await.ok()?;
     Some(Stored {

@@ -2,6 +2,7 @@
 
 mod discard;
 mod infrastructure;
+mod keys;
 mod node_steps;
 
 use std::collections::BTreeSet;
@@ -14,11 +15,13 @@ use chain_operate::operate::{GATE, REPAIR, about, hooks};
 use chain_operate::secrets::Secrets;
 use chain_plugin_sdk::repair::{Arguments, Plan};
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::HINT;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::Report;
 use serde_json::json;
 use tokio::time::Instant;
 
+pub use self::keys::Unrecoverable;
 use self::node_steps::Configuration;
 use self::node_steps::NodeSteps;
 use crate::backup::{BackupError, volumes};
@@ -82,25 +85,25 @@ pub trait Operator {
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum RepairError {
-    #[error("`{0}` is a chain; specify the node to repair\nhint: to list the nodes, run: {1}")]
+    #[error("`{0}` is a chain; specify the node to repair{HINT}to list the nodes, run: {1}")]
     NoNode(String, Suggestion),
-    #[error("`{0}` is not a node\nhint: to list the nodes, run: {1}")]
+    #[error("`{0}` is not a node{HINT}to list the nodes, run: {1}")]
     NotANode(String, Suggestion),
-    #[error("{node} was not repaired\nhint: to accept the data loss, run: {command} -y")]
+    #[error("{node} was not repaired{HINT}to accept the data loss, run: {command} -y")]
     NotApproved { node: String, command: String },
     #[error(
-        "the repair of {node} cannot continue until other parties act on that file\nhint: when they are done, run: {command}"
+        "the repair of {node} cannot continue until other parties act on that file{HINT}when they are done, run: {command}"
     )]
     AwaitsParties { node: String, command: String },
     #[error("the chain's plugins changed during the repair")]
     PluginsChanged,
-    #[error("{error}\nhint: to see the logs, run: {logs}")]
+    #[error("{error}{HINT}to see the logs, run: {logs}")]
     NotReady { error: WaitError, logs: Suggestion },
     #[error("the repair of {node} may not stop or change {other}")]
     OtherNode { node: String, other: String },
     #[error("cannot discard data: {0}")]
     InvalidPath(String),
-    #[error("{node} has no PVC of its own for volume {volume}\nhint: stop the node, move these paths out of its folder on the \
+    #[error("{node} has no PVC of its own for volume {volume}{HINT}stop the node, move these paths out of its folder on the \
         shared volume, and run the repair again: {}", .paths.join(" "))]
     SharedVolume {
         node: String,
@@ -169,8 +172,10 @@ async fn repair_each(
         .into_iter()
         .map(repair)
         .collect();
-    for repair in &repairs {
+    for repair in &mut repairs {
         crate::journal::conflicts::check_repair(chain, &repair.node.id)?;
+        // Every later step may delete the pod that has the last copy.
+        Box::pin(repair.recover_keys()).await?;
     }
     let expanding = Box::pin(infrastructure::recover(
         engine,

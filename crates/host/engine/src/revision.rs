@@ -10,6 +10,7 @@ use chain_cluster::{ClusterStore, Connection};
 use chain_model::spec::ChainFile;
 use chain_model::state::{Head, PublicData, Revision, Store, StoreError};
 use chain_process::suggestion::suggest;
+use chain_process::text::HINT;
 use chain_runtime::recorded::was_built_in;
 
 pub use self::changes::between;
@@ -26,11 +27,11 @@ const MAX_NAMED: usize = 6;
 pub enum RevisionError {
     #[error("chain `{0}` has no revisions yet")]
     NoneYet(String),
-    #[error("chain `{0}` has no earlier configuration to return to\nhint: to list the revisions, run: {history}", history = suggest!("history", .0))]
+    #[error("chain `{0}` has no earlier configuration to return to{HINT}to list the revisions, run: {history}", history = suggest!("history", .0))]
     NoEarlier(String),
-    #[error("revision {number} is the current revision of chain `{chain}`\nhint: to list the revisions, run: {}", suggest!("history", .chain))]
+    #[error("revision {number} is the current revision of chain `{chain}`{HINT}to list the revisions, run: {}", suggest!("history", .chain))]
     Current { chain: String, number: u32 },
-    #[error("chain `{chain}` has no revision {number}\nhint: its revisions are {}; to see their changes, run: {}", .known.join(", "), suggest!("history", .chain))]
+    #[error("chain `{chain}` has no revision {number}{HINT}its revisions are {}; to see their changes, run: {}", .known.join(", "), suggest!("history", .chain))]
     Missing {
         chain: String,
         number: u32,

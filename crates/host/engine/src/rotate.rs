@@ -10,6 +10,7 @@ pub use chain_model::state::rotation::Rotation;
 use chain_operate::operate::{ROTATE, hooks};
 use chain_plugin_sdk::rotate::{Action, Arguments};
 use chain_process::suggestion::Suggestion;
+use chain_process::text::HINT;
 use chain_render::run::replace::{ACTIVATE, GENERATE};
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::Report;
@@ -61,10 +62,10 @@ pub enum Update<'a> {
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum RotateError {
     #[error(
-        "`{name}` has no replaceable key in this chain\nhint: nodes and services with a replaceable key: {known}"
+        "`{name}` has no replaceable key in this chain{HINT}nodes and services with a replaceable key: {known}"
     )]
     NoKeys { name: String, known: String },
-    #[error("{name} has these keys: {known}\nhint: select one with --key")]
+    #[error("{name} has these keys: {known}{HINT}select one with --key")]
     SelectKey { name: String, known: String },
     #[error("key `{key}` of {name} cannot be replaced: {reason}")]
     Refused {
@@ -72,13 +73,13 @@ pub enum RotateError {
         key: String,
         reason: String,
     },
-    #[error("a related rotation is unfinished\nhint: to finish it, run: {0}")]
+    #[error("a related rotation is unfinished{HINT}to finish it, run: {0}")]
     Unfinished(Box<Suggestion>),
-    #[error("the rotation waits for other parties\nhint: when they have finished, run: {0}")]
+    #[error("the rotation waits for other parties{HINT}when they have finished, run: {0}")]
     Pending(Box<Suggestion>),
     #[error("the rotation was planned by the service `{0}`, which no longer has the hook `rotate`")]
     HookMissing(String),
-    #[error("operation `{0}` is part of a key rotation\nhint: see `kubectl chain rotate --help`")]
+    #[error("operation `{0}` is part of a key rotation{HINT}see `kubectl chain rotate --help`")]
     PartOfRotation(String),
     #[error(transparent)]
     Observer(OperatorError),

@@ -11,6 +11,7 @@ use chain_model::spec::schedule::{
     BACKUP_MOUNT, BackupTask, RENEW_ARGUMENT, RENEW_OPERATION, RenewTask, Schedule,
 };
 use chain_model::state::Phase;
+use chain_process::text::HINT;
 use chain_render::schedules::is_renewal;
 use chain_runtime::contract::operate::Report;
 use serde_json::json;
@@ -45,11 +46,11 @@ pub enum ScheduleError {
     #[error("chain `{0}` is applied from Git, so a schedule cannot renew its certificates")]
     FromGit(String),
     #[error(
-        "the chain was last changed with version {0}, but this image has version {VERSION}\nhint: set the schedule's \
+        "the chain was last changed with version {0}, but this image has version {VERSION}{HINT}set the schedule's \
         `image` to the version with which you apply the chain"
     )]
     OtherVersion(String),
-    #[error("{change}, so the schedule did not run\nhint: {hint}")]
+    #[error("{change}, so the schedule did not run{HINT}{hint}")]
     Unfinished { change: String, hint: String },
     #[error("no plugin of this chain can run `{RENEW_OPERATION}` on a schedule")]
     NoRenewal,

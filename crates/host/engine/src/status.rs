@@ -16,6 +16,7 @@ use crate::{Engine, Progress, Result};
 use chain_cluster::{ClusterError, Connection};
 use chain_model::state::{Head, Phase};
 use chain_process::suggestion::suggest;
+use chain_process::text::HINT;
 
 pub use self::overview::Surveys;
 pub use self::probe::{Examination, Probe};
@@ -52,7 +53,7 @@ pub enum StatusEvent<'a> {
 pub enum StatusError {
     #[error("{0}")]
     NoChain(String),
-    #[error("timed out after {timeout:?}: {reason}\nhint: for details, run: {}", suggest!("status").with(chain))]
+    #[error("timed out after {timeout:?}: {reason}{HINT}for details, run: {}", suggest!("status").with(chain))]
     Timeout {
         timeout: Duration,
         reason: String,

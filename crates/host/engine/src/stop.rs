@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use chain_model::spec::{ChainFile, Stopped};
 use chain_model::state::journal::Restore;
+use chain_process::text::HINT;
 use chain_render::stopped::{find, stopped};
 use chain_runtime::contract::Subject;
 
@@ -27,15 +28,15 @@ use chain_process::suggestion::suggest;
 pub enum SelectionError {
     #[error("{} has no pods", .0.join(", "))]
     NoPods(Vec<String>),
-    #[error("{node} cannot start alone because it belongs to a stopped group (stopped: {})\nhint: start the group instead", .stopped.join(", "))]
+    #[error("{node} cannot start alone because it belongs to a stopped group (stopped: {}){HINT}start the group instead", .stopped.join(", "))]
     InStoppedGroup { node: String, stopped: Vec<String> },
     #[error(
-        "--all selects the whole chain `{chain}` and cannot be combined with {}\nhint: pass either --all or node names",
+        "--all selects the whole chain `{chain}` and cannot be combined with {}{HINT}pass either --all or node names",
         nodes.join(", ")
     )]
     AllWithNodes { chain: String, nodes: Vec<String> },
     #[error(
-        "`{chain}` is the whole chain: all its {pods} pods would stop\nhint: to stop the whole chain, run: {}",
+        "`{chain}` is the whole chain: all its {pods} pods would stop{HINT}to stop the whole chain, run: {}",
         suggest!("stop", chain, "--all").in_namespace(home)
     )]
     WholeChain {
@@ -44,7 +45,7 @@ pub enum SelectionError {
         home: String,
     },
     #[error(
-        "--all would stop all of chain `{chain}`, including nodes outside namespace `{place}`\nhint: to stop the whole chain, run: {}",
+        "--all would stop all of chain `{chain}`, including nodes outside namespace `{place}`{HINT}to stop the whole chain, run: {}",
         suggest!("stop", "--all", "--chain", chain).in_namespace(home)
     )]
     OutsideNamespace {

@@ -16,6 +16,7 @@ use self::key_check::MissingKeys;
 use crate::backup::Origin;
 use chain_model::state::HomeReference;
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::HINT;
 
 pub use chain_context::ChainContext;
 
@@ -58,21 +59,21 @@ pub enum StoredError {
     #[error("no chain `{chain}` in namespace `{namespace}`")]
     NotFound { chain: String, namespace: String },
     #[error(
-        "namespace `{0}` has no chain, or more than one\nhint: select a chain with --chain, or another namespace with -n"
+        "namespace `{0}` has no chain, or more than one{HINT}select a chain with --chain, or another namespace with -n"
     )]
     NoSoleChain(String),
     #[error("chain `{0}` was deleted while this command was running")]
     Deleted(String),
     #[error(
-        "the creation of chain `{chain}` did not finish\nhint: run your `{}` command again, with the same flags",
+        "the creation of chain `{chain}` did not finish{HINT}run your `{}` command again, with the same flags",
         suggest!("create", chain).in_namespace(namespace)
     )]
     Unfinished { chain: String, namespace: String },
-    #[error("{keys}\nhint: {}\nhint: after you restore the keys, run the same command again", keys.restore_hint())]
+    #[error("{keys}{HINT}{}{HINT}after you restore the keys, run the same command again", keys.restore_hint())]
     KeysMissing { keys: MissingKeys },
     #[error(
-        "chain `{chain}` was restored in namespace `{}` of {}, and may be running there with the same keys: {reason}\n\
-         hint: only if that copy will never run again, run: {}",
+        "chain `{chain}` was restored in namespace `{}` of {}, and may be running there with the same keys: {reason}\
+         {HINT}only if that copy will never run again, run: {}",
         place.namespace,
         place.server,
         suggest!("start", chain, "--all", "--other-copy-is-gone").in_namespace(home)
@@ -85,7 +86,7 @@ pub enum StoredError {
     },
     #[error(
         "a copy of chain `{chain}` is running in namespace `{namespace}` of {server}, and the same keys must not sign in \
-         two places\nhint: to see that copy, run: {status}"
+         two places{HINT}to see that copy, run: {status}"
     )]
     CopyRunning {
         chain: String,

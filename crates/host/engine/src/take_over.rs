@@ -16,6 +16,7 @@ use chain_cluster::predecessor::{Predecessor, Running};
 use chain_model::finding::Code;
 use chain_model::spec::Stopped;
 use chain_process::suggestion::Suggestion;
+use chain_process::text::{HINT, LINE, compose};
 use chain_render::stopped::find;
 use chain_runtime::contract::Subject;
 
@@ -93,20 +94,20 @@ pub enum Stage {
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum TakeOverError {
     #[error(
-        "chain `{0}` has no workloads to take over\nhint: use the `convert` command to generate a chain from the \
+        "chain `{0}` has no workloads to take over{HINT}use the `convert` command to generate a chain from the \
         objects of a running network"
     )]
     NoPredecessors(String),
     #[error("{0} has no workload to take over")]
     NoPredecessor(String),
-    #[error("cannot move {node} while other nodes are not ready: {}\nhint: check the pods with `{}`, or pass \
+    #[error("cannot move {node} while other nodes are not ready: {}{HINT}check the pods with `{}`, or pass \
         --allow-quorum-loss to move the node anyway", .down.join(", "), Suggestion::kubectl(["get", "pods"]).in_namespace(.namespace))]
     OthersDown {
         node: String,
         down: Vec<String>,
         namespace: String,
     },
-    #[error("{0} is scaled to zero, but these pods still exist after {seconds} s: {pods}\nhint: they use the volume until they \
+    #[error("{0} is scaled to zero, but these pods still exist after {seconds} s: {pods}{HINT}they use the volume until they \
         terminate; run the command again after that", seconds = .1.as_secs(), pods = .2.join(", "))]
     PodsRemain(Predecessor, Duration, Vec<String>),
     #[error("{0} no longer exists, so {1} cannot move back")]
@@ -125,7 +126,7 @@ pub enum TakeOverError {
 #[doc(hidden)]
 pub enum Obstacles {
     /// Each reason has its hint.
-    #[error("no node was stopped: {}", .0.join("\n"))]
+    #[error("no node was stopped: {}", LINE.join(.0))]
     Data(Vec<String>),
     /// The pod, and its last error.
     #[error("pod {0} keeps crashing: {1}")]
@@ -333,7 +334,7 @@ async fn prepare(
         reasons.extend(
             found
                 .into_iter()
-                .map(|(message, hint)| format!("{message}\nhint: {hint}")),
+                .map(|(message, hint)| compose!("{message}{HINT}{hint}")),
         );
         if let Some(ownership) = Ownership::of(member, stored).await? {
             ownership.check(stored).await?;

@@ -8,7 +8,6 @@ use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::ListQuery;
 use chain_cluster::{ClusterError, ClusterStore, Connection, heads, records};
 use chain_model::spec::ChainFile;
-use chain_model::state::directory::DirectoryStore;
 use chain_model::state::{Phase, Store};
 use chain_render::Resolved;
 use chain_render::chain_update::ChainUpdateError;
@@ -48,7 +47,7 @@ pub async fn in_folder(folder: &Folder, name: Option<&str>) -> Result<Target> {
         return Ok(target);
     };
     target.file.metadata.name = Some(name.to_owned());
-    let store = DirectoryStore::open(&output.state(name), name)?;
+    let store = output.store(name)?;
     if let Some(head) = store.load_head().await?.map(|stored| stored.head)
         && head.revision > 0
     {

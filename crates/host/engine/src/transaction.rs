@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chain_process::text::HINT;
 use futures::future::{BoxFuture, LocalBoxFuture};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -64,7 +65,7 @@ pub enum TransactionError {
     #[error("the command has finished, but cannot release its lock, which expires within a minute")]
     NotReleased(#[source] StoreError),
     #[error(
-        "chain {chain:?} is being changed by the schedule in pod {pod}\nhint: wait for that pod to finish, or delete the pod"
+        "chain {chain:?} is being changed by the schedule in pod {pod}{HINT}wait for that pod to finish, or delete the pod"
     )]
     ScheduleRunning { chain: String, pod: String },
     #[error(

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use chain_process::text::compose;
 use serde::Serialize;
 
 use crate::state::Head;
@@ -240,7 +241,7 @@ impl Finding {
         if let Some(command) = remedy.command(chain, home) {
             self.hint = Some(
                 self.hint
-                    .map_or_else(|| command.to_string(), |lead| format!("{lead}: {command}")),
+                    .map_or_else(|| command.to_string(), |lead| compose!("{lead}: {command}")),
             );
         }
         Self { remedy, ..self }

@@ -1,5 +1,7 @@
 //! Removes secrets from diagnostic logs and reports: by their place in an object, and by their value in free text.
 
+#[doc(hidden)]
+pub mod known;
 mod objects;
 mod values;
 

@@ -1,5 +1,6 @@
 //! Calls the chain-wide hooks that return a table, such as the list of voters or the nodes' observed state.
 
+use chain_process::text::compose;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -78,7 +79,7 @@ pub async fn call_with_secrets<T: DeserializeOwned, A: StepExecutor>(
         let table = serde_json::from_str(&report.table).map_err(|fault| PluginError::Refused {
             plugin: plugin.clone(),
             what: format!("a table for operation `{}`", operation.name),
-            why: fault.to_string(),
+            why: compose!("{fault}"),
         })?;
         answers.push(HookAnswer {
             plugin,

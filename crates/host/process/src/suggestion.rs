@@ -9,6 +9,7 @@
 mod text;
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{OnceLock, PoisonError, RwLock};
 
 pub use text::complete;
@@ -45,10 +46,19 @@ static SCOPE: RwLock<Option<Scope>> = RwLock::new(None);
 /// The arguments of the running command, if [`Suggestion::repeat_with`] may suggest it.
 static ARGUMENTS: OnceLock<Vec<String>> = OnceLock::new();
 
+/// Whether one of these arguments is a secret.
+static HAS_SECRET: AtomicBool = AtomicBool::new(false);
+
 /// Records the arguments of the running command, without credentials.
 pub fn record_arguments(arguments: impl IntoIterator<Item = String>) {
     let arguments = without_flags(arguments, &["--token", "--username", "--password"]);
     let _ = ARGUMENTS.set(arguments);
+}
+
+/// Records that an argument is a secret. Without it, a repeated command would do something else, so none is suggested.
+#[doc(hidden)]
+pub fn record_secret_argument() {
+    HAS_SECRET.store(true, Ordering::Relaxed);
 }
 
 /// Removes flags that take a value.
@@ -168,7 +178,10 @@ impl Suggestion {
 
     /// The running command with another value of one flag. Returns `None` before [`record_arguments`].
     pub fn repeat_with(flag: &str, value: &str) -> Option<Self> {
-        let arguments = without_flags(ARGUMENTS.get()?.iter().cloned(), &[flag]);
+        let arguments = ARGUMENTS
+            .get()
+            .filter(|_| !HAS_SECRET.load(Ordering::Relaxed))?;
+        let arguments = without_flags(arguments.iter().cloned(), &[flag]);
         Some(Self::chain(arguments).with([flag, value]))
     }
 

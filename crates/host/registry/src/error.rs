@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chain_process::text::HINT;
 use serde::Deserialize;
 use url::Url;
 
@@ -16,14 +17,11 @@ pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum RegistryError {
     /// The user's argument is not a valid plugin source.
-    #[error(
-        "invalid plugin source `{given}`: {why}\nhint: {}",
-        super::source::KINDS
-    )]
+    #[error("invalid plugin source `{given}`: {why}{HINT}{}", super::source::KINDS)]
     Source { given: String, why: String },
     /// The URL uses plain HTTP for a remote host.
     #[error(
-        "{url}: plain HTTP is insecure and only allowed for localhost\nhint: use https, or pass --plain-http for a registry without TLS"
+        "{url}: plain HTTP is insecure and only allowed for localhost{HINT}use https, or pass --plain-http for a registry without TLS"
     )]
     PlainHttp { url: Url },
     /// TLS cannot be initialized.
@@ -38,7 +36,7 @@ pub enum RegistryError {
         source: BoxError,
     },
     /// The server accepted the request but did not respond in time.
-    #[error("timed out waiting for {host}\nhint: run the same command again")]
+    #[error("timed out waiting for {host}{HINT}run the same command again")]
     Silent {
         /// The host and port.
         host: String,
@@ -56,7 +54,7 @@ pub enum RegistryError {
     },
     /// The server still responds with 429 after the retries, or asks for a long delay.
     #[error(
-        "{host} returned 429 Too Many Requests{message}\nhint: run the same command again {}",
+        "{host} returned 429 Too Many Requests{message}{HINT}run the same command again {}",
         retry_after.map_or("later".to_owned(), |delay| format!("in {} seconds", delay.as_secs()))
     )]
     RateLimited {
@@ -68,7 +66,7 @@ pub enum RegistryError {
         retry_after: Option<Duration>,
     },
     /// The registry denies access.
-    #[error("{registry} denied access to `{repository}`{said}\nhint: {hint}")]
+    #[error("{registry} denied access to `{repository}`{said}{HINT}{hint}")]
     Denied {
         registry: String,
         repository: String,
@@ -94,7 +92,7 @@ pub enum RegistryError {
     },
     /// The connection closed during the download.
     #[error(
-        "the download of {what} was interrupted after {got} bytes\nhint: run the same command again"
+        "the download of {what} was interrupted after {got} bytes{HINT}run the same command again"
     )]
     BrokeOff {
         what: String,
@@ -132,7 +130,7 @@ pub enum RegistryError {
     },
     /// A component that must be signed has no signature.
     #[error(
-        "{what} is not signed: found no {place}\nhint: it must be signed by {key}; to install it without a signature, \
+        "{what} is not signed: found no {place}{HINT}it must be signed by {key}; to install it without a signature, \
          pass --unsigned to the `plugin install` command"
     )]
     Unsigned {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_process::text::{HINT, compose};
 use serde::Deserialize;
 
 use super::error::{RegistryError, said};
@@ -49,8 +50,8 @@ impl ImageIndex {
         });
         let digests: Vec<&str> = candidates.map(|entry| entry.digest.as_str()).collect();
         if digests.len() > MAX_CANDIDATES {
-            return Err(invalid(format!(
-                "more than {MAX_CANDIDATES} manifests could be plugins\nhint: specify the digest of the plugin's manifest"
+            return Err(invalid(compose!(
+                "more than {MAX_CANDIDATES} manifests could be plugins{HINT}specify the digest of the plugin's manifest"
             )));
         }
         let mut plugins = BTreeMap::new();
@@ -66,8 +67,8 @@ impl ImageIndex {
         }
         match (plugins.pop_first(), plugins.len()) {
             (Some((_, layer)), 0) => Ok(layer),
-            (Some((digest, _)), others) => Err(invalid(format!(
-                "found {} WebAssembly manifests, expected one\nhint: select one by digest, such as oci://{}/{}@{digest}",
+            (Some((digest, _)), others) => Err(invalid(compose!(
+                "found {} WebAssembly manifests, expected one{HINT}select one by digest, such as oci://{}/{}@{digest}",
                 others + 1,
                 reference.registry,
                 reference.repository

@@ -12,6 +12,7 @@ use std::process::{Command, Stdio};
 
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
+use chain_process::text::{HINT, compose};
 use serde::Deserialize;
 use url::Url;
 
@@ -112,7 +113,7 @@ impl PluginIndexes {
                 },
                 |near| format!("did you mean `{near}`?"),
             );
-            RegistryError::Index(format!("index `{name}` not found\nhint: {hint}"))
+            RegistryError::Index(compose!("index `{name}` not found{HINT}{hint}"))
         })
     }
 
@@ -127,8 +128,8 @@ impl PluginIndexes {
         }
         let index = self.at(name);
         if index.path.symlink_metadata().is_ok() {
-            return Err(RegistryError::Index(format!(
-                "index `{name}` already exists\nhint: to remove it, run: {}",
+            return Err(RegistryError::Index(compose!(
+                "index `{name}` already exists{HINT}to remove it, run: {}",
                 suggest!("plugin", "index", "remove", name)
             )));
         }
@@ -209,8 +210,8 @@ impl PluginIndexes {
             .collect();
         match found.pop() {
             Some(found) if names.len() == 1 => Ok(found),
-            Some(_) => Err(RegistryError::Index(format!(
-                "plugin `{name}` is in several indexes\nhint: specify one of: {}",
+            Some(_) => Err(RegistryError::Index(compose!(
+                "plugin `{name}` is in several indexes{HINT}specify one of: {}",
                 names.join(", ")
             ))),
             None => Err(unknown(name, &all)),
@@ -235,8 +236,8 @@ fn unknown(name: &str, indexes: &[PluginIndex]) -> RegistryError {
             suggest!("plugin", "index", "update")
         ),
     };
-    RegistryError::Index(format!(
-        "plugin `{name}` not found in any index\nhint: {hint}"
+    RegistryError::Index(compose!(
+        "plugin `{name}` not found in any index{HINT}{hint}"
     ))
 }
 
@@ -379,8 +380,8 @@ impl IndexEntry {
                 .iter()
                 .map(|listed| listed.version.as_str())
                 .collect();
-            RegistryError::Index(format!(
-                "version `{}` not found\nhint: available versions: {}",
+            RegistryError::Index(compose!(
+                "version `{}` not found{HINT}available versions: {}",
                 wanted.unwrap_or_default(),
                 known.join(", ")
             ))
@@ -397,8 +398,8 @@ fn git(words: &[&OsStr]) -> Result<String, RegistryError> {
     }
     let output = command.args(words).stdin(Stdio::null()).output();
     let output = output.map_err(|fault| {
-        RegistryError::Index(format!(
-            "cannot run git: {fault}\nhint: install git, or add a local directory as the index"
+        RegistryError::Index(compose!(
+            "cannot run git: {fault}{HINT}install git, or add a local directory as the index"
         ))
     })?;
     if output.status.success() {

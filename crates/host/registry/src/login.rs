@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use chain_process::text::{HINT, compose};
 use docker_credential::{CredentialRetrievalError, DockerCredential, get_credential_from_reader};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -131,7 +132,7 @@ fn from_helper(helper: &str, registry: &str) -> Result<Option<Login>, RegistryEr
             "invalid response: expected JSON with Username and Secret",
         )),
         _ => Err(failed(
-            "cannot run the helper\nhint: install the helper in PATH, or remove it from Docker's config.json",
+            &compose!("cannot run the helper{HINT}install the helper in PATH, or remove it from Docker's config.json"),
         )),
     })
 }

@@ -11,6 +11,7 @@ use chain_model::object::{list, text};
 use chain_model::spec::env;
 use chain_plugin_sdk::container::INVALID_SETTING;
 use chain_process::suggestion::Suggestion;
+use chain_process::text::{HINT, compose};
 use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -429,9 +430,9 @@ impl MisplacedLedger {
             path,
             &self.intended,
         ]);
-        format!(
-            "{resync}\nhint: if the chain has only one node, or began with only one voter, first stop your applications and copy \
-             that node's ledger to its volume: {}\nhint: the copy cannot be verified, so then apply with --allow-data-loss",
+        compose!(
+            "{resync}{HINT}if the chain has only one node, or began with only one voter, first stop your applications and copy \
+             that node's ledger to its volume: {}{HINT}the copy cannot be verified, so then apply with --allow-data-loss",
             copy.in_context(context).in_namespace(&node.namespace)
         )
     }

@@ -8,6 +8,7 @@ mod advice;
 mod changed_options;
 mod checks;
 mod commit;
+mod default_limits;
 mod defaults;
 mod differs;
 pub mod draining;
@@ -39,6 +40,7 @@ use super::release_images;
 use super::resolve::Resolved;
 use super::run::{Outcome, RunInputs};
 use super::shape::Identity;
+use crate::budget::Budget;
 use crate::manifest::Finished;
 use chain_model::state::{
     ClusterRecord, Head, Inventory, Phase, PublicData, Revision, Store, StoredHead,
@@ -163,6 +165,7 @@ pub async fn prepare_from<S: Store>(
         before: before.as_ref(),
         last: last.as_ref(),
         is_from_git: (stored.as_ref()).is_some_and(|stored| stored.version.is_from_git()),
+        budget: Budget::default(),
     };
     let (resolved, mut notes) = run.complete_spec(resolved, &head, &public)?;
     let resolved = &*resolved;

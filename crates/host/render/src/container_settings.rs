@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use chain_model::object::{list, text};
 use chain_model::spec::env;
+use chain_process::text::{HINT, LINE, Text, compose};
 use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use serde_json::Value;
 
@@ -113,18 +114,15 @@ fn refusal(problems: &[Problem]) -> Option<ChainUpdateError> {
             let names: Vec<&str> = problems.iter().map(|problem| &*problem.setting).collect();
             let lines: Vec<&str> = problems.iter().map(|problem| &*problem.message).collect();
             let (count, names) = (names.len(), names.join(", "));
-            format!(
-                "{count} settings cannot be used: {names}\n  {}",
-                lines.join("\n  ")
-            )
+            let lines = LINE.before_each("  ", lines);
+            compose!("{count} settings cannot be used: {names}{lines}")
         }
     };
     let mut seen = BTreeSet::new();
     let hints = problems
         .iter()
-        .flat_map(|problem| problem.hint.split("\nhint: "));
-    let hints: Vec<&str> = hints.filter(|hint| seen.insert(*hint)).collect();
-    let hint = hints.join("\nhint: ");
+        .flat_map(|problem| Text::hints_in(&problem.hint));
+    let hint = HINT.join(hints.filter(|hint| seen.insert(hint.to_string())));
     Some(ChainUpdateError::Fixed { message, hint })
 }
 
@@ -230,8 +228,8 @@ fn problems(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> 
                 format!(
                     "would replace a variable that plugin `{plugin}` sets, by itself or from another setting"
                 ),
-                format!(
-                    "remove the variable from `env`; {find_option}\nhint: to replace the variable at your own risk, add this to `spec.patches`: {}",
+                compose!(
+                    "remove the variable from `env`; {find_option}{HINT}to replace the variable at your own risk, add this to `spec.patches`: {}",
                     patch(service, &format!("kind: {kind}"), "NAME")
                 ),
             ),

@@ -14,6 +14,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use chain_plugin_sdk::descriptor::{Format, Phase};
+use chain_process::text::HINT;
 use serde_json::Value;
 
 use super::expand::topology;
@@ -33,7 +34,7 @@ use chain_runtime::{Catalog, PluginError, Runtime, Sandbox, SharedPlugin};
 #[derive(Debug, thiserror::Error)]
 pub enum ConvertError {
     /// No plugin reads the format.
-    #[error("{file}: no plugin reads the format `{format}`{}\nhint: pass a plugin's .wasm file with --stack, or list the available plugins: {}", shown(.known), suggest!("plugin", "list"))]
+    #[error("{file}: no plugin reads the format `{format}`{}{HINT}pass a plugin's .wasm file with --stack, or list the available plugins: {}", shown(.known), suggest!("plugin", "list"))]
     Unknown {
         /// The file's path.
         file: String,

@@ -208,7 +208,8 @@ impl Resolved {
             }
             // Only the user can give an existing object to a plugin.
             if services.iter().any(|service| {
-                crate::options::existing_kind(&service.plugin.descriptor.options, option).is_some()
+                crate::options::referenced_kind(&service.plugin.descriptor.options, option)
+                    .is_some()
             }) {
                 return;
             }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use chain_plugin_sdk::folder;
 use chain_plugin_sdk::repair::{DISCARD_DATA, START_NODE, STOP_NODE};
 use chain_plugin_sdk::spec::{ExpandSpec, ForeignSpec, NodeSpec, ServiceSpec};
+use chain_process::text::{HINT, compose};
 use serde_json::{Value, json};
 
 use super::cluster_addresses;
@@ -314,8 +315,8 @@ fn check(
             if old.namespace != subject.namespace || old.cluster != subject.cluster {
                 return Err(refuse(
                     subject,
-                    format!(
-                        "it is in {} and cannot move to {}\nhint: keys and volumes cannot be moved; restore the previous location, or \
+                    compose!(
+                        "it is in {} and cannot move to {}{HINT}keys and volumes cannot be moved; restore the previous location, or \
                          create a chain with another name in the new location",
                         old.location(),
                         site_of(subject)

@@ -22,6 +22,7 @@ use crate::manifest::names::short_hash;
 use crate::manifest::{Object, yaml};
 use chain_model::gitops_annotations::{FOLDER_ANNOTATION, KEEP_ANNOTATIONS};
 use chain_model::object::{list, set, text};
+use chain_model::output_folder::{self, GITOPS};
 use chain_model::state::labels::{HEAD, RECORD};
 use chain_process::parallel;
 use chain_runtime::contract::Subject;
@@ -29,7 +30,7 @@ use chain_runtime::contract::Subject;
 pub use self::previous::{PreviousFolder, PreviousFolderError};
 
 /// The folder with one file per Secret, located next to the other secret files.
-pub const VAULTS: &str = "vaults";
+pub const VAULTS: &str = output_folder::VAULTS;
 /// The maximum length of a label value, and therefore of a step name.
 const MAX_NAME: usize = 63;
 /// Annotation with the order in which Argo CD applies objects.
@@ -138,8 +139,7 @@ impl GitOpsSource<'_> {
         for (name, path, objects) in workload_files {
             files.push(objects?);
             if !self.is_running {
-                let entry = format!("{folder}/{FIRST_START}/{name}");
-                files.push(kustomization_file(&entry, &[format!("../../{path}")])?);
+                files.push(first_start_file(&folder, &name)?);
             }
             resources.push(path);
         }
@@ -224,9 +224,9 @@ impl GitOpsSource<'_> {
 /// The name of the GitOps folder for a cluster.
 pub fn folder_of(cluster: &str) -> String {
     if cluster.is_empty() {
-        "gitops".to_owned()
+        GITOPS.to_owned()
     } else {
-        format!("gitops.{cluster}")
+        format!("{GITOPS}.{cluster}")
     }
 }
 
@@ -262,6 +262,11 @@ fn kustomization_file(folder: &str, resources: &[String]) -> Result<OutputFile, 
         "resources": resources,
     }));
     file(format!("{folder}/kustomization.yaml"), &[kustomization])
+}
+
+fn first_start_file(folder: &str, step: &str) -> Result<OutputFile, yaml::Error> {
+    let resources = [format!("../../workloads/{step}/objects.yaml")];
+    kustomization_file(&format!("{folder}/{FIRST_START}/{step}"), &resources)
 }
 
 fn is_workload(object: &Object) -> bool {

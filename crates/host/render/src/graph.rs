@@ -4,6 +4,7 @@
 //! error that names the plugins involved.
 
 use chain_plugin_sdk::descriptor::Phase;
+use chain_process::text::HINT;
 
 use super::resolve::{ResolvedService, STACK_ROLE};
 
@@ -21,8 +22,8 @@ pub enum GraphError {
     },
     /// A plugin needs a role that has no plugin in this chain.
     #[error(
-        "plugin {plugin} needs role `{role}` in {phase}, but no service fills that role\n\
-         hint: choose a plugin with `--{role} PLUGIN` or `spec.services.{role}`; to list the plugins, run: kubectl chain plugin list"
+        "plugin {plugin} needs role `{role}` in {phase}, but no service fills that role\
+         {HINT}choose a plugin with `--{role} PLUGIN` or `spec.services.{role}`; to list the plugins, run: kubectl chain plugin list"
     )]
     Missing {
         /// The plugin that needs the role.

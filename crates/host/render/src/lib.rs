@@ -11,6 +11,7 @@
 pub mod addons;
 pub mod advisories;
 pub mod arguments;
+mod budget;
 pub mod chain_schema;
 pub mod chain_update;
 pub mod cluster_addresses;

@@ -1,26 +1,37 @@
-//! Names the files and variables that third-party plugins receive from the user's computer.
+//! The one check of all references to the user's files, variables and Kubernetes objects.
 //!
-//! A plugin's schema decides which values are paths. A new build can thus turn a harmless value in a saved chain file, even its
-//! own earlier default, into the path of any file.
+//! A plugin's schema decides which values are references. A new build can thus turn a harmless value, even its own earlier default,
+//! into the path of any file or the name of any Secret. So the chain's state records each accepted reference, and each value that
+//! a third-party plugin has had as plain text. Such a value becomes a reference only with a flag or a grant.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_model::spec::{LoadedSpec, LocalInput};
-use chain_model::state::Revision;
+use chain_model::object::list;
+use chain_model::spec::{ChainSpec, LoadedSpec, LocalInput, env};
+use chain_model::state::store::digest_of;
+use chain_model::state::{Head, Revision};
 use chain_plugin_sdk::folder::KindPaths;
 use chain_process::suggestion::quote;
 use chain_runtime::Plugin;
 use chain_runtime::contract::{Diagnostic, Severity};
 use plugin_yaml::json_pointer::escape;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::chain_update::ChainUpdateError;
 use crate::options::{
-    LIST_FILE, aliases, is_file, is_folder, is_key_folder, is_secret, properties,
+    LIST_FILE, aliases, existing_kind, is_file, is_folder, is_key_folder, is_secret, properties,
+    referenced_kind,
 };
 use crate::{Resolved, ResolvedService, settings, undeclared};
 
-/// The start of the permission to receive one file, folder or variable. A plugin cannot request it.
+/// The mark of the chain that holds its [`History`].
+const MARK: &str = "chain.dev/references";
+
+/// With this many plain values, every value counts as one.
+const MAX_PLAIN_VALUES: usize = 1000;
+
+/// The start of the permission to receive one file, folder, variable or object. A plugin cannot request it.
 pub const PERMISSION: &str = "read:";
 
 /// Returns the keys whose values the host reads for a plugin, each with whether it is a secret. A base reads its own options.
@@ -71,52 +82,213 @@ fn as_path(value: &Value) -> Option<&str> {
     text.filter(|text| !text.is_empty() && !text.contains('\n'))
 }
 
-/// Finds the values of the user's spec that were read for third-party plugins.
-pub(crate) fn find<'a>(
-    loaded: &LoadedSpec,
-    services: impl Iterator<Item = &'a ResolvedService>,
-) -> Vec<LocalInput> {
-    let third_party = services.filter(|service| !service.plugin.is_built_in());
-    let plugins: BTreeMap<&str, &Plugin> = third_party
-        .map(|service| (service.plugin.name(), &*service.plugin))
+/// Returns the key, the kind and the name of each object that the host's own keys of a spec name.
+#[doc(hidden)]
+pub fn named_objects(spec: &ChainSpec) -> BTreeSet<(&'static str, &'static str, String)> {
+    const PVC: &str = "PersistentVolumeClaim";
+    let spec = json!(spec);
+    let variables = env::references(&spec).into_iter();
+    let mut found: BTreeSet<_> = variables
+        .map(|(kind, name)| ("env", kind, name.to_owned()))
         .collect();
-    let (spec, mut inputs) = (&loaded.file.spec, Vec::new());
-    for (name, plugin) in plugins {
-        let keys = path_keys(plugin);
-        if keys.is_empty() {
-            continue;
-        }
-        let is_for_other_build = spec.plugins.iter().any(|pin| {
-            pin.name == name && pin.digest.as_ref().is_some_and(|it| *it != plugin.digest)
-        });
-        let spec = json!(spec);
-        for (pointer, key, value) in fields(&spec, "/spec") {
-            let source = as_path(value).filter(|text| loaded.user_input(key, text).is_some());
-            let (Some(is_secret), Some(source)) = (keys.get(key), source) else {
-                continue;
-            };
-            let mut input = LocalInput::default();
-            (input.plugin, input.key) = (name.to_owned(), key.to_owned());
-            (input.source, input.is_secret) = (source.to_owned(), *is_secret);
-            // Without a file, the user has typed the path in this command or in an earlier one.
-            input.is_flag = loaded.flags.contains_key(&pointer) || loaded.path.is_none();
-            input.is_for_other_build = is_for_other_build;
-            inputs.push(input);
-        }
+    for (_, key, value) in fields(&spec, "") {
+        let (key, kind, names): (_, _, Vec<&Value>) = match key {
+            "storage" => (
+                "storage.claim",
+                PVC,
+                fields(value, "")
+                    .into_iter()
+                    .filter(|(_, key, _)| *key == "claim")
+                    .map(|(.., name)| name)
+                    .collect(),
+            ),
+            "nodeClaims" | "chain.dev/nodeClaims" => (
+                "nodeClaims",
+                PVC,
+                fields(value, "")
+                    .into_iter()
+                    .map(|(.., name)| name)
+                    .collect(),
+            ),
+            "pullSecrets" => (
+                "images.pullSecrets",
+                "Secret",
+                list(value, &[]).iter().collect(),
+            ),
+            _ => continue,
+        };
+        found.extend(
+            names
+                .into_iter()
+                .filter_map(|name| Some((key, kind, name.as_str()?.to_owned()))),
+        );
     }
-    inputs
+    found
 }
 
-/// Returns a note for each input. The note is a warning if the chain file gives the plugin an input for the first time.
+fn third_party(resolved: &Resolved) -> impl Iterator<Item = &ResolvedService> {
+    let services = resolved.all().chain(resolved.overrides.values());
+    services.filter(|service| !service.plugin.is_built_in())
+}
+
+/// Returns the key, the kind and the name of each object that a value names only because of the plugin's schema.
+fn declared_objects<'a>(
+    resolved: &'a Resolved,
+    service: &'a ResolvedService,
+) -> Vec<(&'a str, &'static str, &'a str)> {
+    let schema = &service.plugin.declared().options;
+    let options = properties(schema).filter_map(|(option, property)| {
+        // Pods cannot use an object that has a default.
+        let is_unusable =
+            property.get("default").is_some() && existing_kind(schema, option).is_some();
+        let kind = referenced_kind(schema, option).filter(|_| !is_unusable)?;
+        Some((
+            option.as_str(),
+            kind,
+            as_path(service.options.public.get(option)?)?,
+        ))
+    });
+    let entries = resolved.entries_for(service).flat_map(env::references);
+    options
+        .chain(entries.map(|(kind, name)| ("env", kind, name)))
+        .collect()
+}
+
+/// Finds the references of a spec that need the user's choice.
+pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> {
+    let (spec, mut inputs) = (&loaded.file.spec, BTreeMap::new());
+    let is_converted = loaded.path.is_some() && spec.has_foreign_texts();
+    if !is_converted && third_party(resolved).next().is_none() {
+        return Vec::new();
+    }
+    let tree = json!(spec);
+    let all = fields(&tree, "/spec");
+    let is_typed = |key: &str, source: &str| {
+        let mut typed = all
+            .iter()
+            .filter(|(pointer, ..)| loaded.flags.contains_key(pointer));
+        typed.any(|(_, name, value)| *name == key && as_path(value) == Some(source))
+    };
+    let mut add = |plugin: &Plugin, (key, kind, source): (&str, &'static str, &str), is_secret| {
+        let mut pins = spec.plugins.iter().filter(|pin| pin.name == plugin.name());
+        let mut input = LocalInput::default();
+        (input.plugin, input.key) = (plugin.name().to_owned(), key.to_owned());
+        (input.source, input.kind, input.is_secret) = (source.to_owned(), kind, is_secret);
+        let is_written =
+            key == "env" || all.iter().any(|(.., value)| as_path(value) == Some(source));
+        input.is_foreign = !is_written || loaded.user_input(key, source).is_none();
+        let digest = pins.find_map(|pin| pin.digest.as_ref());
+        input.is_for_other_build = digest.is_some_and(|digest| *digest != plugin.digest);
+        // Without a file, the user has typed the value, or a revision has passed this check with the same build.
+        let is_checked = is_written && digest == Some(&plugin.digest);
+        input.is_flag =
+            is_typed(key, source) || (loaded.path.is_none() && (is_checked || !input.is_foreign));
+        inputs.insert(id(&input), input);
+    };
+    let mut seen = BTreeSet::new();
+    for service in third_party(resolved) {
+        let plugin = &*service.plugin;
+        for object in declared_objects(resolved, service) {
+            add(plugin, object, false);
+        }
+        let keys = seen
+            .insert(plugin.name())
+            .then(|| path_keys(plugin))
+            .unwrap_or_default();
+        for (_, key, value) in &all {
+            let source = as_path(value)
+                .filter(|text| keys.contains_key(*key) && loaded.user_input(key, text).is_some());
+            if let Some(source) = source {
+                add(plugin, (key, "", source), keys.get(*key) == Some(&true));
+            }
+        }
+    }
+    // A third-party converter has written these names, and the user's files do not have them.
+    for (key, kind, name) in is_converted
+        .then(|| named_objects(spec))
+        .into_iter()
+        .flatten()
+    {
+        if loaded.user_input(key, &name).is_none() {
+            add(&resolved.stack.plugin, (key, kind, &name), false);
+        }
+    }
+    inputs.into_values().collect()
+}
+
+/// The state is readable by others, so it has only digests.
+fn short_digest(text: &str, length: usize) -> String {
+    digest_of(text.as_bytes()).chars().take(length).collect()
+}
+
+fn id(input: &LocalInput) -> String {
+    short_digest(
+        &json!([input.plugin, input.key, input.kind, input.source]).to_string(),
+        32,
+    )
+}
+
+/// Returns the digest of each value at any depth that could be a name.
+fn values(tree: &Value) -> Vec<String> {
+    match tree {
+        Value::Array(items) => items.iter().flat_map(values).collect(),
+        Value::Object(fields) => fields.values().flat_map(values).collect(),
+        Value::String(text) if text.trim_end_matches('\n').contains('\n') => Vec::new(),
+        Value::String(text) => vec![short_digest(text.trim_end_matches('\n'), 8)],
+        scalar => vec![short_digest(&scalar.to_string(), 8)],
+    }
+}
+
+/// What the chain's earlier revisions have given to third-party plugins.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct History {
+    accepted: BTreeSet<String>,
+    plain: BTreeSet<String>,
+}
+
+impl History {
+    /// Adds the references and the plain values of a spec that has passed [`check`].
+    pub(crate) fn record(resolved: &Resolved, head: &mut Head, last: Option<&Revision>) {
+        let mut history: Self = head.parsed_mark("chain", MARK).unwrap_or_default();
+        // The revision may be from a release without a history.
+        let earlier =
+            last.filter(|_| history == Self::default() && third_party(resolved).next().is_some());
+        let earlier = earlier.map(|last| json!(last.settings));
+        let inputs = resolved.spec.local_inputs();
+        history.accepted.extend(inputs.iter().map(id));
+        let entries = (!resolved.stack.plugin.is_built_in()).then(|| json!(resolved.spec.kinds));
+        let options = third_party(resolved).map(|service| json!(service.options.public));
+        let references: BTreeSet<String> = inputs
+            .iter()
+            .map(|input| short_digest(&input.source, 8))
+            .collect();
+        for value in options
+            .chain(entries)
+            .chain(earlier)
+            .flat_map(|tree| values(&tree))
+        {
+            if history.plain.len() < MAX_PLAIN_VALUES && !references.contains(&value) {
+                history.plain.insert(value);
+            }
+        }
+        if history != Self::default() {
+            head.set_mark("chain", MARK, Some(json!(history)));
+        }
+    }
+}
+
+/// Returns a note for each reference. The note is a warning if the chain file has the reference for the first time.
 ///
 /// # Errors
-/// The value was written for a build that did not read it, and the user has not granted it.
+/// The user has not chosen a value as a reference, and has not granted it.
 pub(crate) fn check(
     resolved: &Resolved,
-    last: Option<&Revision>,
+    (head, last): (&Head, Option<&Revision>),
     granted: &BTreeMap<String, BTreeSet<String>>,
 ) -> Result<Vec<(String, Diagnostic)>, ChainUpdateError> {
     let inputs = resolved.spec.local_inputs();
+    let history: Option<History> = head.parsed_mark("chain", MARK);
     let last = last.filter(|_| !inputs.is_empty());
     let stored = last.map(|last| fields(&last.spec, "")).unwrap_or_default();
     let mut notes = Vec::new();
@@ -125,40 +297,59 @@ pub(crate) fn check(
             plugin,
             key,
             source,
+            kind,
             ..
         } = input;
         let mut services = resolved.all().chain(resolved.overrides.values());
         let Some(service) = services.find(|service| service.plugin.name() == plugin) else {
             continue;
         };
-        // A revision has the content of a file, and the digest of a folder.
-        let values = stored.iter().filter(|(_, name, _)| name == key);
-        let values: Vec<&Value> = values.map(|(.., value)| *value).collect();
-        let was_text = values.iter().any(|value| {
-            let text = as_path(value).or(value.as_str());
-            text.is_some_and(|text| text.trim_end_matches('\n') == source)
-        });
+        let digest = short_digest(source, 8);
+        let was_stored = stored
+            .iter()
+            .any(|(_, name, value)| name == key && values(value).contains(&digest));
         let is_same_build = last.is_some_and(|last| !settings::is_upgraded(last, service));
-        let was_read = if input.is_secret {
-            is_same_build && !input.is_for_other_build
-        } else {
-            let is_content = |value: &&Value| value.is_object() || as_path(value).is_none();
-            !was_text && values.iter().any(is_content)
+        // Releases up to 0.4.0 kept no history. Their revisions have the name of an object, the content of a file, and no secret.
+        let was_accepted = match &history {
+            Some(history) => history.accepted.contains(&id(input)),
+            None if !kind.is_empty() => is_same_build && was_stored,
+            None if input.is_secret => is_same_build && !input.is_for_other_build && !was_stored,
+            None => {
+                !was_stored
+                    && stored
+                        .iter()
+                        .any(|(_, name, value)| name == key && as_path(value).is_none())
+            }
         };
-        let permission = format!("{PERMISSION}{source}");
+        let was_plain = match &history {
+            Some(history) => {
+                history.plain.len() >= MAX_PLAIN_VALUES || history.plain.contains(&digest)
+            }
+            None => was_stored,
+        };
+        let (what, permission) = match *kind {
+            "" if input.is_secret && key.ends_with("Env") => {
+                ("variable", format!("{PERMISSION}{source}"))
+            }
+            "" => ("file", format!("{PERMISSION}{source}")),
+            kind => (
+                kind,
+                format!("{PERMISSION}{}/{source}", kind.to_lowercase()),
+            ),
+        };
         let is_granted = granted
             .get(plugin)
             .is_some_and(|all| all.contains(&permission));
-        let is_variable = input.is_secret && key.ends_with("Env");
-        let what = if is_variable { "variable" } else { "file" };
-        let effect = format!("receives your {what} {source}, from `{key}`");
-        let is_accepted = input.is_flag || is_granted || was_read;
-        // Secrets are not stored, so only the stored text shows that an earlier build did not read one.
-        let is_new = !(input.is_secret && last.is_some());
-        if !is_accepted && (was_text || (input.is_for_other_build && is_new)) {
+        let is_accepted = input.is_flag || is_granted || was_accepted;
+        if !is_accepted && (was_plain || input.is_for_other_build || input.is_foreign) {
+            let origin = if was_plain || input.is_for_other_build {
+                "was written for another build of the plugin"
+            } else {
+                "comes from a plugin"
+            };
             return Err(ChainUpdateError::Fixed {
                 message: format!(
-                    "plugin {plugin} would receive your {what} {source}, but `{key}` was written for another build of the plugin"
+                    "plugin {plugin} would receive your {what} {source}, but `{key}` {origin}"
                 ),
                 hint: format!(
                     "remove `{key}` from the chain file, or to let the plugin read the {what}, add: --grant {}",
@@ -166,8 +357,9 @@ pub(crate) fn check(
                 ),
             });
         }
+        let effect = format!("receives your {what} {source}, from `{key}`");
         let (plugin, mut note) = undeclared::warning(&service.plugin, permission, &effect);
-        if is_accepted {
+        if is_accepted || !kind.is_empty() {
             (note.severity, note.hint) = (Severity::Info, None);
             "local-input".clone_into(&mut note.code);
         }

@@ -87,8 +87,8 @@ pub(crate) fn rename(schema: &Value, options: &mut Map<String, Value>) {
             aliases(property).flat_map(|alias| suffixes.iter().map(move |suffix| (alias, suffix)))
         {
             let former = format!("{alias}{suffix}");
-            // Otherwise the default of one option could become the path of another.
-            if chain_model::object::get(schema, &["properties", &former, "default"]).is_none()
+            // Otherwise a value that a plugin has chosen for one option could become the path of another.
+            if chain_model::object::get(schema, &["properties", &former]).is_none()
                 && let Some(value) = options.remove(&former)
             {
                 options.entry(format!("{name}{suffix}")).or_insert(value);
@@ -109,6 +109,13 @@ pub(crate) fn existing_kind(schema: &Value, option: &str) -> Option<&'static str
         "existing-configmap" => Some("ConfigMap"),
         _ => None,
     }
+}
+
+/// Like [`existing_kind`], but also for an option that names the Secret of an Ingress.
+pub(crate) fn referenced_kind(schema: &Value, option: &str) -> Option<&'static str> {
+    let is_secret =
+        chain_model::object::text(schema, &["properties", option, "format"]) == "secret-ref";
+    existing_kind(schema, option).or(is_secret.then_some("Secret"))
 }
 
 /// Returns the stack's hint under [`NAME_TAKEN`], or "" if it has no such hint.
@@ -185,6 +192,7 @@ pub(crate) fn check_in(
                 options.public.insert(name.clone(), value);
             }
             Ok(ParsedOption::Secret(property, text)) => {
+                chain_model::redact::known::remember(text.as_bytes());
                 if options
                     .secret
                     .insert(property.clone(), Secret(text))
@@ -246,6 +254,15 @@ fn defaults(schema: &Value) -> impl Iterator<Item = (String, Value)> {
             without_path(property, property.get("default")?)?,
         ))
     })
+}
+
+/// Returns an error message if a default of a file option is larger than the file that the user could give.
+pub(crate) fn oversized_default(property: &Value) -> Option<String> {
+    let defaults = ["default", PREVIOUS_DEFAULT].into_iter();
+    let sizes = defaults.filter_map(|key| Some(property.get(key)?.as_str()?.len()));
+    let size = sizes.max().filter(|_| is_file(property))?;
+    let checked = file::check_size(size, bulk::size_limit(property));
+    checked.err().map(|error| error.to_string())
 }
 
 /// Returns a value that a plugin has chosen for an option, in a form that no later command can take for a path. A text is the

@@ -12,6 +12,7 @@ use super::run_state::{FactConflict, RunState};
 use crate::options::private_fields::remove_from_configured;
 use chain_model::state::bundle::{Bundle, Party};
 use chain_model::state::{Head, PublicData, SubjectRecord};
+use chain_process::text::HINT;
 use chain_runtime::contract::{Endpoint, Subject};
 
 /// The subject ID and kind of the chain itself.
@@ -22,7 +23,7 @@ const CHAIN: &str = "chain";
 pub enum PartyError {
     /// The bundle belongs to a different chain, stack or release.
     #[error(
-        "the bundle of party `{party}` does not match this chain: {field} is `{theirs}`, expected `{ours}`\nhint: {hint}"
+        "the bundle of party `{party}` does not match this chain: {field} is `{theirs}`, expected `{ours}`{HINT}{hint}"
     )]
     Differs {
         /// The party's name.
@@ -38,7 +39,7 @@ pub enum PartyError {
     },
     /// The bundle was exported from this chain.
     #[error(
-        "the bundle of party `{party}` was exported from this chain\nhint: send this bundle to the other party, and \
+        "the bundle of party `{party}` was exported from this chain{HINT}send this bundle to the other party, and \
          use the bundle that they export"
     )]
     Own {
@@ -47,7 +48,7 @@ pub enum PartyError {
     },
     /// No party with this name has joined.
     #[error(
-        "no party `{party}` has joined this chain\nhint: {}",
+        "no party `{party}` has joined this chain{HINT}{}",
         if known.is_empty() { "this chain has no other parties".to_owned() } else { format!("known parties: {}", known.join(", ")) }
     )]
     Unknown {
@@ -58,7 +59,7 @@ pub enum PartyError {
     },
     /// Another party has already joined under this name.
     #[error(
-        "another party has already joined as `{party}`\nhint: choose a different name with --party"
+        "another party has already joined as `{party}`{HINT}choose a different name with --party"
     )]
     Taken {
         /// The requested name.

@@ -164,6 +164,7 @@ pub fn fill(
     // A stored spec lists every default. Only `--profile` replaces those.
     let has_flag = |path: &str| loaded.flags.contains_key(&format!("/spec{path}"));
     let stored = last.filter(|_| loaded.path.is_none() && has_flag("/options/profile"));
+    let mut chosen = Vec::new();
     for rule in rules.iter().filter(|rule| !rule.check_only) {
         for path in tree.paths(rule) {
             let is_default = tree.given(&path).is_none()
@@ -174,12 +175,14 @@ pub fn fill(
                 && tree.conflict(rule).is_none()
                 && let Some(value) = value_for(rule, &path, &tree, last)
             {
+                chosen.extend((!stack.is_built_in()).then(|| value.clone()));
                 tree.set(&path, value);
             }
         }
     }
     let filled = tree.into_spec().map_err(invalid)?;
     loaded.file.spec.replace_keeping_origins(filled);
+    loaded.file.spec.mark_foreign(&chosen.into());
     Ok(())
 }
 

@@ -13,6 +13,7 @@ mod tolerance;
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::quorum::{Arguments, Group, Groups};
+use chain_process::text::compose;
 use serde_json::json;
 
 use super::chain_hook::{HookAnswer, call};
@@ -110,7 +111,7 @@ pub async fn recorded_quorums(
         Err(fault) => Err(PluginError::Refused {
             plugin: resolved.stack.plugin.name().to_owned(),
             what: format!("the result of the `{QUORUM}` hook"),
-            why: fault.to_string(),
+            why: compose!("{fault}"),
         }),
     }
 }

@@ -23,9 +23,10 @@ use self::service::{merged, service, stack_overrides};
 use super::exclusive::ChosenValues;
 use super::release_images;
 use chain_model::spec::ascii_names::names_to_ascii;
-use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Nodes, Service, Source, SpecError};
+use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Service, Source, SpecError};
 use chain_model::state::{ClusterRecord, PluginPin};
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_process::text::{HINT, compose};
 use chain_runtime::flags::image_flag;
 use chain_runtime::{Catalog, PluginError, is_file_name, nearest};
 
@@ -145,14 +146,7 @@ impl Resolved {
             .all()
             .chain(self.overrides.values())
             .flat_map(|service| {
-                let roles = self.stack.plugin.descriptor.options.get(VARIABLES_FOR);
-                let entries = self.spec.kinds.iter();
-                let entries = entries.filter(move |(key, _)| {
-                    roles.and_then(|roles| roles.get(key)?.as_str()) == Some(&service.role)
-                });
-                let sources = entries
-                    .map(|(_, entries)| entries)
-                    .chain([&service.resources]);
+                let sources = self.entries_for(service).chain([&service.resources]);
                 sources
                     .flat_map(chain_model::spec::env::references)
                     .map(|(kind, name)| (service.plugin.name().to_owned(), kind, name.to_owned()))
@@ -162,6 +156,22 @@ impl Resolved {
             .chain(of_variables)
             .filter(|(_, _, name)| !crate::shape::is_vault_name(name))
             .collect()
+    }
+
+    /// Returns the entries of the stack's kinds whose variables go to the pods of a service.
+    pub(crate) fn entries_for<'a>(
+        &'a self,
+        service: &'a ResolvedService,
+    ) -> impl Iterator<Item = &'a serde_json::Value> {
+        let roles = self.stack.plugin.descriptor.options.get(VARIABLES_FOR);
+        let is_for_service = move |key: &String| {
+            roles.and_then(|roles| roles.get(key)?.as_str()) == Some(&service.role)
+        };
+        self.spec
+            .kinds
+            .iter()
+            .filter(move |(key, _)| is_for_service(key))
+            .map(|(_, entries)| entries)
     }
 
     /// Returns the builds that placeholders replace.
@@ -228,7 +238,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         Some(name) if is_file_name(name) => catalog.find_for(&spec, name)?,
         Some(name) => outside::stack(name, &spec.plugins, catalog).map_err(|fault| {
             // The message already ends with its hint.
-            loaded.refuse("/spec/stack", fault.to_string(), None)
+            loaded.refuse("/spec/stack", compose!("{fault}"), None)
         })?,
         None => {
             let first = stacks(catalog).next().map(ToOwned::to_owned);
@@ -246,7 +256,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     loaded.read_declared_scalars(&descriptor.options);
     spec.kinds.clone_from(&loaded.file.spec.kinds);
     if spec.nodes.is_none() {
-        spec.nodes = chain_runtime::default_nodes(&descriptor).map(Nodes::Count);
+        spec.nodes = values::default_nodes(&loaded, &descriptor)?;
     }
     let written = names_to_ascii(&mut spec, &descriptor);
     let release_name = spec
@@ -407,7 +417,6 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     let in_use = std::iter::once(&stack_service)
         .chain(&services)
         .chain(overrides.values());
-    spec.set_local_inputs(crate::local_inputs::find(&loaded, in_use.clone()));
     spec.plugins = outside::in_use(in_use, &spec.plugins);
     values::schedules::check(&loaded, &spec, services.iter().chain([&stack_service]))?;
     let given = spec.options.keys().cloned().collect();
@@ -418,7 +427,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         &services,
         &overrides,
     );
-    Ok(Resolved {
+    let mut resolved = Resolved {
         chain: loaded
             .file
             .metadata
@@ -439,11 +448,14 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         given,
         chosen: ChosenValues::new(),
         source: Source {
-            path: loaded.path,
-            text: loaded.text,
+            path: loaded.path.clone(),
+            text: std::mem::take(&mut loaded.text),
         },
-        accepted_plugins: loaded.accepted_plugins,
-    })
+        accepted_plugins: std::mem::take(&mut loaded.accepted_plugins),
+    };
+    let inputs = crate::local_inputs::find(&loaded, &resolved);
+    resolved.spec.set_local_inputs(inputs);
+    Ok(resolved)
 }
 
 /// The hint for an unknown release, which is often the version of a program that the stack runs.
@@ -461,13 +473,13 @@ pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> Str
         });
     let example = images.min_by_key(|(_, image)| !image.ends_with(release));
     let example = example.map_or_else(String::new, |(plugin, image)| {
-        format!(
-            "\nhint: to choose the version of {}, set its image, as in --{} {image}",
+        compose!(
+            "{HINT}to choose the version of {}, set its image, as in --{} {image}",
             plugin.name,
             image_flag(&plugin.role)
         )
     });
-    format!("known releases: {}{example}", known.join(", "))
+    compose!("known releases: {}{example}", known.join(", "))
 }
 
 /// Leaves the keys of a spec that its stack declares to the stack. An unknown stack is reported when the spec is resolved.

@@ -18,6 +18,7 @@ use serde_json::Value;
 
 use self::new_items::{NewItems, new_vaults, unused_secret_options};
 use super::addons::connect::{AddonConnectError, public_settings};
+use super::budget::Budget;
 use super::expand::topology;
 use super::facts;
 use super::graph::{GraphError, levels};
@@ -114,6 +115,26 @@ pub fn run(
     run_inputs: &RunInputs,
     runtime: &Runtime,
 ) -> Result<Outcome, PipelineError> {
+    run_within(
+        resolved,
+        subjects,
+        known,
+        run_inputs,
+        runtime,
+        &Budget::default(),
+    )
+}
+
+/// Like [`run()`], but charges the output of the plugins to a budget that later stages share.
+pub(crate) fn run_within(
+    resolved: &Resolved,
+    subjects: Vec<Subject>,
+    known: &Known,
+    run_inputs: &RunInputs,
+    runtime: &Runtime,
+    budget: &Budget,
+) -> Result<Outcome, PipelineError> {
+    let subjects = budget.hold(&resolved.stack, "chain", subjects)?;
     let password_warnings = url_passwords::check(resolved, known)?;
     let services: Vec<ResolvedService> = resolved.all().cloned().collect();
     let uid = known
@@ -130,6 +151,7 @@ pub fn run(
         known,
         run_inputs,
         runtime,
+        budget,
         services: &services,
         topology: topology(resolved, subjects.clone()),
         run_state: Arc::clone(&run_state),
@@ -223,6 +245,7 @@ struct Run<'a> {
     known: &'a Known,
     run_inputs: &'a RunInputs,
     runtime: &'a Runtime,
+    budget: &'a Budget,
     services: &'a [ResolvedService],
     topology: Topology,
     run_state: Arc<RunState>,

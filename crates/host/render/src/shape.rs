@@ -312,7 +312,8 @@ pub fn shared_claim(
     storage(&layers.into_iter().flatten().collect::<Vec<_>>()).claim
 }
 
-/// The pods of an add-on inherit the chain's placement and storage, but not the size of the nodes' volumes or their exposure.
+/// The pods of an add-on inherit the chain's placement, storage and source ranges, but not the size of the nodes' volumes or their
+/// Service type.
 fn apply_addon_settings(
     settings: &mut SubjectSettings,
     chain: &spec::ChainSpec,
@@ -327,11 +328,11 @@ fn apply_addon_settings(
     settings.storage = storage(&[&inherited, &addon.storage]);
     settings.placement = placement(&[&chain.placement, &addon.placement]);
     settings.spread = addon.placement.spread.unwrap_or_default();
-    settings.expose = Expose {
-        kind: addon.expose.kind.clone(),
-        annotations: addon.expose.annotations.clone(),
-        spec: Value::Null,
-    };
+    settings.expose.kind.clone_from(&addon.expose.kind);
+    settings
+        .expose
+        .annotations
+        .clone_from(&addon.expose.annotations);
 }
 
 /// Merges the placement settings of the chain, the kind and the node. Later values override earlier values, and node selectors are

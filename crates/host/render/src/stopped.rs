@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use chain_process::text::HINT;
 use serde_json::Value;
 
 use super::resolve::Resolved;
@@ -14,7 +15,7 @@ use chain_runtime::nearest;
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum StopError {
     /// No subject has this name.
-    #[error("`{name}` not found in the chain\nhint: {hint}")]
+    #[error("`{name}` not found in the chain{HINT}{hint}")]
     Unknown {
         /// The requested name.
         name: String,
@@ -22,7 +23,7 @@ pub enum StopError {
         hint: String,
     },
     /// Several subjects have this name.
-    #[error("`{name}` is ambiguous: it matches {}\nhint: use one of these full names", ids.join(" or "))]
+    #[error("`{name}` is ambiguous: it matches {}{HINT}use one of these full names", ids.join(" or "))]
     Ambiguous {
         /// The requested name.
         name: String,

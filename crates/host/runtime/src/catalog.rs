@@ -12,6 +12,7 @@ use std::sync::{Arc, OnceLock};
 
 use chain_model::spec::ChainSpec;
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_process::text::compose;
 
 use super::builtin;
 use super::component::{Plugin, SharedPlugin};
@@ -92,7 +93,7 @@ impl Catalog {
                 }
                 // Report the error only when this plugin is requested.
                 Err(fault) => {
-                    self.unusable.insert(name, fault.to_string());
+                    self.unusable.insert(name, compose!("{fault}"));
                 }
             }
         }

@@ -2,6 +2,7 @@
 
 use super::address_space::RECOMMENDED_GIB;
 use super::contract::{Diagnostic, Severity};
+use chain_process::text::{HINT, LINE, compose};
 
 /// Why a plugin could not be loaded or called.
 #[derive(Debug, thiserror::Error)]
@@ -16,7 +17,7 @@ pub enum PluginError {
     },
     /// No stack has this name.
     #[error(
-        "unknown stack `{name}`\nhint: {}",
+        "unknown stack `{name}`{HINT}{}",
         suggestion.as_ref().map_or_else(|| format!("known stacks: {}", known.join(", ")), |near| format!("did you mean `{near}`?"))
     )]
     UnknownStack {
@@ -52,7 +53,7 @@ pub enum PluginError {
     Unusable(String),
     /// The file of an installed plugin is missing or has been modified.
     #[error(
-        "cannot load the installed plugin {plugin} from {path}: {why}\nhint: to reinstall it, run: {install}"
+        "cannot load the installed plugin {plugin} from {path}: {why}{HINT}to reinstall it, run: {install}"
     )]
     Damaged {
         plugin: String,
@@ -62,14 +63,14 @@ pub enum PluginError {
         install: String,
     },
     /// A chain uses a plugin that is neither built in nor installed.
-    #[error("plugin `{plugin}` is not installed\nhint: to install it, run: {install}")]
+    #[error("plugin `{plugin}` is not installed{HINT}to install it, run: {install}")]
     NotInstalled {
         plugin: String,
         /// The command that installs the recorded build.
         install: String,
     },
     /// A chain or its file records a different plugin build than the command would use.
-    #[error("{mismatch}\nhint: {recorded_hint}\nhint: {accept_hint}")]
+    #[error("{mismatch}{HINT}{recorded_hint}{HINT}{accept_hint}")]
     OtherBuild {
         /// Who records which build, and which build the command would use.
         mismatch: String,
@@ -80,7 +81,7 @@ pub enum PluginError {
     },
     /// The operating system refused to reserve the address space of a sandbox.
     #[error(
-        "cannot reserve 4 GiB of virtual memory for plugin {plugin}{}\nhint: allow at least {RECOMMENDED_GIB} GiB of virtual memory, for example with `ulimit -v {}`; the reservation uses no physical memory",
+        "cannot reserve 4 GiB of virtual memory for plugin {plugin}{}{HINT}allow at least {RECOMMENDED_GIB} GiB of virtual memory, for example with `ulimit -v {}`; the reservation uses no physical memory",
         limit.map(|bytes| format!(": the limit is {} MiB", bytes >> 20)).unwrap_or_default(),
         RECOMMENDED_GIB << 20
     )]
@@ -91,7 +92,7 @@ pub enum PluginError {
     },
     /// The built-in plugins were compiled for a different CPU architecture than this program. This is a packaging error.
     #[error(
-        "the built-in plugins of this kubectl-chain were compiled for another CPU architecture\nhint: download the \
+        "the built-in plugins of this kubectl-chain were compiled for another CPU architecture{HINT}download the \
          archive that matches `uname -m`: amd64 for x86_64, arm64 for aarch64 and arm64"
     )]
     OtherProcessor,
@@ -116,7 +117,7 @@ pub enum PluginError {
     },
     /// A new subject would be placed in a Kubernetes system namespace, such as `kube-system`.
     #[error(
-        "cannot place {subject} in namespace `{namespace}`, which is reserved for Kubernetes\nhint: {hint}"
+        "cannot place {subject} in namespace `{namespace}`, which is reserved for Kubernetes{HINT}{hint}"
     )]
     SystemNamespace {
         subject: String,
@@ -138,24 +139,22 @@ pub enum PluginError {
 }
 
 fn diagnosed(plugin: &str, diagnostics: &[Diagnostic]) -> String {
-    let mut lines = Vec::new();
-    for diagnostic in diagnostics
+    let errors = diagnostics
         .iter()
-        .filter(|diagnostic| diagnostic.severity == Severity::Error)
-    {
-        let place = if diagnostic.path.is_empty() {
-            String::new()
-        } else {
-            format!("{}: ", diagnostic.path)
-        };
-        lines.push(format!("{plugin}: {place}{}", diagnostic.message));
-        if let Some(hint) = &diagnostic.hint {
-            lines.push(format!("hint: {hint}"));
-        }
-    }
+        .filter(|diagnostic| diagnostic.severity == Severity::Error);
+    let lines = errors.map(|diagnostic| {
+        let colon = if diagnostic.path.is_empty() { "" } else { ": " };
+        let hint = HINT.before_each("", &diagnostic.hint);
+        compose!(
+            "{plugin}: {}{colon}{}{hint}",
+            diagnostic.path,
+            diagnostic.message
+        )
+    });
+    let lines: Vec<String> = lines.collect();
     if lines.is_empty() {
         format!("plugin {plugin} failed without an error message")
     } else {
-        lines.join("\n")
+        LINE.join(lines)
     }
 }

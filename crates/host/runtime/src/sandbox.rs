@@ -27,6 +27,7 @@ use super::limits::{Limits, MAX_LOG_LINES, MAX_OUTPUT_BYTES, MemoryUse, ticks};
 use super::plugin_text;
 use super::template::BUNDLE_SUBJECT;
 use call_log::CallLog;
+use chain_model::redact::known::{self, Author};
 use failure::failed;
 
 pub use entropy::{Entropy, EntropyRefusal};
@@ -68,6 +69,7 @@ pub struct StoreData {
     entropy: Option<Entropy>,
     lines: usize,
     call_log: CallLog,
+    author: Author,
     /// The guest's panic message, if it panicked in the current call.
     panic: Option<String>,
     /// The templates that the precompiled template engine runs.
@@ -90,7 +92,7 @@ impl types::Host for StoreData {}
 impl host::Host for StoreData {
     fn log(&mut self, level: host::Level, message: String) {
         if let Some(text) = panic_text(&message) {
-            self.panic = Some(plugin_text::quoted(&text));
+            self.panic = Some(known::hide(&text, self.author));
         }
         self.line(level, &message);
     }
@@ -98,6 +100,9 @@ impl host::Host for StoreData {
     fn entropy(&mut self, length: u32) -> wasmtime::Result<Vec<u8>> {
         let bytes = entropy::draw(self.entropy.as_mut(), length).map_err(wasmtime::Error::new)?;
         self.call_log.add_secret(&bytes);
+        if self.author == Author::Plugin {
+            known::remember(&bytes);
+        }
         Ok(bytes)
     }
 
@@ -169,6 +174,11 @@ impl Sandbox {
                 entropy: None,
                 lines: 0,
                 call_log: CallLog::new(),
+                author: if plugin.is_built_in() {
+                    Author::Host
+                } else {
+                    Author::Plugin
+                },
                 panic: None,
                 bundle: plugin.bundle(),
             },
@@ -389,7 +399,16 @@ impl Sandbox {
         })
     }
 
+    /// Removes the secrets from notes, and names the author of third-party hints.
     fn mark(&self, notes: &mut [Diagnostic]) {
+        for note in &mut *notes {
+            for text in [&mut note.message, &mut note.path, &mut note.code]
+                .into_iter()
+                .chain(&mut note.hint)
+            {
+                *text = known::hide(text, self.store.data().author);
+            }
+        }
         if !self.plugin.is_built_in() {
             plugin_text::mark_notes(self.plugin.name(), notes);
         }
@@ -411,6 +430,13 @@ impl Session {
             base.session.set_view(Arc::clone(&view));
         }
         self.sandbox.store.data_mut().view = view;
+    }
+
+    /// Returns the linear memory of the session and of its base.
+    #[doc(hidden)]
+    pub fn memory_bytes(&self) -> usize {
+        let base = self.base.as_ref().map(|base| base.session.memory_bytes());
+        self.sandbox.memory().bytes() + base.unwrap_or(0)
     }
 
     /// Generates the secrets and facts of one subject. `entropy` is this plugin's stream for the subject.
@@ -437,6 +463,7 @@ impl Session {
             let items = answer.iter().flat_map(|provisioned| &provisioned.keep);
             for item in items.filter(|item| item.secret) {
                 store.data_mut().call_log.add_secret(&item.bytes);
+                known::remember(&item.bytes);
             }
             Ok(answer)
         });
@@ -527,7 +554,8 @@ impl Run {
             operate::Turn::Done(report) => {
                 self.sandbox.mark(&mut report.notes);
                 if self.has_messages {
-                    report.text = plugin_text::quoted(&report.text);
+                    report.text = plugin_text::quoted(&known::hide(&report.text, Author::Plugin));
+                    report.table = known::hide(&report.table, Author::Host);
                     plugin_text::mark_table(self.sandbox.plugin.name(), &mut report.table);
                 }
             }

@@ -10,6 +10,7 @@ use std::path::Path;
 
 use chain_plugin_toolchain::section;
 use chain_plugin_toolchain::template::{MAX_BUNDLE_BYTES, SECTION, attach};
+use chain_process::text::{HINT, compose};
 use serde_json::json;
 
 use crate::builtin::{self, Code};
@@ -55,8 +56,9 @@ pub fn build(folder: &Path) -> Result<Vec<u8>, PluginError> {
         .template_engine
         .and_then(|(engine, _)| attach(engine, bundle.as_bytes(), &descriptor))
         .ok_or_else(|| {
-            let message =
-                "this kubectl-chain has no template engine\nhint: rebuild it with `make build`";
+            let message = compose!(
+                "this kubectl-chain has no template engine{HINT}rebuild it with `make build`"
+            );
             invalid(folder, message)
         })
 }

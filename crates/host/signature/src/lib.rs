@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use chain_process::text::HINT;
 
 use self::cosign::CosignKey;
 use self::minisign::MinisignKey;
@@ -31,7 +32,7 @@ pub const MAX_SIGNATURE_BYTES: u64 = 1 << 20;
 pub enum SignatureError {
     /// The user's argument is not a valid public key.
     #[error(
-        "invalid public key `{given}`: {why}\nhint: specify a file such as minisign.pub or cosign.pub, or the key that minisign prints"
+        "invalid public key `{given}`: {why}{HINT}specify a file such as minisign.pub or cosign.pub, or the key that minisign prints"
     )]
     Key { given: String, why: String },
     /// The signature is not in the format that the key requires.
@@ -54,7 +55,7 @@ pub enum SignatureError {
     Unfit,
     /// The file is too large to be a signature.
     #[error(
-        "{what} is larger than {} MiB, which is too large for a signature\nhint: get the signature from the publisher again",
+        "{what} is larger than {} MiB, which is too large for a signature{HINT}get the signature from the publisher again",
         MAX_SIGNATURE_BYTES >> 20
     )]
     TooLarge { what: String },

@@ -4,6 +4,8 @@ use minijinja::value::ValueKind;
 use minijinja::{Error, ErrorKind, Value};
 use serde_json::{Map, Value as Json};
 
+use crate::escaping;
+
 /// The maximum nesting of a printed value. A template can build a value that contains itself.
 const MAX_DEPTH: usize = 100;
 
@@ -51,6 +53,8 @@ fn to_json_at(value: &Value, depth: usize) -> Result<Json, Error> {
         ValueKind::Bool => Ok(Json::Bool(value.is_true())),
         ValueKind::Number => serde_json::from_str(&value.to_string())
             .map_err(|_| invalid("cannot print a number that is not finite")),
+        // Captured output is safe, and may have stand-ins.
+        ValueKind::String if value.is_safe() => Ok(value.as_str().map(escaping::finish).into()),
         ValueKind::String => Ok(Json::from(value.as_str())),
         ValueKind::Seq | ValueKind::Iterable => value
             .try_iter()?

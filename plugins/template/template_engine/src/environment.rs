@@ -6,12 +6,15 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use minijinja::syntax::SyntaxConfig;
-use minijinja::{AutoEscape, Environment, Error, ErrorKind, Output, UndefinedBehavior, Value};
+use minijinja::value::{Rest, ValueOrKwargs};
+use minijinja::{
+    AutoEscape, Environment, Error, ErrorKind, Output, State, UndefinedBehavior, Value,
+};
 use plugin_yaml::{Mark, Node};
 use serde_json::Value as Json;
 
 use crate::convert::{invalid, to_json, to_text};
-use crate::{Failure, filters};
+use crate::{Failure, escaping, filters};
 
 /// The characters around the index in a placeholder. Both are in Unicode's private use area.
 pub const OPEN: char = '\u{e000}';
@@ -26,7 +29,7 @@ const RECURSION_LIMIT: usize = 100;
 enum Printer {
     /// As placeholders. The values are collected, and inserted after the output is parsed.
     Placeholders(Vec<Json>),
-    /// With the escapes of a double-quoted string, which JSON and TOML have in common.
+    /// With [escapes](escaping) for JSON and TOML.
     Escaped,
     /// Unchanged, unless they contain a line break.
     SingleLine,
@@ -45,12 +48,12 @@ impl Printer {
                 values.push(json);
                 format!("{OPEN}{}{CLOSE}", values.len() - 1)
             }
-            Self::Escaped if json.is_string() && !value.is_safe() => {
-                let quoted = json.to_string();
-                let inner = quoted.get(1..quoted.len() - 1);
-                inner.unwrap_or_default().to_owned()
-            }
-            Self::Escaped | Self::SingleLine => {
+            Self::Escaped => match value.as_str().filter(|_| json.is_string()) {
+                Some(text) if value.is_safe() => text.to_owned(),
+                Some(text) => escaping::protect(text),
+                None => escaping::protect_json(&to_text(&json).map_err(invalid)?),
+            },
+            Self::SingleLine => {
                 let text = to_text(&json).map_err(invalid)?;
                 if !value.is_safe() && text.contains(['\n', '\r']) {
                     return Err(invalid(
@@ -92,7 +95,7 @@ impl Templates {
         environment.set_debug(true);
         environment.set_fuel(Some(FUEL));
         environment.set_recursion_limit(RECURSION_LIMIT);
-        // With escaping enabled, the result of a macro is marked as safe, so it is not escaped twice.
+        // With escaping enabled, the result of a macro is marked as safe, so its own text is printed unchanged.
         environment.set_auto_escape_callback(|name| {
             if is_yaml(name) || name.starts_with("plugin.yaml:") {
                 AutoEscape::None
@@ -104,6 +107,22 @@ impl Templates {
         let shared = Arc::clone(&printer);
         environment.set_formatter(move |output, _, value| lock(&shared).print(output, value));
         filters::add_to(&mut environment);
+        for (name, filter) in filters::quoting() {
+            let printer = Arc::clone(&printer);
+            environment.add_filter(
+                name,
+                move |state: &mut State<'_, '_>, arguments: Rest<ValueOrKwargs>| {
+                    let is_escaped = matches!(*lock(&printer), Printer::Escaped);
+                    let unmarked = |value: Value| {
+                        let text = value.as_str().filter(|_| is_escaped && value.is_safe());
+                        text.map(Value::from).unwrap_or(value)
+                    };
+                    let arguments: Vec<Value> =
+                        arguments.into_values().into_iter().map(unmarked).collect();
+                    filter.call(state, &arguments).map(unmarked)
+                },
+            );
+        }
         for (name, source) in files {
             let added = environment.add_template_owned(name.clone(), keep_shell_lengths(source));
             added.map_err(describe)?;
@@ -123,11 +142,14 @@ impl Templates {
 
     /// Renders a template that is not YAML.
     pub fn text(&self, name: &str, variables: &Value) -> Result<String, Failure> {
-        let printer = match extension(name) {
-            "json" | "toml" => Printer::Escaped,
-            _ => Printer::SingleLine,
-        };
-        self.run(name, variables, printer)
+        match extension(name) {
+            "json" | "toml" => Ok(escaping::finish(&self.run(
+                name,
+                variables,
+                Printer::Escaped,
+            )?)),
+            _ => self.run(name, variables, Printer::SingleLine),
+        }
     }
 
     /// Renders a template with a placeholder for each printed value. Returns the output and the values.

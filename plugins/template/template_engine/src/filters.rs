@@ -12,7 +12,6 @@ use crate::convert::{invalid, parse, to_json, to_text};
 
 pub fn add_to(environment: &mut Environment<'_>) {
     environment.add_filter("tojson", tojson);
-    environment.add_filter("shellquote", shellquote);
     environment.add_filter("b64encode", b64encode);
     environment.add_filter("b64decode", b64decode);
     environment.add_filter("b58encode", b58encode);
@@ -26,12 +25,23 @@ pub fn add_to(environment: &mut Environment<'_>) {
     environment.add_function("fail", fail);
 }
 
+/// Returns the filters that mark text as safe after quoting it for another language. In JSON and TOML, that mark must be removed.
+pub fn quoting() -> [(&'static str, Value); 4] {
+    [
+        ("shellquote", Value::from_function(shellquote)),
+        ("escape", Value::from_function(minijinja::filters::escape)),
+        ("e", Value::from_function(minijinja::filters::escape)),
+        // It calls `escape` if its format string is safe.
+        ("format", Value::from_function(minijinja::filters::format)),
+    ]
+}
+
 fn text(value: &Value) -> Result<String, Error> {
     to_text(&to_json(value)?).map_err(invalid)
 }
 
 fn bytes(value: &Value) -> Result<Vec<u8>, Error> {
-    match value.as_bytes() {
+    match value.as_bytes().filter(|_| !value.is_safe()) {
         Some(bytes) => Ok(bytes.to_vec()),
         None => text(value).map(String::into_bytes),
     }

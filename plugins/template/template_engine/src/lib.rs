@@ -6,6 +6,7 @@ mod connect;
 mod convert;
 mod documents;
 mod environment;
+mod escaping;
 mod filters;
 mod keys;
 mod objects;

@@ -6,6 +6,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use anyhow::Context as _;
+use chain_process::text::{HINT, compose};
 
 use super::Outcome;
 use crate::commands::completion::answer::REQUEST;
@@ -21,8 +22,8 @@ pub(super) fn create(link: &Path, binary: &str) -> anyhow::Result<Outcome> {
         .map_or(Ok(()), std::fs::create_dir_all)
         .and_then(|()| std::os::windows::fs::symlink_file(program, link))
         .with_context(|| {
-            format!(
-                "cannot create the symbolic link {}\nhint: the file must not exist, and you need Developer Mode or an administrator's shell",
+            compose!(
+                "cannot create the symbolic link {}{HINT}the file must not exist, and you need Developer Mode or an administrator's shell",
                 link.display()
             )
         })?;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::bail;
+use chain_process::text::{HINT, compose};
 use clap::{Args, ValueHint};
 
 use crate::commands::Context;
@@ -46,10 +47,10 @@ impl AddEntry {
     /// Writes the entry.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         if !self.dir.is_dir() {
-            bail!(
-                "{} is not a directory\nhint: specify a clone of the index, or an empty directory for a new index",
+            bail!(compose!(
+                "{} is not a directory{HINT}specify a clone of the index, or an empty directory for a new index",
                 self.dir.display()
-            );
+            ));
         }
         let source = Source::parse(&self.source)?;
         if let Source::Index(name) = &source {

@@ -5,6 +5,7 @@ use std::error::Error;
 use std::sync::Arc;
 
 use chain_model::state::{ItemAddress, Vault};
+use chain_process::text::compose;
 use chain_render::run::{CallOrder, Known, Outcome, run};
 use chain_render::run_state::SecretReader;
 use chain_render::{Resolved, expand::expand};
@@ -74,7 +75,7 @@ pub fn check(new: &CheckedPlugin<'_>, before: &SharedPlugin, runtime: &Runtime, 
             Ok(later) => compare(&earlier, &later, check),
             Err(error) => {
                 let message =
-                    format!("the plugin fails with the keys of the earlier version: {error}");
+                    compose!("the plugin fails with the keys of the earlier version: {error}");
                 check.fault("", message, None);
             }
         }

@@ -21,6 +21,7 @@ mod second_run;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::descriptor::Release;
+use chain_process::text::{HINT, Text};
 
 use self::objects::SeenParts;
 use self::outputs::{OutputKey, all_outputs, changed_outputs};
@@ -94,12 +95,9 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
 
 /// Splits an error into a one-line message and its hint.
 fn message_and_hint(fault: &(dyn std::error::Error + 'static)) -> (String, Option<String>) {
-    let text = fault.to_string();
-    let (text, hint) = match text.rsplit_once("\nhint: ") {
-        Some((text, hint)) => (text.to_owned(), Some(hint.to_owned())),
-        None => (text, None),
-    };
-    (text.replace('\n', "; "), hint)
+    let Text { message, hints } = Text::of(fault);
+    let hint = (!hints.is_empty()).then(|| HINT.join(hints));
+    (message.to_string().replace('\n', "; "), hint)
 }
 
 /// Returns the chain file that the author passed, or else a small chain with the plugin in its role.

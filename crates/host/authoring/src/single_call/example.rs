@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Operation, Phase};
+use chain_process::text::HINT;
 use serde_json::{Value, json};
 
 use super::answers::Answers;
@@ -25,7 +26,7 @@ pub enum ExampleError {
     #[error(transparent)]
     Chain(#[from] SampleChainError),
     /// The host never calls this function of the plugin.
-    #[error("plugin {plugin} is not called for `{function}`\nhint: {hint}")]
+    #[error("plugin {plugin} is not called for `{function}`{HINT}{hint}")]
     NeverCalled {
         /// The plugin's name.
         plugin: String,

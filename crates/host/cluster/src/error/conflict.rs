@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::lines;
 use chain_process::suggestion::suggest;
+use chain_process::text::{LINE, compose};
 
 /// A field that another manager owns, as server-side apply reports it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,8 +25,8 @@ pub(super) fn field_conflicts(what: &str, conflicts: &[FieldConflict]) -> String
     let each: Vec<String> = conflicts.iter().map(|c| Each(c).to_string()).collect();
     match each.as_slice() {
         [one] => format!("{what}: apply failed with 1 {one}"),
-        many => format!(
-            "{what}: apply failed with {} conflicts:\n{}",
+        many => compose!(
+            "{what}: apply failed with {} conflicts:{LINE}{}",
             many.len(),
             lines(many)
         ),
@@ -36,15 +37,15 @@ pub(super) fn conflict_hint(conflicts: &[FieldConflict]) -> String {
     let apply = suggest!("apply")
         .with_current_chain()
         .with(["--force-conflicts"]);
-    let mut text = format!(
-        "another field manager owns these fields; do one of the following:\n* to take ownership of the fields, add \
-         --force-conflicts to your `apply`, or first run: {apply}\n* to leave them to the other manager, set the same values under \
-         `patches` in chain.yaml, or remove the fields there\n* to make the other manager release them, undo its \
+    let mut text = compose!(
+        "another field manager owns these fields; do one of the following:{LINE}* to take ownership of the fields, add \
+         --force-conflicts to your `apply`, or first run: {apply}{LINE}* to leave them to the other manager, set the same values under \
+         `patches` in chain.yaml, or remove the fields there{LINE}* to make the other manager release them, undo its \
          change with a server-side apply that omits the fields",
     );
     if conflicts.iter().any(|c| c.path == ".spec.replicas") {
-        text = format!(
-            "{text}\nto stop or start a node, use `{}` or `{}` instead of scaling its workload, so that the chain's state records the change",
+        text = compose!(
+            "{text}{LINE}to stop or start a node, use `{}` or `{}` instead of scaling its workload, so that the chain's state records the change",
             suggest!("stop", "NODE"),
             suggest!("start", "NODE")
         );

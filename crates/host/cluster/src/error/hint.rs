@@ -3,6 +3,7 @@
 use super::ClusterError;
 use super::conflict::conflict_hint;
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::{LINE, compose};
 
 impl ClusterError {
     /// Returns the next step, if there is one that always applies. The hint has one or more lines and no final period.
@@ -25,8 +26,8 @@ impl ClusterError {
             Self::Unauthorized { .. } => {
                 Some("log in again (the token or certificate may have expired), or pass --context or --token".into())
             }
-            Self::Forbidden(denial) => Some(format!(
-                "ask an administrator for these permissions:\n{}",
+            Self::Forbidden(denial) => Some(compose!(
+                "ask an administrator for these permissions:{LINE}{}",
                 crate::rights::role_yaml("kubectl-chain", &denial.namespace, [denial.right()])
             )),
             Self::FieldConflict { conflicts, .. } => Some(conflict_hint(conflicts)),
@@ -71,7 +72,7 @@ impl ClusterError {
                 let mut hints: Vec<String> = errors.iter().filter_map(Self::hint).collect();
                 hints.sort();
                 hints.dedup();
-                (!hints.is_empty()).then(|| hints.join("\n"))
+                (!hints.is_empty()).then(|| LINE.join(hints))
             }
             _ => None,
         }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_model::finding::{Code, Finding};
 use chain_model::object::{list, text};
 use chain_model::state::labels::NODE;
+use chain_process::text::HINT;
 use serde_json::Value;
 
 use super::{HostState, Outage, host_of, repair_command};
@@ -129,7 +130,7 @@ impl Advice {
         if !waiting.is_empty() {
             hints.push("if a volume is lost for good, `repair` needs another node that has the ledger; without one, restore a backup".to_owned());
         }
-        hints.join("\nhint: ")
+        HINT.join(hints)
     }
 
     /// Returns one error for each failed Kubernetes node, and one for the pods that wait for their volumes.

@@ -1,6 +1,7 @@
 //! What must be true around a predecessor before its pod stops: its data stays, and its Services reach the new pod.
 
 use chain_model::object::{get, list, set, text};
+use chain_model::state::ObjectId;
 use chain_process::suggestion::Suggestion;
 use serde_json::{Value, json};
 
@@ -153,7 +154,10 @@ impl Predecessor {
             };
             let name = text(&claim, &["spec", "volumeName"]);
             let is_pinned = get(pod_spec(successor), &["nodeSelector", HOST_LABEL]).is_some();
-            if name.is_empty() || is_pinned {
+            // Such a `hostPath` is a network file system that all Kubernetes nodes have mounted.
+            let is_shared =
+                list(&claim, &["spec", "accessModes"]).contains(&json!("ReadWriteMany"));
+            if name.is_empty() || is_pinned || is_shared {
                 continue;
             }
             let volume = match connection.get(&volumes, "", name).await {
@@ -224,9 +228,18 @@ impl Predecessor {
             if !selects(&service, successor) {
                 lost.push(name);
             } else if use_port_numbers(&mut service, &workload, successor) && !dry_run {
-                connection
-                    .replace(&kind, &self.namespace, &name, &service)
-                    .await?;
+                let id = ObjectId {
+                    kind: kind.kind.clone(),
+                    namespace: self.namespace.clone(),
+                    name,
+                    group: String::new(),
+                    cluster: String::new(),
+                };
+                let patch = json!({
+                    "metadata": {"resourceVersion": meta(&service, "resourceVersion")},
+                    "spec": {"ports": list(&service, &["spec", "ports"])},
+                });
+                connection.merge_patch(&kind, &id, &patch).await?;
             }
         }
         Ok(lost)

@@ -9,6 +9,7 @@ use crate::object_api::ApiKind;
 use crate::rights::{Right, Rights, role_yaml};
 use crate::routes;
 use chain_model::finding::Code;
+use chain_process::text::{LINE, compose};
 
 /// Returns the permissions needed to apply `checks.kinds` in a namespace.
 pub fn needed_rights(checks: &ClaimChecks<'_>) -> BTreeSet<Right> {
@@ -98,8 +99,8 @@ fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) ->
         .chain(checks.plugin_rights)
         .cloned()
         .chain(tries);
-    let hint = format!(
-        "ask an administrator for this Role and a RoleBinding to it:\n{}",
+    let hint = compose!(
+        "ask an administrator for this Role and a RoleBinding to it:{LINE}{}",
         role_yaml("kubectl-chain", namespace, wanted)
     );
     if missing.is_empty() {

@@ -1,5 +1,6 @@
 //! Finds a container whose failure ends a wait before the timeout, such as one that compiles the user's code.
 
+use chain_process::text::LINE;
 use serde_json::Value;
 
 use crate::labels::{annotation, meta};
@@ -33,9 +34,9 @@ impl std::fmt::Display for FailedContainer {
         )?;
         let mut lines = self.message.lines().filter(|line| !line.trim().is_empty());
         if let Some(first) = lines.next() {
-            write!(f, ":\n  {first}")?;
+            write!(f, ":{LINE}  {first}")?;
         }
-        lines.try_for_each(|line| write!(f, "\n  {line}"))
+        lines.try_for_each(|line| write!(f, "{LINE}  {line}"))
     }
 }
 

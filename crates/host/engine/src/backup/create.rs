@@ -181,6 +181,7 @@ async fn write(
         .await?;
     }
     let without_checkpoint = RefCell::default();
+    let chain = &Box::pin(without_lost_keys(chain, progress)).await?;
     loop {
         let mut nodes = nodes::find(chain, request, &rules.snapshot_order, progress).await?;
         let mut order = Box::pin(CopyOrder::new(
@@ -221,6 +222,21 @@ async fn write(
             return Ok(outcome);
         }
     }
+}
+
+/// Marks the missing key Secrets in the state that the backup saves, and warns about each.
+async fn without_lost_keys(chain: &ChainContext, progress: &Progress) -> Result<ChainContext> {
+    let mut marked = chain.clone();
+    for lost in crate::stored::key_check::lost(chain).await? {
+        marked.head.mark_unsaved_keys(&lost.subject, &lost.name);
+        let message = format!(
+            "{lost}; the backup lacks these keys, and the volumes of the running nodes that use them"
+        );
+        let hint = chain_cluster::vaults::restore_hint(std::slice::from_ref(&lost));
+        let finding = chain_model::finding::Code::KeysMissing.warning(message, hint);
+        progress.emit(crate::change::ChangeEvent::PreflightWarning(&finding));
+    }
+    Ok(marked)
 }
 
 /// Writes the archive. Returns `None` if it had to exclude a failed node from `sources`, or a failed checkpoint. The next attempt then

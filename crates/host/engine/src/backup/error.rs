@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use chain_model::state::ObjectId;
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::HINT;
 
 use super::AgeError;
 use crate::operate::network_hooks::Lag;
@@ -12,14 +13,14 @@ use crate::operate::network_hooks::Lag;
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum BackupError {
-    #[error("chain `{0}` was deleted; only its keys and volumes remain\nhint: to recreate it before the backup, run: {create}",
+    #[error("chain `{0}` was deleted; only its keys and volumes remain{HINT}to recreate it before the backup, run: {create}",
         create = suggest!("create", .0))]
     Deleted(String),
-    #[error("chain `{0}` is being restored, and its data is incomplete\nhint: if the restore was interrupted, resume it \
+    #[error("chain `{0}` is being restored, and its data is incomplete{HINT}if the restore was interrupted, resume it \
         with the same file: {restore}", restore = suggest!("restore", "FILE"))]
     BeingRestored(String),
     #[error(
-        "chain `{chain}` cannot be backed up while it runs: {reason}\nhint: to stop it only during the backup, pass \
+        "chain `{chain}` cannot be backed up while it runs: {reason}{HINT}to stop it only during the backup, pass \
         --consistent, or set `consistent: true` in the schedule; to keep it stopped, run: {stop}"
     )]
     RequiresStop {
@@ -28,18 +29,18 @@ pub enum BackupError {
         stop: Suggestion,
     },
     #[error(
-        "chain `{chain}` would halt while the data of {node} is copied, because no other node is running\nhint: use \
+        "chain `{chain}` would halt while the data of {node} is copied, because no other node is running{HINT}use \
         --allow-quorum-loss to back it up anyway; the node is started again afterward"
     )]
     WouldHalt { chain: String, node: String },
     #[error(
         "cannot snapshot volume {claim} of {node}: no VolumeSnapshotClass matches its storage, or you lack permission to \
-        read it\nhint: use --volumes stop to copy the volume while the node is stopped"
+        read it{HINT}use --volumes stop to copy the volume while the node is stopped"
     )]
     NoSnapshotClass { claim: String, node: String },
     #[error(
         "{node} is not catching up with the other nodes ({lag}), so the backup would be inconsistent and was not \
-        written\nhint: to diagnose the chain, run: {doctor}"
+        written{HINT}to diagnose the chain, run: {doctor}"
     )]
     Lagging {
         node: String,
@@ -47,21 +48,21 @@ pub enum BackupError {
         doctor: Suggestion,
     },
     #[error(
-        "{node} was removed from chain `{chain}` before its data was copied: the backup was not written\nhint: run the \
+        "{node} was removed from chain `{chain}` before its data was copied: the backup was not written{HINT}run the \
         same command again"
     )]
     NodeRemoved { node: String, chain: String },
     #[error(
         "{0} was started while its data was being copied, so the backup would be inconsistent and was not \
-        written\nhint: run the same command again"
+        written{HINT}run the same command again"
     )]
     NodeStarted(String),
     #[error(
-        "volume {0} changed after its stream broke, so the backup was not written\nhint: run the same command again"
+        "volume {0} changed after its stream broke, so the backup was not written{HINT}run the same command again"
     )]
     VolumeChanged(String),
     #[error(
-        "{0} stopped responding before its data was copied, so the backup was not written\nhint: run the same command again"
+        "{0} stopped responding before its data was copied, so the backup was not written{HINT}run the same command again"
     )]
     SourceLost(String),
     #[error(
@@ -74,14 +75,14 @@ pub enum BackupError {
     Encrypt { path: PathBuf, error: AgeError },
     #[error("{0} has no workload")]
     NoWorkload(String),
-    #[error("cannot find the data of {node}: {workload} is missing\nhint: to recreate it, run: {}", suggest!("apply", .chain))]
+    #[error("cannot find the data of {node}: {workload} is missing{HINT}to recreate it, run: {}", suggest!("apply", .chain))]
     WorkloadMissing {
         node: String,
         workload: ObjectId,
         chain: String,
     },
     #[error(
-        "the image of {node} lacks the programs to copy its volume: {error}\nhint: pass an image that has sh, tar and coreutils, \
+        "the image of {node} lacks the programs to copy its volume: {error}{HINT}pass an image that has sh, tar and coreutils, \
         such as --image busybox"
     )]
     NoTar {
@@ -89,7 +90,7 @@ pub enum BackupError {
         error: Box<crate::Error>,
     },
     #[error(
-        "the backup of {0} has sparse files, which the image's tar cannot extract\nhint: run the command again with an \
+        "the backup of {0} has sparse files, which the image's tar cannot extract{HINT}run the command again with an \
         image that has GNU tar, such as --image debian"
     )]
     SparseFiles(String),

@@ -13,9 +13,7 @@ use chain_cluster::{vault_from_manifest, vault_manifest};
 use chain_model::spec::OutsidePlugin;
 use chain_model::state::store::NewVault;
 use chain_model::state::store::digest_of;
-use chain_model::state::{
-    Head, PublicData, Revision, Store, StoreError, SubjectRecord, Vault, VaultCreation,
-};
+use chain_model::state::{Head, PublicData, Revision, Store, StoreError, Vault, VaultCreation};
 use chain_runtime::recorded::{builds_of, stored_address};
 use chain_transaction::{CommitError, Transaction};
 
@@ -82,9 +80,15 @@ impl Records {
         let mut work = Vec::new();
         for (subject, record) in &head.subjects {
             for listed in &record.vaults {
+                let is_optional =
+                    record.retired || head.unsaved_keys(subject).contains(&listed.name);
                 work.push(async move {
                     match store.read_vault(record.location(), subject, listed).await {
-                        Err(StoreError::VaultMissing { .. }) if record.retired => Ok(None),
+                        Err(StoreError::VaultMissing { .. } | StoreError::VaultDiffers { .. })
+                            if is_optional =>
+                        {
+                            Ok(None)
+                        }
                         read => Ok::<_, StoreError>(Some((listed.name.clone(), read?))),
                     }
                 });
@@ -198,13 +202,18 @@ impl Records {
         if let Some(digest) = public.folders.iter().find(is_missing) {
             return Err(missing(format!("folder {digest}")));
         }
-        let wanted = |subject: &&SubjectRecord| !subject.retired;
-        for listed in head
+        let wanted = head
             .subjects
-            .values()
-            .filter(wanted)
-            .flat_map(|subject| &subject.vaults)
-        {
+            .iter()
+            .filter(|(_, record)| !record.retired)
+            .flat_map(|(id, record)| {
+                let unsaved = head.unsaved_keys(id);
+                record
+                    .vaults
+                    .iter()
+                    .filter(move |listed| !unsaved.contains(&listed.name))
+            });
+        for listed in wanted {
             let vault = self.vaults.get(&listed.name);
             if vault.is_none_or(|vault| vault.digest() != listed.digest) {
                 return Err(missing(format!("secret {}", listed.name)));

@@ -12,6 +12,7 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use chain_process::log_target::STEP;
+use chain_process::text::HINT;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, Checksum};
 use object_store::client::HttpError;
 use object_store::multipart::{MultipartStore as _, PartId};
@@ -48,7 +49,7 @@ pub(super) enum S3Error {
     #[error("{0} contains invalid characters")]
     Characters(String),
     #[error(
-        "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY\nhint: AWS_PROFILE and ~/.aws are not read; to use a \
+        "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY{HINT}AWS_PROFILE and ~/.aws are not read; to use a \
         profile, run: eval \"$(aws configure export-credentials --format env)\""
     )]
     NoCredentials,
@@ -57,12 +58,12 @@ pub(super) enum S3Error {
     #[error("cannot read AWS_CA_BUNDLE {0}: {1}")]
     CaBundle(String, io::Error),
     #[error(
-        "the backup may need {gib} GiB, but the limit for S3 is {limit} GiB; no node was stopped\nhint: write the backup to a file",
+        "the backup may need {gib} GiB, but the limit for S3 is {limit} GiB; no node was stopped{HINT}write the backup to a file",
         limit = (PLANNED_PARTS * MAX_PART) >> 30
     )]
     TooLarge { gib: u64 },
     #[error(
-        "the backup is larger than expected, and exceeds the {MAX_PARTS} parts that S3 accepts\nhint: check that no volume \
+        "the backup is larger than expected, and exceeds the {MAX_PARTS} parts that S3 accepts{HINT}check that no volume \
         holds more data than the size of its PVC"
     )]
     TooManyParts,

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use super::{TargetFile, s3};
 use crate::{ErrorContext as _, Interrupt, Result};
+use chain_process::text::{HINT, compose};
 
 /// Returns the URL of an object, or `None` for a file. Fails for the URL of any other storage.
 fn s3_url(path: &Path) -> io::Result<Option<&str>> {
@@ -13,8 +14,8 @@ fn s3_url(path: &Path) -> io::Result<Option<&str>> {
     match text.split_once("://") {
         Some(("s3", _)) => Ok(Some(text)),
         Some((scheme, _)) if !scheme.contains(std::path::is_separator) => {
-            Err(io::Error::other(format!(
-                "`{scheme}://` is not supported: expected a file or s3://BUCKET/KEY\nhint: for storage with an S3 API, use s3:// \
+            Err(io::Error::other(compose!(
+                "`{scheme}://` is not supported: expected a file or s3://BUCKET/KEY{HINT}for storage with an S3 API, use s3:// \
                  and set AWS_ENDPOINT_URL; otherwise use a local file, and copy it with your provider's tool"
             )))
         }

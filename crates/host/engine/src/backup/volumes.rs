@@ -11,7 +11,7 @@ use chain_cluster::predecessor::{Predecessor, Running};
 use chain_cluster::volume_pod::{self, VolumePod};
 use chain_cluster::{ClusterError, Connection};
 use chain_model::object::{self, text};
-use chain_model::state::{ObjectId, SubjectRecord};
+use chain_model::state::{Head, ObjectId, SubjectRecord};
 use chain_runtime::contract::Subject;
 use serde_json::Value;
 
@@ -180,6 +180,12 @@ pub async fn remove_left_pods(chain: &ChainContext, nodes: &[String]) -> Result<
         volume_pod::remove_left(connection, place.namespace, &head.uid).await?;
     }
     Ok(())
+}
+
+/// Returns whether a workload uses a key Secret that a backup lacks.
+pub(crate) fn needs_unsaved_keys(head: &Head, workload: &Value) -> bool {
+    let mut secrets = head.subjects.keys().flat_map(|id| head.unsaved_keys(id));
+    secrets.any(|secret| chain_cluster::mounted_keys::uses(workload, &secret))
 }
 
 /// Returns the connection to a node's namespace, and the node's live workload.

@@ -7,6 +7,7 @@ use chain_cluster::preflight::{self, ClaimChecks, Finding, NamespaceState, Sever
 use chain_cluster::{ClusterError, Connection, network_policy, platform};
 use chain_model::finding::Code;
 use chain_model::state::{Head, Phase};
+use chain_process::text::compose;
 use chain_render::chain_update::Prepared;
 use chain_render::exclusive::is_node_port;
 use chain_render::options::properties;
@@ -163,7 +164,7 @@ impl<'a> ClusterChecks<'a> {
                 finding.hint = Some(self.plan.conflict_hint(claim).await?);
             }
             if !cluster.is_empty() {
-                finding.message = format!("cluster {cluster:?}: {}", finding.message);
+                finding.message = compose!("cluster {cluster:?}: {}", finding.message);
             }
             match finding.severity {
                 Severity::Warning if self.plan.request.attempts.is_new_warning(&finding) => {

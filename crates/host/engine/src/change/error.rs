@@ -1,6 +1,7 @@
 //! The reasons for which a change is refused or fails.
 
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::{HINT, LINE};
 
 use super::quorum::OVERRIDE_FLAG;
 use super::{FailedRevision, RemovedVoter};
@@ -19,7 +20,7 @@ pub enum ChangeError {
     NothingToRestart,
     #[error(
         "namespace `{namespace}` has objects of another chain named `{chain}`, which is managed from \
-         {primary}\nhint: choose another name or namespace for the new chain; to change the existing chain, \
+         {primary}{HINT}choose another name or namespace for the new chain; to change the existing chain, \
          run: {command}"
     )]
     ManagedElsewhere {
@@ -29,26 +30,26 @@ pub enum ChangeError {
         command: String,
     },
     /// Preflight checks failed. Each problem and each hint is one line.
-    #[error("{}{}{}", problems.join("\n"), if hints.is_empty() { "" } else { "\nhint: " }, hints.join("\n"))]
+    #[error("{}{}", LINE.join(problems), HINT.before_each("", (!hints.is_empty()).then(|| LINE.join(hints))))]
     Preflight {
         problems: Vec<String>,
         hints: Vec<String>,
     },
-    #[error("{}\nhint: change the value in one of the two chains, or delete the other chain", .0.join("\n"))]
+    #[error("{}{HINT}change the value in one of the two chains, or delete the other chain", LINE.join(.0))]
     ReplacementRefused(Vec<String>),
     #[error(
-        "{}\nhint: the conflict remains with a different value; check whether `patches` in the chain file sets the old value",
-        .0.join("\n")
+        "{}{HINT}the conflict remains with a different value; check whether `patches` in the chain file sets the old value",
+        LINE.join(.0)
     )]
     ConflictRemains(Vec<String>),
     #[error(
-        "found key Secrets of {count} different chains named `{chain}`, but no state ConfigMap\nhint: delete the \
+        "found key Secrets of {count} different chains named `{chain}`, but no state ConfigMap{HINT}delete the \
          Secrets that you do not need, or choose another name; to list them, run: {}",
         Suggestion::kubectl(["get", "secrets", "-L", "chain.dev/uid", "-l"]).with([format!("chain.dev/chain={chain}")])
     )]
     KeysOfSeveralChains { chain: String, count: usize },
     #[error(
-        "found key Secrets of chain `{chain}` but no state ConfigMap, and the keys of {} are missing\nhint: restore \
+        "found key Secrets of chain `{chain}` but no state ConfigMap, and the keys of {} are missing{HINT}restore \
          those Secrets too, or specify only the nodes that the chain had when it was saved; you can add nodes afterward",
         subjects.join(", ")
     )]
@@ -57,21 +58,21 @@ pub enum ChangeError {
         subjects: Vec<String>,
     },
     #[error(
-        "found key Secrets of chain `{0}` but no state ConfigMap\nhint: to recreate the chain with these keys, run \
+        "found key Secrets of chain `{0}` but no state ConfigMap{HINT}to recreate the chain with these keys, run \
          the `create` or `apply` command without --dry-run"
     )]
     StateLost(String),
     #[error(
-        "{workload} is still running, and a node of the chain uses the same key and volume\nhint: to stop that \
+        "{workload} is still running, and a node of the chain uses the same key and volume{HINT}to stop that \
          workload and start the node, run: {}",
         suggest!("take-over", chain)
     )]
     PredecessorRunning { chain: String, workload: String },
     #[error(
-        "revision {number} of chain `{chain}` {}, and this command would roll it out\nhint: {}{}",
+        "revision {number} of chain `{chain}` {}, and this command would roll it out{HINT}{}{}",
         if undo.is_some() { "has failed" } else { "is not completely applied" },
         review_and_apply(chain),
-        undo.iter().map(|hint| format!("\nhint: {hint}")).collect::<String>()
+        HINT.before_each("", undo)
     )]
     RevisionPending {
         chain: String,
@@ -79,28 +80,28 @@ pub enum ChangeError {
         undo: Option<String>,
     },
     #[error(
-        "this version of kubectl-chain renders chain `{0}` differently, and this command would roll that out\nhint: {hint}",
+        "this version of kubectl-chain renders chain `{0}` differently, and this command would roll that out{HINT}{hint}",
         hint = review_and_apply(.0)
     )]
     UpgradePending(String),
     #[error(
-        "{node} cannot start because its workload is missing\nhint: {}",
+        "{node} cannot start because its workload is missing{HINT}{}",
         review_and_apply(chain)
     )]
     NoWorkload { node: String, chain: String },
     /// Too few voters would run. The text has the counts and how to proceed.
     #[error("{0}")]
     QuorumLoss(String),
-    #[error("{voter}\nhint: {advice}\nhint: to remove the node anyway, pass {OVERRIDE_FLAG}")]
+    #[error("{voter}{HINT}{advice}{HINT}to remove the node anyway, pass {OVERRIDE_FLAG}")]
     StillVoter { voter: RemovedVoter, advice: String },
     #[error(
-        "nodes in other clusters cannot reach {}: no external address\nhint: expose the chain with --expose-type \
+        "nodes in other clusters cannot reach {}: no external address{HINT}expose the chain with --expose-type \
          NodePort or LoadBalancer, or set `host` for the node or its cluster",
         .0.join(", ")
     )]
     NoExternalAddress(Vec<String>),
     #[error(
-        "timed out after {seconds} s waiting for a load balancer address for {}\nhint: check the events with `{}`, \
+        "timed out after {seconds} s waiting for a load balancer address for {}{HINT}check the events with `{}`, \
          then run the same command again to resume",
         ports.join(", "),
         Suggestion::kubectl(["describe", "service"])

@@ -5,6 +5,7 @@ use std::fmt;
 use chain_cluster::ClusterError;
 use chain_model::state::{Head, Store as _, StoreError};
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::{HINT, compose};
 
 use super::error::wrapped;
 use super::{ChangeError, Plan};
@@ -104,7 +105,7 @@ impl Plan {
                     // The advice matters more than a failure to record it.
                     let _ =
                         edit_head(&self.chain.store, |head| head.mark_irreversible(number)).await;
-                    let message = format!("{revision}: {}\nhint: {advice}", with_causes(&error));
+                    let message = compose!("{revision}: {}{HINT}{advice}", with_causes(&error));
                     return Err(ChangeError::Downgrade(message).into());
                 }
                 let source = Box::new(error);

@@ -22,6 +22,8 @@ use crate::{Engine, ErrorContext as _, Progress, Result};
 
 /// The connections to a chain's clusters, and the store of its state.
 pub(super) struct ConnectedChain {
+    /// The missing key Secrets, if the request may proceed without them.
+    pub lost_keys: Vec<chain_cluster::vaults::LostVault>,
     /// The connection to the primary namespace.
     pub primary: Connection,
     pub clusters: Clusters,
@@ -140,10 +142,12 @@ impl ResolvedRequest {
         let (secrets, rendered) = Box::pin(join(listing, rendering)).await;
         let ((prepared, verb), secrets) = (rendered?, secrets?);
         key_check::check(&secrets, &prepared.head, self.options.only_stops, progress)?;
+        let lost_keys = secrets.lost(&prepared.head);
         let uid = prepared.head.uid.clone();
         let store = store.with_uid(&uid).reaching(&clusters);
         let store = store.with_births(&prepared.head);
         let chain = ConnectedChain {
+            lost_keys,
             primary,
             clusters,
             records,

@@ -4,6 +4,7 @@ use chain_cluster::predecessor::{Predecessor, Running};
 use chain_operate::operate::{BEFORE_CHANGE, about, hooks};
 use chain_plugin_sdk::change::Arguments;
 use chain_process::log_target::STEP;
+use chain_process::text::{HINT, compose};
 use chain_runtime::contract::Subject;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -29,10 +30,22 @@ impl Plan {
         Box::pin(self.check_changed_options(progress)).await?;
         // The guard may ask the user, so it follows all other refusals.
         let lost = Box::pin(self.lost_ledgers()).await?;
-        for step in lost.into_iter().chain(ledger).chain(upgrade) {
+        let keys = Box::pin(self.last_keys()).await?;
+        for step in keys.into_iter().chain(lost).chain(ledger).chain(upgrade) {
             self.guard(step, progress).await?;
         }
         Ok(())
+    }
+
+    /// Returns the step of stopping the last pod that has a lost key.
+    async fn last_keys(&self) -> Result<Option<Step>> {
+        let stopping = &self.prepared.changes.stopping;
+        let stops = |node: &str| {
+            self.own_subjects()
+                .any(|own| own.name == node && stopping.contains(&own.id))
+        };
+        let chain = (&self.chain.clusters, &self.prepared.head);
+        crate::stored::key_check::last_copies(chain, &self.chain.lost_keys, stops).await
     }
 
     /// Refuses an older version for data that a newer version has opened. Returns the step of an upgrade.
@@ -50,7 +63,7 @@ impl Plan {
         .await?;
         match moves.downgrade {
             Some((message, hints)) => {
-                Err(ChangeError::Downgrade(format!("{message}\nhint: {hints}")).into())
+                Err(ChangeError::Downgrade(compose!("{message}{HINT}{hints}")).into())
             }
             None => Ok(moves.upgrade),
         }

@@ -1,8 +1,10 @@
 //! Writes the files of the connection settings into a folder.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use chain_model::output_folder::{File, write_files};
 use chain_plugin_sdk::connect::Answer;
 use tempfile::TempDir;
 
@@ -10,7 +12,6 @@ use super::ConnectError;
 use crate::{ErrorContext as _, Result};
 use chain_process::suggestion::quote;
 use chain_render::connect::ENV_FILE;
-use chain_render::output_dir::{OutputDir, OutputFile};
 
 /// The first line of [`ENV_FILE`]. It marks a folder whose files may be replaced.
 const MARKER: &str = "# Written by kubectl chain connect.\n";
@@ -69,12 +70,6 @@ impl Folder {
     /// Writes the files and the shell script. Private files get mode 0600, and a new folder is hidden from Git. Fails if a file exists
     /// with different content, unless an earlier call wrote that file.
     pub fn write(&self, answer: &Answer) -> Result<()> {
-        let file = |path: &str, text: &str, secret: bool| OutputFile {
-            path: path.to_owned(),
-            bytes: Some(text.as_bytes().to_vec()),
-            secret,
-            link: None,
-        };
         let previous = std::fs::read_to_string(self.env_file()).unwrap_or_default();
         let paths = || {
             answer
@@ -101,23 +96,20 @@ impl Folder {
             Vec::from_iter(listed).join(" "),
             env_script(answer)
         );
-        let mut files = vec![file(ENV_FILE, &script, true)];
+        let mut files = vec![File::regular(ENV_FILE, script.as_bytes(), true)];
         if self.temporary.is_none() && !self.path.exists() {
-            files.push(file(".gitignore", "*\n", false));
+            files.push(File::regular(".gitignore", b"*\n", false));
         }
         let given = answer.files.iter();
-        files.extend(given.map(|given| file(&given.path, &given.text, given.private)));
-        for file in files
-            .iter()
-            .filter(|file| !own.contains(file.path.as_str()))
-        {
-            let path = self.path.join(&file.path);
-            if path.symlink_metadata().is_ok() && std::fs::read(&path).ok() != file.bytes {
-                return Err(ConnectError::ForeignFile(path).into());
+        files.extend(
+            given.map(|given| File::regular(&given.path, given.text.as_bytes(), given.private)),
+        );
+        match write_files(&self.path, &files, &own) {
+            Err(error) if error.source.kind() == ErrorKind::AlreadyExists => {
+                Err(ConnectError::ForeignFile(error.path).into())
             }
+            written => Ok(written.map(drop)?),
         }
-        OutputDir::new(&self.path, false).write(&files)?;
-        Ok(())
     }
 }
 

@@ -9,11 +9,12 @@ use chain_model::spec::ChainSpec;
 use chain_model::state::head::name_of_id;
 use chain_model::state::{Head, Store as _};
 use chain_process::suggestion::Suggestion;
+use chain_process::text::LINE;
 use serde_json::json;
 
 use super::Plan;
 use crate::guard::{Copies, Holders, Step, off_volume};
-use crate::stored::ChainContext;
+use crate::stored::{ChainContext, key_check};
 use crate::{Engine, Result};
 
 /// Deletes the folders below `$0` whose marker names the chain with the UID `$1`. It never deletes the root of the volume.
@@ -98,8 +99,14 @@ async fn purge(plan: &Plan, chain: Option<&ChainContext>) -> Step {
     step
 }
 
-/// Returns the loss of the ledgers that are outside their volumes.
+/// Returns the loss of the keys and ledgers that only pods have.
 async fn loss_of_pods(chain: &ChainContext) -> Result<Option<Step>> {
+    let lost = key_check::lost(chain).await?;
+    if let step @ Some(_) =
+        key_check::last_copies((&chain.clusters, &chain.head), &lost, |_| true).await?
+    {
+        return Ok(step);
+    }
     let nodes: Vec<_> = chain.nodes().collect();
     let exposed = off_volume::find(&chain.clusters, &chain.head, &chain.services, &nodes).await?;
     if exposed.is_empty() {
@@ -128,7 +135,7 @@ fn question(plan: &Plan, purges: bool) -> String {
         head.chain,
         nodes.count()
     ));
-    lines.join("\n")
+    LINE.join(lines)
 }
 
 /// Also lists the folders of removed nodes.

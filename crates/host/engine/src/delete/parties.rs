@@ -2,6 +2,7 @@
 
 use chain_cluster::ClusterStore;
 use chain_model::state::Store as _;
+use chain_process::text::{HINT, compose};
 
 use chain_verdict::Change;
 
@@ -38,8 +39,8 @@ impl Engine {
             // A chain with a single owner can be deleted without its plugins, and with damaged state.
             Ok(None) | Err(_) => return Ok(()),
         };
-        Err(ChangeError::QuorumLoss(format!(
-            "{problem}\nhint: to delete the chain anyway, pass --allow-quorum-loss"
+        Err(ChangeError::QuorumLoss(compose!(
+            "{problem}{HINT}to delete the chain anyway, pass --allow-quorum-loss"
         ))
         .into())
     }
@@ -66,14 +67,14 @@ impl Engine {
         }
         let name = &plan.head.chain;
         if let Some(shortage) = view.judge(&change).refusal() {
-            return Ok(Some(format!(
-                "the other parties would lose quorum without chain `{name}`: {}\nhint: first remove this party's nodes from the voters",
+            return Ok(Some(compose!(
+                "the other parties would lose quorum without chain `{name}`: {}{HINT}first remove this party's nodes from the voters",
                 view.describe(&shortage)
             )));
         }
         Ok(view.vetoes.first().filter(|_| purges).map(|veto| {
-            let hints: String = veto.hint.lines().map(|line| format!("\nhint: {line}")).collect();
-            format!("the other parties would be locked out forever without the keys of chain `{name}`: {}{hints}", veto.reason)
+            let hints = HINT.before_each("", veto.hint.lines());
+            compose!("the other parties would be locked out forever without the keys of chain `{name}`: {}{hints}", veto.reason)
         }))
     }
 }

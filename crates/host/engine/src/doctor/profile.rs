@@ -2,6 +2,7 @@
 
 use chain_model::finding::{Code, Finding};
 use chain_process::suggestion::suggest;
+use chain_process::text::{LINE, compose};
 use chain_render::profile::{self, Fix};
 use chain_render::schedules::{PUBLISHED_IMAGE, is_renewal};
 
@@ -17,8 +18,8 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
     let stack = &resolved.stack.plugin.descriptor;
     let apply = suggest!("apply", resolved.chain).in_namespace(&resolved.namespace);
     let edit = |change: &str| {
-        format!(
-            "{} > exported-chain.yaml\n# edit exported-chain.yaml: {change}\n{}",
+        compose!(
+            "{} > exported-chain.yaml{LINE}# edit exported-chain.yaml: {change}{LINE}{}",
             suggest!("get", resolved.chain, "-o", "yaml").in_namespace(&resolved.namespace),
             apply.clone().with(["-f", "exported-chain.yaml"]),
         )

@@ -1,5 +1,6 @@
 //! Advice that depends on which nodes are stopped, or were stopped during a change.
 
+use chain_process::text::{LINE, compose};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -47,8 +48,11 @@ pub(super) async fn advise(
     if let Some(finding) = findings.iter_mut().find(is_unexplained)
         && let revision @ Some(_) = before_unchecked_image(chain, status).await?
     {
-        let lead = "\nan image changed while the node was stopped; if that is the cause, run";
-        finding.hint.get_or_insert_default().push_str(lead);
+        let lead = "an image changed while the node was stopped; if that is the cause, run";
+        finding.hint = Some(compose!(
+            "{}{LINE}{lead}",
+            finding.hint.take().unwrap_or_default()
+        ));
         *finding = finding
             .clone()
             .resolved_by(Remedy::Rollback { revision }, name, home);
@@ -82,11 +86,11 @@ pub(super) async fn advise(
         {
             let hint = finding.hint.take().unwrap_or_default();
             finding.hint = Some(if starts_first {
-                format!(
-                    "the next command may need the stopped nodes, so first run: {start}\n{hint}"
+                compose!(
+                    "the next command may need the stopped nodes, so first run: {start}{LINE}{hint}"
                 )
             } else {
-                format!("{hint}\nif that command needs the stopped nodes, first run: {start}")
+                compose!("{hint}{LINE}if that command needs the stopped nodes, first run: {start}")
             });
         }
     }

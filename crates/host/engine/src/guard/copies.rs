@@ -28,6 +28,11 @@ impl Copies {
         Self([(ONLY_LEDGER.to_owned(), Vec::new())].into())
     }
 
+    /// Adds something that has no other copy.
+    pub fn add_last(&mut self, what: String) {
+        self.0.insert(what, Vec::new());
+    }
+
     /// Returns the ledgers without another copy.
     pub fn unseen(&self) -> Vec<&str> {
         let unseen = self.0.iter().filter(|(_, copies)| copies.is_empty());

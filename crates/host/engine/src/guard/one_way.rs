@@ -11,6 +11,7 @@ use chain_model::reasons;
 use chain_model::spec::image::versions;
 use chain_model::state::{Head, Revision, Store};
 use chain_process::suggestion::suggest;
+use chain_process::text::{HINT, compose};
 use chain_render::chain_update::Prepared;
 use chain_render::node_history::{NodeService, NodeSpecs};
 use chain_render::run::node_of;
@@ -220,8 +221,8 @@ impl<S: Store> Versions<'_, S> {
         services(self.resolved).next()?;
         let target = self.store.read_revision(target).await.ok()?;
         let (message, hints) = self.compare(target).await.ok()?.downgrade?;
-        Some(format!(
-            "a rollback is not possible: {message}\nhint: {hints}"
+        Some(compose!(
+            "a rollback is not possible: {message}{HINT}{hints}"
         ))
     }
 
@@ -375,16 +376,16 @@ impl<S: Store> Versions<'_, S> {
         let keep = format!("to keep the newer version, fix the cause of any failure, and {keep}");
         if option.is_empty() || barrier.is_some() {
             let revert = barrier.map(|remedy| {
-                format!("\nhint: {newer} has converted the data, which {older} cannot read unless you first {remedy}")
+                compose!("{HINT}{newer} has converted the data, which {older} cannot read unless you first {remedy}")
             });
-            return format!(
-                "{keep}\nhint: to return to the older version, restore a backup from before the upgrade{}",
+            return compose!(
+                "{keep}{HINT}to return to the older version, restore a backup from before the upgrade{}",
                 revert.unwrap_or_default()
             );
         }
-        format!(
-            "{keep}\nhint: to run the older version on the newer data, back up the chain, and {allow}\n\
-             hint: if a node then cannot read its data, `repair` downloads its blocks from the other nodes"
+        compose!(
+            "{keep}{HINT}to run the older version on the newer data, back up the chain, and {allow}\
+             {HINT}if a node then cannot read its data, `repair` downloads its blocks from the other nodes"
         )
     }
 }

@@ -13,6 +13,7 @@ use chain_model::state::rotation::Rotation;
 use chain_model::state::{Head, Revision};
 use chain_plugin_sdk::descriptor::Changes;
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::HINT;
 use serde_json::Value;
 
 use crate::operate::Request;
@@ -27,21 +28,21 @@ const MIN_IDENTITY: usize = 32;
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum UnfinishedError {
     #[error(
-        "the key rotation of {name} is unfinished, and this command could bring the old key back\nhint: first run: {resume}"
+        "the key rotation of {name} is unfinished, and this command could bring the old key back{HINT}first run: {resume}"
     )]
     Rotation {
         name: String,
         resume: Box<Suggestion>,
     },
     #[error(
-        "chain `{chain}` is being restored\nhint: to finish the restore with the same backup file, run: {resume}"
+        "chain `{chain}` is being restored{HINT}to finish the restore with the same backup file, run: {resume}"
     )]
     Restore {
         chain: String,
         resume: Box<Suggestion>,
     },
     #[error(
-        "{node} cannot start, because it could fork the ledger if another party is ahead of the restored backup\nhint: to compare \
+        "{node} cannot start, because it could fork the ledger if another party is ahead of the restored backup{HINT}to compare \
          the heights, finish the restore with the same backup file: {resume}"
     )]
     Unconfirmed {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use chain_model::output_folder::{Changes, OutputFolder, Part};
 use chain_model::state::directory::DirectoryStore;
 use chain_model::state::{Store, SubjectRecord, Vault};
 use chain_process::parallel;
@@ -11,7 +12,7 @@ use chain_render::chain_update::{Prepared, Verb};
 use chain_render::gitops::PreviousFolder;
 use chain_render::gitops::vault_files;
 use chain_render::manifest::{Finished, Object, yaml};
-use chain_render::output_dir::{Link, OutputDir, OutputFile, manifests_of, subject_files};
+use chain_render::output_dir::{Link, OutputFile, borrowed, files_of_subjects, manifests_of};
 use chain_render::quorum::broken_quorums;
 use chain_transaction::Transaction;
 use serde_json::json;
@@ -36,22 +37,26 @@ pub struct Written {
     pub gitignore: Option<PathBuf>,
     /// The other files that changed.
     pub paths: Vec<PathBuf>,
-    /// The folder's other chain that `gitops/` describes. This chain then gets no such folder.
+    /// The obsolete files that were removed.
+    pub removed: Vec<PathBuf>,
+    /// The obsolete files that remain, because the user has modified them.
+    pub modified: Vec<PathBuf>,
+    /// The other chain that `gitops/` describes, if any. In that case, `gitops/` is left unchanged.
     pub gitops_owner: Option<String>,
-    /// The rendered data. Freeing it takes a twentieth of a run, which a program that exits next can skip.
+    /// The rendered data. Freeing it takes 5% of the run time, which a program can save by exiting first.
     _rendered: (Prepared, Vec<Object>, Vec<OutputFile>),
 }
 
 impl Folder {
-    pub(crate) fn output(&self) -> OutputDir {
-        OutputDir::new(&self.path, self.separate_secrets)
+    pub(crate) fn output(&self) -> OutputFolder {
+        OutputFolder::new(&self.path, self.separate_secrets)
     }
 
     /// Creates or changes the chain in this folder.
     pub async fn write(&self, request: &ResolvedRequest, progress: &Progress) -> Result<Written> {
         let chain = &request.resolved.chain;
         self.check_keys(chain)?;
-        let store = DirectoryStore::open(&self.output().state(chain), chain)?;
+        let store = self.output().store(chain)?;
         let mut transaction = None;
         let result = self
             .write_to(request, &store, &mut transaction, progress)
@@ -85,16 +90,16 @@ impl Folder {
         let mut prepared = request.prepare(store, verb, &options).await?;
         request.report_notes(&prepared, progress);
         if !request.options.allow_quorum_loss {
-            // This is no error: the folder may never have been applied, and the voters may have changed in the cluster.
+            // Only warn: the folder may never have been applied, and the voters may have changed in the cluster.
             for problem in &broken_quorums(resolved, &prepared, &request.runtime).await? {
                 progress.emit(Event::FolderBreaksQuorum { chain, problem });
             }
         }
-        // A downgrade is no error either, because the folder's newer image may never have run.
+        // A downgrade also causes only a warning, because the folder's newer image may never have run.
         let moves = Box::pin(one_way::of_change(resolved, &prepared, store, None)).await?;
         moves.warn(progress);
         let lock_request = request.entropy.lock_request("create");
-        // `.gitignore` comes before the first key.
+        // Write `.gitignore` before the first key.
         let gitignore = output.ignore_secrets(&[])?;
         let head = &prepared.head;
         if prepared.writes() || head.applied < head.revision || head.lock.is_some() {
@@ -106,8 +111,6 @@ impl Folder {
         }
         // An earlier run may have stopped after it stored the keys. Read them all, so that no file is missing.
         let vaults = all_vaults(store).await?;
-        let kept = vaults.iter().map(|(_, _, vault)| vault);
-        let mut files = subject_files(&prepared, &prepared.outcome.files, kept);
         let mut secrets = vaults
             .iter()
             .map(|(record, name, vault)| key_secret(resolved, record.location(), name, vault))
@@ -119,14 +122,15 @@ impl Folder {
             objects.into_iter().partition(is_secret);
         secrets.extend(rendered_secrets);
         secrets.sort_by(|a, b| a.cluster.cmp(&b.cluster));
-        files.extend(manifests(resolved, "", &objects, false)?);
+        let mut files = manifests(resolved, "", &objects, false)?;
         files.extend(manifests(resolved, "-secrets", &secrets, true)?);
         files.extend(vault_files(&secrets)?);
         let namespaces = namespaces(resolved, objects.iter().chain(&secrets));
         files.extend(namespace_files(resolved, &namespaces)?);
-        output.claim(chain, &files)?;
-        let gitignore = output.ignore_secrets(&files)?.or(gitignore);
-        let mut paths = output.write(&files)?;
+        let keys: Vec<&Vault> = vaults.iter().map(|(_, _, vault)| vault).collect();
+        let mut all_files = files_of_subjects(&prepared, &prepared.outcome.files, &keys);
+        all_files.extend(borrowed(&files));
+        let main = output.write(chain, Part::Main, &all_files)?;
         if let Some(transaction) = transaction {
             transaction.mark_applied(store, &prepared.revision).await?;
             transaction.end(store).await?;
@@ -135,15 +139,16 @@ impl Folder {
         // The GitOps files contain the final state records, so they come last.
         let applied = namespaces.iter().chain(&objects).collect();
         let gitops_owner = self.gitops_owner(chain);
-        if gitops_owner.is_none() {
-            paths.extend(
-                gitops::write(&self.path, store, resolved, &prepared, applied, &secrets).await?,
-            );
-        }
+        let gitops = match gitops_owner {
+            Some(_) => Changes::default(),
+            None => gitops::write(self, store, resolved, &prepared, applied, &secrets).await?,
+        };
         Ok(Written {
-            gitignore,
+            gitignore: main.gitignore.or(gitignore),
+            paths: [main.written, gitops.written].concat(),
+            removed: [main.removed, gitops.removed].concat(),
+            modified: [main.modified, gitops.modified].concat(),
             gitops_owner,
-            paths,
             _rendered: (prepared, objects, files),
         })
     }
@@ -152,7 +157,7 @@ impl Folder {
     fn gitops_owner(&self, chain: &str) -> Option<String> {
         let mut others = [false, true]
             .into_iter()
-            .flat_map(|is_separate| OutputDir::new(&self.path, is_separate).chains())
+            .flat_map(|is_separate| OutputFolder::new(&self.path, is_separate).chains())
             .filter(|other| other != chain)
             .peekable();
         others.peek()?;
@@ -167,7 +172,7 @@ impl Folder {
             return Ok(());
         }
         let were_separate = !self.separate_secrets;
-        let other = OutputDir::new(&self.path, were_separate).state(chain);
+        let other = OutputFolder::new(&self.path, were_separate).state(chain);
         let (chain, folder) = (chain.to_owned(), self.path.clone());
         if other.join("head.json").exists() {
             return Err(FolderError::KeysElsewhere {
@@ -214,8 +219,8 @@ fn namespaces<'a>(resolved: &Resolved, objects: impl Iterator<Item = &'a Object>
     objects
 }
 
-/// Namespaces in one file for each cluster that has some. `kubectl apply` needs them first: the names of the files sort
-/// that way.
+/// Returns one file for each cluster that has namespaces. Its name sorts before the other manifests, because `kubectl apply` must
+/// create the namespaces first.
 fn namespace_files(resolved: &Resolved, namespaces: &[Object]) -> Result<Vec<OutputFile>> {
     let clusters = namespaces.chunk_by(|a, b| a.cluster == b.cluster);
     let file = |objects: &[Object]| {
@@ -229,15 +234,15 @@ fn namespace_files(resolved: &Resolved, namespaces: &[Object]) -> Result<Vec<Out
     clusters.map(file).collect()
 }
 
-/// Objects as files, one for each cluster: `CHAIN.yaml` for the primary cluster, `CHAIN.CLUSTER.yaml` for others. Each is linked
-/// from the folder that has the manifests of that cluster alone.
+/// Returns one manifest per cluster: `CHAIN.yaml` for the primary cluster, and `CHAIN.CLUSTER.yaml` for the others. Each manifest
+/// also gets a link in its cluster's `manifests` folder.
 fn manifests(
     resolved: &Resolved,
     suffix: &str,
     objects: &[Object],
     secret: bool,
 ) -> Result<Vec<OutputFile>> {
-    // Objects are sorted by their clusters, the primary cluster first.
+    // The objects are sorted by cluster, and the primary cluster comes first.
     let (primary, others) =
         objects.split_at(objects.partition_point(|object| object.cluster.is_empty()));
     let others = others.chunk_by(|a, b| a.cluster == b.cluster);

@@ -1,33 +1,30 @@
-//! The part of an output folder that Argo CD and Flux apply.
+//! Writes the part of an output folder that Argo CD and Flux apply.
 
 use std::collections::BTreeSet;
-use std::io;
-use std::path::{Path, PathBuf};
 
-use cap_std::ambient_authority;
-use cap_std::fs::Dir;
 use chain_cluster::record_manifests;
+use chain_model::output_folder::{Changes, Part};
 use chain_model::state::Store;
 use chain_render::Resolved;
 use chain_render::chain_update::Prepared;
-use chain_render::gitops::{FIRST_START, GitOpsSource, PreviousFolder, folder_of};
+use chain_render::gitops::{GitOpsSource, PreviousFolder};
 use chain_render::manifest::Object;
-use chain_render::output_dir::OutputDir;
+use chain_render::output_dir::borrowed;
 
-use crate::{ErrorContext as _, Result};
+use super::Folder;
+use crate::Result;
 
-/// Writes `gitops/` below `folder`, and returns the paths that changed. The records are read from `store`, so that a run which
-/// changes nothing gives the same bytes.
+/// Writes the GitOps folders. The records come from `store`, so that a run without changes writes the same bytes.
 pub(super) async fn write<S: Store>(
-    folder: &Path,
+    folder: &Folder,
     store: &S,
     resolved: &Resolved,
     prepared: &Prepared,
     objects: Vec<&Object>,
     secrets: &[Object],
-) -> Result<Vec<PathBuf>> {
+) -> Result<Changes> {
     let Some(stored) = store.load_head().await? else {
-        return Ok(Vec::new());
+        return Ok(Changes::default());
     };
     let mut head = stored.head;
     head.lock = None;
@@ -47,7 +44,7 @@ pub(super) async fn write<S: Store>(
         .iter()
         .map(|object| object.cluster.as_str())
         .collect();
-    let previous = PreviousFolder::read(folder, &clusters)?;
+    let previous = PreviousFolder::read(&folder.path, &clusters)?;
     let is_running = head.revision > 1 || previous.needs_rollout(&objects);
     let retained = previous.retained(&objects, head.revision);
     objects.extend(&retained);
@@ -60,20 +57,8 @@ pub(super) async fn write<S: Store>(
         subjects: &prepared.outcome.subjects,
         is_running,
     };
-    let written = OutputDir::new(folder, false).write(&source.files()?)?;
-    if is_running {
-        for cluster in clusters {
-            remove_first_start(folder, cluster)?;
-        }
-    }
-    Ok(written)
-}
-
-fn remove_first_start(folder: &Path, cluster: &str) -> Result<()> {
-    let path = Path::new(&folder_of(cluster)).join(FIRST_START);
-    let root = Dir::open_ambient_dir(folder, ambient_authority());
-    match root.and_then(|root| root.remove_dir_all(&path)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result.context(format!("cannot remove {}", folder.join(&path).display())),
-    }
+    let (files, first_start) = (source.files()?, previous.first_start_files()?);
+    let unrecorded = &borrowed(&first_start);
+    let (output, part) = (folder.output(), Part::GitOps { unrecorded });
+    Ok(output.write(&resolved.chain, part, &borrowed(&files))?)
 }

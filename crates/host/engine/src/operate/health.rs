@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use chain_plugin_sdk::health::PERMANENT;
+use chain_process::text::{HINT, LINE, compose};
 use tokio::time::Instant;
 
 use super::network_hooks::NetworkHooks;
@@ -73,10 +74,10 @@ pub(super) fn describe(faults: &[Fault]) -> String {
             hints.push(hint);
         }
     }
-    let problems = messages.join("\n");
+    let problems = LINE.join(messages);
     if hints.is_empty() {
         problems
     } else {
-        format!("{problems}\nhint: {}", hints.join("\n"))
+        compose!("{problems}{HINT}{}", LINE.join(hints))
     }
 }

@@ -4,6 +4,7 @@ use std::io;
 
 use chain_cluster::exec::{ExecRequest, exec};
 use chain_process::suggestion::suggest;
+use chain_process::text::{HINT, compose};
 
 use super::RepairError;
 use crate::backup::size;
@@ -73,10 +74,10 @@ impl Volume<'_> {
         let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
         let repair = suggest!("repair", self.node, "--chain", name).in_namespace(home);
         let apply = suggest!("apply", name).in_namespace(home);
-        let reason = format!(
-            "the node will fetch about {} again, but only {} are free; the node stays stopped\n\
-             hint: to keep the old data, pass a larger size to `{apply} --storage-size`; then run: {repair}\n\
-             hint: to delete the old data permanently instead, run: {repair} --allow-data-loss",
+        let reason = compose!(
+            "the node will fetch about {} again, but only {} are free; the node stays stopped\
+             {HINT}to keep the old data, pass a larger size to `{apply} --storage-size`; then run: {repair}\
+             {HINT}to delete the old data permanently instead, run: {repair} --allow-data-loss",
             size(needed),
             size(free),
         );

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::{HINT, compose};
 
 use crate::backup::{AgeError, Origin};
 
@@ -13,7 +14,7 @@ pub enum RestoreError {
     #[error("{path} {error}{}", hint(.error))]
     Unreadable { path: PathBuf, error: AgeError },
     #[error(
-        "{path} was written by a newer version of this tool ({version})\nhint: upgrade to that version or later"
+        "{path} was written by a newer version of this tool ({version}){HINT}upgrade to that version or later"
     )]
     NewerFormat { path: PathBuf, version: String },
     #[error("{path} is a backup of chain `{found}`, not of `{expected}`")]
@@ -22,13 +23,13 @@ pub enum RestoreError {
         found: String,
         expected: String,
     },
-    #[error("{path} has incomplete copies of {nodes}\nhint: take a new backup")]
+    #[error("{path} has incomplete copies of {nodes}{HINT}take a new backup")]
     TruncatedCopies { path: PathBuf, nodes: String },
     #[error("revision {0} is not in the backup")]
     RevisionMissing(u32),
     #[error(
         "chain `{chain}` cannot move from namespace `{old}` to `{new}`: {item} is immutable and has an address in the old \
-        namespace\nhint: restore with `-n {old}`, in this cluster or another cluster"
+        namespace{HINT}restore with `-n {old}`, in this cluster or another cluster"
     )]
     FixedAddress {
         chain: String,
@@ -36,24 +37,24 @@ pub enum RestoreError {
         new: String,
         item: String,
     },
-    #[error("chain `{chain}` is being restored in namespace `{home}` from another backup\nhint: finish that \
+    #[error("chain `{chain}` is being restored in namespace `{home}` from another backup{HINT}finish that \
         restore, or delete the partly restored chain: {}", purge(.chain, .home))]
     OtherRestore { chain: String, home: String },
-    #[error("chain `{chain}` was deleted in namespace `{home}`, but its keys and volumes still exist\nhint: to \
-        recreate the chain from them, run: {}\nhint: to restore the backup instead, first delete them: {}",
+    #[error("chain `{chain}` was deleted in namespace `{home}`, but its keys and volumes still exist{HINT}to \
+        recreate the chain from them, run: {}{HINT}to restore the backup instead, first delete them: {}",
         suggest!("create", .chain).in_namespace(.home), purge(.chain, .home))]
     Deleted { chain: String, home: String },
-    #[error("chain `{chain}` already exists in namespace `{home}`\nhint: restore into another namespace with -n, \
+    #[error("chain `{chain}` already exists in namespace `{home}`{HINT}restore into another namespace with -n, \
         or first delete the existing chain and all of its data: {}", purge(.chain, .home))]
     Exists { chain: String, home: String },
     #[error(
-        "chain `{chain}` already exists in {place}, which the restored chain needs\nhint: restore into another \
+        "chain `{chain}` already exists in {place}, which the restored chain needs{HINT}restore into another \
         cluster, or first delete the existing chain and all of its data"
     )]
     ExistsElsewhere { chain: String, place: String },
     #[error(
         "the restore would overwrite keys and volumes in {place} that belong to chain `{chain}` in \
-        {owner}\nhint: restore into another cluster, or first delete that chain and all of its data: {purge}"
+        {owner}{HINT}restore into another cluster, or first delete that chain and all of its data: {purge}"
     )]
     WouldOverwrite {
         place: String,
@@ -61,10 +62,10 @@ pub enum RestoreError {
         owner: String,
         purge: Suggestion,
     },
-    #[error("the chain's volumes use storage class `{0}`, which does not exist in this cluster\nhint: choose \
+    #[error("the chain's volumes use storage class `{0}`, which does not exist in this cluster{HINT}choose \
         another class with --storage-class NAME; to list the classes, run: {list}", list = Suggestion::kubectl(["get", "storageclass"]))]
     StorageClassMissing(String),
-    #[error("cannot check whether the original chain `{chain}` is still running in namespace `{}` of {}: {reason}\nhint: \
+    #[error("cannot check whether the original chain `{chain}` is still running in namespace `{}` of {}: {reason}{HINT}\
         the same keys must not sign in two places; if the original is stopped or permanently lost, add \
         --original-is-gone", .origin.namespace, .origin.server)]
     OriginalUnknown {
@@ -74,7 +75,7 @@ pub enum RestoreError {
     },
     #[error(
         "the original or another copy of chain `{chain}` is still running, and the same keys must not sign \
-        in two places\nhint: stop it first: {stop}"
+        in two places{HINT}stop it first: {stop}"
     )]
     CopyRunning { chain: String, stop: Suggestion },
     #[error(
@@ -86,7 +87,7 @@ pub enum RestoreError {
     #[error("another command has already restored the chain")]
     AlreadyRestored,
     #[error("{node} does not have the newest blocks of the backup ({reason}), so the other nodes were not \
-        started\nhint: check `{}`, then run the same restore again\nhint: to start all nodes anyway, which \
+        started{HINT}check `{}`, then run the same restore again{HINT}to start all nodes anyway, which \
         may replace those blocks, run: {}",
         suggest!("logs", .node, "--chain", .chain).in_namespace(.home), suggest!("start", .chain, "--all").in_namespace(.home))]
     BlocksMissing {
@@ -101,14 +102,14 @@ fn purge(chain: &str, home: &str) -> Suggestion {
     suggest!("delete", chain, "--purge").in_namespace(home)
 }
 
-fn hint(error: &AgeError) -> &'static str {
+fn hint(error: &AgeError) -> String {
     match error {
-        AgeError::NeedsKey => "\nhint: pass the private key with -i FILE",
-        AgeError::NeedsPassphrase => "\nhint: omit -i and enter the passphrase",
-        AgeError::WrongKey => "\nhint: pass another private key with -i FILE",
+        AgeError::NeedsKey => compose!("{HINT}pass the private key with -i FILE"),
+        AgeError::NeedsPassphrase => compose!("{HINT}omit -i and enter the passphrase"),
+        AgeError::WrongKey => compose!("{HINT}pass another private key with -i FILE"),
         AgeError::Damaged | AgeError::Header => {
-            "\nhint: nothing was changed; use another copy of the backup"
+            compose!("{HINT}nothing was changed; use another copy of the backup")
         }
-        _ => "",
+        _ => String::new(),
     }
 }

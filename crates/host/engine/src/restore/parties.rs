@@ -10,6 +10,7 @@ use chain_model::spec::Stopped;
 use chain_operate::operate::{QUORUM, hooks, serves};
 use chain_plugin_sdk::quorum::Group;
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::HINT;
 use chain_runtime::addon::addon_of;
 use tokio::time::Instant;
 
@@ -29,10 +30,10 @@ const CONFIRMATIONS: u32 = 5;
 /// The restored voters were not started, because other parties may have newer blocks.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the voters of chain `{chain}` stay stopped, because they could fork the ledger: {reason}\n\
-     hint: to compare the heights again when the other parties' nodes are reachable, run the same command again\n\
-     hint: to restore a newer backup instead, first run: {purge}\n\
-     hint: to discard all blocks after this backup, agree on that with the other parties, let them back up and stop their nodes, \
+    "the voters of chain `{chain}` stay stopped, because they could fork the ledger: {reason}\
+     {HINT}to compare the heights again when the other parties' nodes are reachable, run the same command again\
+     {HINT}to restore a newer backup instead, first run: {purge}\
+     {HINT}to discard all blocks after this backup, agree on that with the other parties, let them back up and stop their nodes, \
      and run the same command with --allow-data-loss"
 )]
 pub struct ForkRisk {

@@ -17,8 +17,8 @@ use chain_runtime::contract::Subject;
 use tokio::time::Instant;
 
 use super::{Plan, RestoreError};
-use crate::backup::BackupEvent;
 use crate::backup::volumes::workload_id;
+use crate::backup::{BackupEvent, volumes};
 use crate::change::{Options, Request, ready_nodes};
 use crate::journal::edit_journal;
 use crate::operate::OperationEvent;
@@ -78,13 +78,26 @@ impl Starter<'_> {
         let (plan, chain) = (self.plan, self.chain);
         let mut named = plan.file.spec.stopped.clone().unwrap_or_default();
         let mut left_stopped = stopped(&named, &chain.topology.subjects)?;
-        if !plan.saved.truncated.is_subset(&left_stopped) {
-            left_stopped.extend(plan.saved.truncated.iter().cloned());
+        let mut unusable = plan.saved.truncated.clone();
+        if chain
+            .head
+            .subjects
+            .keys()
+            .any(|id| !chain.head.unsaved_keys(id).is_empty())
+        {
+            for node in chain.nodes() {
+                let (_, workload) = volumes::workload(chain, node).await?;
+                unusable.extend(
+                    volumes::needs_unsaved_keys(&chain.head, &workload).then(|| node.id.clone()),
+                );
+            }
+        }
+        if !unusable.is_subset(&left_stopped) {
+            left_stopped.extend(unusable.iter().cloned());
             named = Stopped::Some(left_stopped.iter().cloned().collect());
         }
         let mut journal = chain.head.journal();
         let held = std::mem::take(&mut journal.unconfirmed);
-        let mut unusable = plan.saved.truncated.clone();
         unusable.extend(journal.held_down().cloned());
         left_stopped.extend(unusable.iter().cloned());
         let is_stopped = named == Stopped::All(true);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
+use chain_process::text::{HINT, compose};
 use futures::future::join;
 use kube::core::{Selector, SelectorExt as _};
 
@@ -206,16 +207,16 @@ impl Selection {
             _ if self.all_namespaces => {
                 format!("no chain in any namespace (deleted: {names})")
             }
-            (Some(chain), _) => format!(
-                "no chain {chain:?} in namespace {namespace:?}\nhint: to list the chains in all namespaces, run: {}",
+            (Some(chain), _) => compose!(
+                "no chain {chain:?} in namespace {namespace:?}{HINT}to list the chains in all namespaces, run: {}",
                 suggest!("get", "-A")
             ),
-            (None, []) => format!(
-                "no chain in namespace {namespace:?}\nhint: pass -n NAMESPACE, or create a chain with: {}",
+            (None, []) => compose!(
+                "no chain in namespace {namespace:?}{HINT}pass -n NAMESPACE, or create a chain with: {}",
                 suggest!("create")
             ),
-            (None, [one, ..]) => format!(
-                "no chain in namespace {namespace:?} (deleted, with keys and volumes kept: {names})\nhint: to recreate it, run: {}",
+            (None, [one, ..]) => compose!(
+                "no chain in namespace {namespace:?} (deleted, with keys and volumes kept: {names}){HINT}to recreate it, run: {}",
                 suggest!("create", one).in_namespace(namespace)
             ),
         };

@@ -13,6 +13,7 @@ use chain_model::spec::OutsidePlugin;
 use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_model::state::{Head, ObjectMetadata, PublicData, Revision, Store as _};
 use chain_process::suggestion::suggest;
+use chain_process::text::{HINT, compose};
 use chain_render::expand::{expand, topology};
 use chain_render::resolve::outside::check_record;
 use chain_render::stopped::stopped;
@@ -377,8 +378,8 @@ fn check_builds(
     let (pins, mut is_upgraded) = (revision.lock.iter(), false);
     for (role, pin) in pins.filter(|(_, pin)| !is_listed(&pin.plugin)) {
         let role = if role.is_empty() { "its stack" } else { role };
-        let plugin = catalog.known(&pin.plugin).context(format!(
-            "chain `{}` needs the plugin `{}` for {role}\nhint: to install it, run: {}",
+        let plugin = catalog.known(&pin.plugin).context(compose!(
+            "chain `{}` needs the plugin `{}` for {role}{HINT}to install it, run: {}",
             head.chain,
             pin.plugin,
             suggest!("plugin", "install", "FILE.wasm")

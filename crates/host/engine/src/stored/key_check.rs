@@ -2,10 +2,16 @@
 
 use std::fmt;
 
-use super::{StoredError, StoredEvent};
+use super::{ChainContext, StoredError, StoredEvent};
+use crate::guard::Step;
 use crate::{Progress, Result};
+use chain_cluster::labels::{NODE, label, meta};
 use chain_cluster::vaults::{KnownSecrets, LostVault, restore_hint};
+use chain_cluster::{Clusters, Connection, mounted_keys};
 use chain_model::state::Head;
+use chain_process::suggestion::suggest;
+use chain_process::text::LINE;
+use serde_json::Value;
 
 /// The key Secrets that a chain has lost.
 #[derive(Debug)]
@@ -26,11 +32,12 @@ impl fmt::Display for MissingKeys {
         write!(f, "keys of chain `{}` are missing:", self.chain)?;
         self.lost
             .iter()
-            .try_for_each(|lost| write!(f, "\n  {lost}"))
+            .try_for_each(|lost| write!(f, "{LINE}  {lost}"))
     }
 }
 
-/// Fails if a key Secret is missing. If the change only `stops` pods, reports an event instead. Reads no key.
+/// Fails if a key Secret is missing. Reports an event instead if the change only `stops` pods, or if the chain was restored without
+/// that Secret. Reads no key.
 pub fn check(secrets: &KnownSecrets, head: &Head, stops: bool, progress: &Progress) -> Result<()> {
     let chain = &head.chain;
     for place in &secrets.forbidden_namespaces() {
@@ -40,10 +47,65 @@ pub fn check(secrets: &KnownSecrets, head: &Head, stops: bool, progress: &Progre
     if lost.is_empty() {
         return Ok(());
     }
+    let is_new = |lost: &LostVault| !head.unsaved_keys(&lost.subject).contains(&lost.name);
+    let is_refused = !stops && lost.iter().any(is_new);
     let keys = MissingKeys { chain, lost };
-    if !stops {
+    if is_refused {
         return Err(StoredError::KeysMissing { keys }.into());
     }
     progress.emit(StoredEvent::KeysMissing(&keys));
     Ok(())
+}
+
+/// Returns the key Secrets that are missing now.
+pub(crate) async fn lost(chain: &ChainContext) -> Result<Vec<LostVault>> {
+    let secrets = KnownSecrets::list(&chain.clusters, &chain.head).await?;
+    Ok(secrets.lost(&chain.head))
+}
+
+/// Returns the connection to a lost Secret's namespace, and the running pods that still have the Secret.
+pub(crate) async fn holders(
+    clusters: &Clusters,
+    head: &Head,
+    lost: &LostVault,
+) -> Result<(Connection, Vec<Value>)> {
+    let record = head
+        .subjects
+        .get(&lost.subject)
+        .cloned()
+        .unwrap_or_default();
+    let place = record.location();
+    let connection = clusters.of(place.cluster)?.in_namespace(place.namespace);
+    let pods = mounted_keys::holders(&connection, &head.chain, &lost.name).await?;
+    Ok((connection, pods))
+}
+
+/// Returns the step that stops the last pods with lost keys. `stops` receives the label `chain.dev/node` of each such pod.
+pub(crate) async fn last_copies(
+    (clusters, head): (&Clusters, &Head),
+    lost: &[LostVault],
+    stops: impl Fn(&str) -> bool,
+) -> Result<Option<Step>> {
+    let mut step = Step::deletion("stopping these pods", Vec::new());
+    for lost in lost {
+        let (_, pods) = holders(clusters, head, lost).await?;
+        let Some(pod) = pods
+            .first()
+            .filter(|_| pods.iter().all(|pod| stops(label(pod, NODE))))
+        else {
+            continue;
+        };
+        step.effects.push(format!(
+            "deletes pod {}, which still has the keys of the lost secret/{}",
+            meta(pod, "name"),
+            lost.name
+        ));
+        step.copies
+            .add_last(format!("the keys of {}", lost.subject));
+        let repair = suggest!("repair", label(pod, NODE), "--chain", head.chain);
+        step.remedies.push(format!(
+            "to recreate the Secret from the pod first, run: {repair}"
+        ));
+    }
+    Ok((!step.effects.is_empty()).then_some(step))
 }

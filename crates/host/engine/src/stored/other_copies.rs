@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use chain_process::text::compose;
+
 use super::{StoredError, StoredEvent};
 use crate::backup::Origin;
 use crate::{Progress, Result};
@@ -102,7 +104,7 @@ impl CopySearch<'_> {
     pub async fn at(&self, place: &Origin) -> Lookup {
         match tokio::time::timeout(TIMEOUT, self.connect_and_read(place)).await {
             Ok(Ok(lookup)) => lookup,
-            Ok(Err(error)) => Lookup::Unknown(error.to_string()),
+            Ok(Err(error)) => Lookup::Unknown(compose!("{error}")),
             Err(_) => Lookup::Unknown("its cluster does not respond".to_owned()),
         }
     }

@@ -17,7 +17,7 @@ const IN_TRANSIT: &str = "\0";
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct ExposeAccess {
-    /// CIDR ranges that may connect to the load balancers; defaults to all addresses
+    /// CIDR ranges that may connect to any load balancer of the chain; defaults to all addresses
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(example = json!(["192.0.2.0/24"]))]
     pub source_ranges: Vec<String>,
@@ -97,6 +97,13 @@ impl ExposeAccess {
             let name = plugin_yaml::json_pointer::escape(name);
             Some((format!("/nodes/{name}"), node.source_ranges.as_ref()?))
         });
+        let spec = &loaded.file.spec;
+        let mut exposed = spec
+            .addons
+            .iter()
+            .map(|addon| &addon.expose)
+            .chain([&spec.expose]);
+        let has_balancer = exposed.any(|expose| expose.kind.as_deref() == Some("LoadBalancer"));
         for (place, ranges) in of_nodes.chain([(String::new(), &self.source_ranges)]) {
             for (index, range) in ranges.iter().enumerate() {
                 let (message, hint) = if !is_cidr(range) {
@@ -104,7 +111,7 @@ impl ExposeAccess {
                         format!("invalid source range `{range}`"),
                         "use CIDR notation, such as 192.0.2.0/24, or 192.0.2.7/32 for one address",
                     )
-                } else if loaded.file.spec.expose.kind.as_deref() != Some("LoadBalancer") {
+                } else if !has_balancer {
                     (
                         "Kubernetes enforces `sourceRanges` only for load balancers".to_owned(),
                         "set `expose.type: LoadBalancer`, or remove `sourceRanges` and use a firewall",

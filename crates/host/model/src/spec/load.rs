@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use chain_process::text::HINT;
 use plugin_yaml::DeserializeError;
 
 use super::RawFile;
@@ -38,7 +39,7 @@ pub enum SpecError {
         cause: String,
     },
     /// A value is invalid.
-    #[error("{place}{message}{}", hint.as_ref().map(|hint| format!("\nhint: {hint}")).unwrap_or_default())]
+    #[error("{place}{message}{}", HINT.before_each("", hint))]
     Value {
         /// The source of the value: `chain.yaml:12: `, `--nodes: `, or empty.
         place: String,

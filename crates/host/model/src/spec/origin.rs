@@ -62,7 +62,7 @@ impl UserInput<'_> {
     }
 }
 
-/// A file, folder or variable of the user that a third-party plugin receives.
+/// A file, folder, variable or Kubernetes object of the user that a plugin receives.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct LocalInput {
@@ -70,8 +70,14 @@ pub struct LocalInput {
     pub plugin: String,
     /// The key in the spec, as the user wrote it.
     pub key: String,
-    /// The path, or the name of the variable.
+    /// The path, or the name of the variable or object.
     pub source: String,
+    /// The kind of a Kubernetes object. Empty for a file, a folder or a variable.
+    #[doc(hidden)]
+    pub kind: &'static str,
+    /// Whether the value comes from stored state or a plugin.
+    #[doc(hidden)]
+    pub is_foreign: bool,
     /// Whether the value is a secret, which no revision stores.
     pub is_secret: bool,
     /// Whether a flag of this command has set the value.
@@ -102,6 +108,12 @@ impl ChainSpec {
     /// Returns what third-party plugins have received from this computer when the spec was resolved.
     pub fn local_inputs(&self) -> &[LocalInput] {
         &self.shared.local_inputs
+    }
+
+    /// Returns whether any text comes from stored state or a plugin.
+    #[doc(hidden)]
+    pub fn has_foreign_texts(&self) -> bool {
+        !self.shared.foreign.0.is_empty()
     }
 
     /// Records [`Self::local_inputs`].

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_process::text::HINT;
 use plugin_yaml::json_pointer;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -125,9 +126,7 @@ pub enum BundleError {
     #[error("{0}")]
     Shape(String),
     /// A value was changed after the export.
-    #[error(
-        "{path}: {what}\nhint: ask the other party for a new copy; a bundle must not be edited"
-    )]
+    #[error("{path}: {what}{HINT}ask the other party for a new copy; a bundle must not be edited")]
     Changed {
         /// The JSON pointer of the value.
         path: String,

@@ -1,8 +1,8 @@
 //! A store in a folder, for `--output-dir`: `head.json`, `vaults/`, `revisions/`, `public/`, `folders/`.
 //!
-//! The `folder` module provides the guarantees that [`Store`] requires: writes are atomic, and symbolic links are not followed. It also
-//! rejects a folder that other users can write to, because they could substitute their own keys. Only the key files in `vaults/` are
-//! secret; they have mode 0600 in a 0700 folder. The version of the state record is the digest of `head.json`.
+//! Writes are atomic, and symbolic links are not followed. A folder that other users can write to is rejected, because they could
+//! substitute their own keys. All files have mode 0600, in folders with mode 0700.
+//! The version of the state record is the digest of `head.json`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -18,7 +18,9 @@ use super::store::{
     VaultCreation, check_vault, digest_of, from_json, public_digest, to_json, verified,
 };
 use super::vault::{KeptItem, Vault};
-use folder::{DEFAULT_MODE, Existing, Folder, SECRET_MODE};
+use crate::output_folder::FileError;
+use crate::output_folder::disk::{Disk, Existing};
+use folder::Folder;
 
 mod folder;
 #[cfg(test)]
@@ -60,10 +62,16 @@ struct ItemFile {
 
 impl DirectoryStore {
     /// Opens the folder, creating it with mode 0700 if needed. Fails if it is a symbolic link or other users can write to it.
+    #[deprecated = "this function follows symbolic links above `path`; use `chain_engine::local::Folder`"]
     pub fn open(path: &Path, chain: &str) -> Result<Self, StoreError> {
+        Self::on_disk(Disk::open_without_link(path), chain)
+    }
+
+    /// Takes the result of opening the folder.
+    pub(crate) fn on_disk(disk: Result<Disk, FileError>, chain: &str) -> Result<Self, StoreError> {
         Ok(Self {
             chain: chain.to_owned(),
-            folder: Folder::open(path)?,
+            folder: Folder::new(disk)?,
         })
     }
 
@@ -82,9 +90,7 @@ impl DirectoryStore {
         existing: Existing,
     ) -> Result<Option<HeadVersion>, StoreError> {
         let bytes = pretty("the state record", head)?;
-        let written = self
-            .folder
-            .write("", HEAD, DEFAULT_MODE, &bytes, existing)?;
+        let written = self.folder.write("", HEAD, &bytes, existing)?;
         Ok(written.then(|| HeadVersion::of(digest_of(&bytes), head)))
     }
 
@@ -193,7 +199,7 @@ impl VaultFile {
                 },
             );
         }
-        Ok(vault)
+        Ok(vault.redacted_from_now())
     }
 }
 
@@ -288,9 +294,7 @@ impl Store for DirectoryStore {
     ) -> Result<VaultCreation, StoreError> {
         let file = vault_file(name)?;
         let bytes = pretty("a vault", &VaultFile::from_vault(vault))?;
-        let is_new = self
-            .folder
-            .write(VAULTS, &file, SECRET_MODE, &bytes, Existing::Keep)?;
+        let is_new = self.folder.write(VAULTS, &file, &bytes, Existing::Keep)?;
         self.vault_creation(name, is_new)
     }
 
@@ -308,9 +312,7 @@ impl Store for DirectoryStore {
         }
         let files = encoded.iter().map(|(name, bytes)| (&**name, &**bytes));
         let files: Vec<(&str, &[u8])> = files.collect();
-        let written = self
-            .folder
-            .write_all(VAULTS, SECRET_MODE, &files, Existing::Keep)?;
+        let written = self.folder.write_all(VAULTS, &files, Existing::Keep)?;
         let results = vaults.iter().zip(written);
         results
             .map(|(new, is_new)| self.vault_creation(&new.name, is_new))
@@ -329,13 +331,8 @@ impl Store for DirectoryStore {
     async fn write_public(&self, public: &PublicData) -> Result<String, StoreError> {
         let digest = public_digest(public)?;
         let bytes = to_json("the public data", public)?;
-        self.folder.write(
-            PUBLIC,
-            &public_file(&digest)?,
-            DEFAULT_MODE,
-            &bytes,
-            Existing::Keep,
-        )?;
+        self.folder
+            .write(PUBLIC, &public_file(&digest)?, &bytes, Existing::Keep)?;
         Ok(digest)
     }
 
@@ -351,8 +348,7 @@ impl Store for DirectoryStore {
 
     async fn write_folder(&self, archive: &[u8]) -> Result<(), StoreError> {
         let name = folder_file(&digest_of(archive))?;
-        self.folder
-            .write(FOLDERS, &name, DEFAULT_MODE, archive, Existing::Keep)?;
+        self.folder.write(FOLDERS, &name, archive, Existing::Keep)?;
         Ok(())
     }
 
@@ -370,7 +366,7 @@ impl Store for DirectoryStore {
         let bytes = pretty("a revision", revision)?;
         if self
             .folder
-            .write(REVISIONS, &name, DEFAULT_MODE, &bytes, Existing::Keep)?
+            .write(REVISIONS, &name, &bytes, Existing::Keep)?
         {
             return Ok(());
         }
@@ -385,7 +381,7 @@ impl Store for DirectoryStore {
             });
         }
         self.folder
-            .write(REVISIONS, &name, DEFAULT_MODE, &bytes, Existing::Replace)?;
+            .write(REVISIONS, &name, &bytes, Existing::Replace)?;
         Ok(())
     }
 
@@ -420,7 +416,9 @@ impl Store for DirectoryStore {
         }
         for directory in [PUBLIC, FOLDERS] {
             for name in self.folder.names(directory)? {
-                if !named.contains(&name) {
+                // A name that is not a digest belongs to the user.
+                let digest = name.split('.').next().unwrap_or_default();
+                if !named.contains(&name) && public_file(digest).is_ok() {
                     self.folder.remove(directory, &name)?;
                 }
             }

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_process::suggestion::{Suggestion, suggest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -235,6 +236,14 @@ impl Head {
 /// Returns the name part of a subject ID: `peer0.org1` for `peer/peer0.org1`.
 pub fn name_of_id(id: &str) -> &str {
     id.rsplit('/').next().unwrap_or(id)
+}
+
+/// Returns the command that recovers the keys of a subject from its pod, in the chain that the running command works on.
+#[doc(hidden)]
+pub fn key_repair(subject: &str) -> Option<Suggestion> {
+    subject
+        .contains('/')
+        .then(|| suggest!("repair", subject, "--chain").with_current_chain())
 }
 
 #[cfg(test)]

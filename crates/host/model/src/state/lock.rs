@@ -7,6 +7,7 @@
 use super::head::{Head, Lock};
 use super::store::{Store, StoreError, StoredHead, update_head};
 use chain_process::suggestion::suggest;
+use chain_process::text::{LINE, compose};
 
 /// An error from acquiring or checking the lock.
 #[derive(Debug, thiserror::Error)]
@@ -49,9 +50,9 @@ impl LockError {
     /// Returns a suggested next step for the user.
     pub fn hint(&self) -> Option<String> {
         match self {
-            Self::Held { .. } => {
-                Some("wait for that command to finish, then run yours again; the lock of a killed command expires within a minute\nto cancel that command instead, add --force-unlock to yours".into())
-            }
+            Self::Held { .. } => Some(compose!(
+                "wait for that command to finish, then run yours again; the lock of a killed command expires within a minute{LINE}to cancel that command instead, add --force-unlock to yours"
+            )),
             Self::Lost { .. } => Some("run the same command again".into()),
             Self::Gone { chain } => Some(format!("run: {}", suggest!("create", chain))),
             Self::Store(error) => error.hint(),

@@ -27,6 +27,8 @@ const LOST_VOLUMES: &str = "chain.dev/lost-volumes";
 const FAILURES: &str = "chain.dev/failed-revisions";
 /// The key for the last failed revision that upgraded a node's data, which makes a rollback unsafe.
 const IRREVERSIBLE: &str = "chain.dev/irreversible-revision";
+/// The key for a subject's key Secrets that were missing when a backup was made. Backups and restored chains have it.
+const LOST_KEYS: &str = "chain.dev/lost-keys";
 /// The key for the pod of the latest scheduled run of version 0.1.0. That version holds the lock only between its copies.
 const SCHEDULED_POD: &str = "chain.dev/scheduled-pod";
 /// The subject ID of the chain itself.
@@ -157,6 +159,20 @@ impl Head {
         let newest = failures.into_iter().rev().take(2 * KEPT_REVISIONS as usize);
         let newest: BTreeMap<u32, u32> = newest.collect();
         self.set_mark(CHAIN, FAILURES, Some(json!(newest)));
+    }
+
+    /// Returns the key Secrets of a subject that its backup lacks.
+    #[doc(hidden)]
+    pub fn unsaved_keys(&self, subject: &str) -> BTreeSet<String> {
+        self.parsed_mark(subject, LOST_KEYS).unwrap_or_default()
+    }
+
+    /// Adds to [`Self::unsaved_keys`].
+    #[doc(hidden)]
+    pub fn mark_unsaved_keys(&mut self, subject: &str, secret: &str) {
+        let mut secrets = self.unsaved_keys(subject);
+        secrets.insert(secret.to_owned());
+        self.set_mark(subject, LOST_KEYS, Some(json!(secrets)));
     }
 
     /// Records that no rollback can undo a failed revision.

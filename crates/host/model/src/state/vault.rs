@@ -75,6 +75,16 @@ pub struct Vault {
 }
 
 impl Vault {
+    /// Keeps the private items out of all later messages.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn redacted_from_now(self) -> Self {
+        for item in self.items.values().filter(|item| item.secret) {
+            crate::redact::known::remember(&item.bytes);
+        }
+        self
+    }
+
     /// Returns the SHA-256 digest of the chain UID, subject, version and length-prefixed items, as 64 hex digits.
     pub fn digest(&self) -> String {
         let mut hash = Sha256::new();

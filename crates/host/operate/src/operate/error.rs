@@ -3,6 +3,7 @@
 use super::MOST_TURNS;
 use chain_model::state::StoreError;
 use chain_process::suggestion::complete;
+use chain_process::text::{HINT, LINE, compose};
 use chain_runtime::PluginError;
 use chain_runtime::contract::Diagnostic;
 
@@ -37,9 +38,9 @@ pub enum OperateError {
     },
     /// The operation exceeded the user's timeout.
     #[error(
-        "operation {operation} of {plugin} for {subject} timed out after {} s\n\
-         hint: run the same command again to resume; without --timeout, the plugin's own time limit applies\n\
-         hint: to check the nodes, run: {}",
+        "operation {operation} of {plugin} for {subject} timed out after {} s\
+         {HINT}run the same command again to resume; without --timeout, the plugin's own time limit applies\
+         {HINT}to check the nodes, run: {}",
         after.as_secs(),
         complete("kubectl chain status --probe")
     )]
@@ -64,16 +65,14 @@ pub enum OperateError {
 }
 
 fn lines(diagnostics: &[Diagnostic]) -> String {
-    let mut all = Vec::new();
-    for diagnostic in diagnostics {
-        all.push(diagnostic.message.clone());
-        if let Some(hint) = &diagnostic.hint {
-            all.push(format!("hint: {hint}"));
-        }
+    if diagnostics.is_empty() {
+        return "the plugin gave no reason".to_owned();
     }
-    if all.is_empty() {
-        "the plugin gave no reason".to_owned()
-    } else {
-        all.join("\n")
-    }
+    LINE.join(diagnostics.iter().map(|diagnostic| {
+        compose!(
+            "{}{}",
+            diagnostic.message,
+            HINT.before_each("", &diagnostic.hint)
+        )
+    }))
 }

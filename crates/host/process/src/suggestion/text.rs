@@ -23,7 +23,10 @@ fn is_in(list: &str, word: &str) -> bool {
 /// `--chain`. A command with the placeholder `-n NAMESPACE` is meant for another party, and stays as it is.
 pub fn complete(text: &str) -> Cow<'_, str> {
     if text.contains("kubectl ") {
-        Cow::Owned(complete_in(text, &Scope::current()))
+        let scope = Scope::current();
+        Cow::Owned(crate::text::map_lines(text, |line| {
+            complete_in(line, &scope)
+        }))
     } else {
         Cow::Borrowed(text)
     }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
+use chain_process::text::{HINT, compose};
 use chain_runtime::recorded::Direction;
 use serde_json::json;
 use url::Url;
@@ -50,7 +51,8 @@ pub fn add_entry(
         files.push((file, plugin.component()?.unwrap_or_default().into_owned()));
     } else if fetched.address.is_empty() {
         return refuse(
-            "the URL has a query, which may be private\nhint: use a URL without `?`".to_owned(),
+            compose!("the URL has a query, which may be private{HINT}use a URL without `?`")
+                .to_owned(),
         );
     }
     let index = PluginIndex {
@@ -71,8 +73,8 @@ pub fn add_entry(
     };
     let (name, version) = (&about.name, &about.version);
     if !entry.stack.is_empty() && (&entry.stack, &entry.role) != (&about.stack, &about.role) {
-        return refuse(format!(
-            "{file} describes a plugin with another stack or role\nhint: give the new plugin another name"
+        return refuse(compose!(
+            "{file} describes a plugin with another stack or role{HINT}give the new plugin another name"
         ));
     }
     match entry
@@ -82,8 +84,8 @@ pub fn add_entry(
     {
         Some(listed) if listed.digest == plugin.digest => {}
         Some(listed) => {
-            return refuse(format!(
-                "{name} {version} is already in the index with the digest {}\nhint: increase the version of the plugin",
+            return refuse(compose!(
+                "{name} {version} is already in the index with the digest {}{HINT}increase the version of the plugin",
                 listed.digest
             ));
         }

@@ -11,6 +11,7 @@ use chain_model::state::StoreError;
 use chain_model::state::labels::head_name;
 use chain_model::state::lock::LockError;
 use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::{HINT, LINE, compose};
 use chain_runtime::PluginError;
 use chain_transaction::CommitError;
 
@@ -33,7 +34,7 @@ pub enum ChainUpdateError {
     #[error(transparent)]
     Lock(#[from] LockError),
     /// The rendered objects conflict with each other, or need permissions that were not granted.
-    #[error("{}", problems.iter().map(|problem| shown(problem, files)).collect::<Vec<_>>().join("\n"))]
+    #[error("{}", LINE.join(problems.iter().map(|problem| shown(problem, files))))]
     Objects {
         /// All problems that were found.
         problems: Vec<Problem>,
@@ -42,7 +43,7 @@ pub enum ChainUpdateError {
     },
     /// The chain was deleted, and only `create` can restore it.
     #[error(
-        "chain `{chain}` was deleted, but its keys and volumes are kept\nhint: to create a new chain, use another \
+        "chain `{chain}` was deleted, but its keys and volumes are kept{HINT}to create a new chain, use another \
          name; to recreate this one, run: {}",
         suggest!("create", chain)
     )]
@@ -52,7 +53,7 @@ pub enum ChainUpdateError {
     },
     /// A restore of the chain is in progress or was interrupted.
     #[error(
-        "chain `{chain}` is being restored, and its data is incomplete\nhint: if the restore was interrupted, run it again with the same file: {}",
+        "chain `{chain}` is being restored, and its data is incomplete{HINT}if the restore was interrupted, run it again with the same file: {}",
         suggest!("restore", "FILE")
     )]
     HalfRestored {
@@ -61,7 +62,7 @@ pub enum ChainUpdateError {
     },
     /// The spec or a plugin refers to a folder that is not stored with the chain.
     #[error(
-        "chain `{chain}` has no stored folder with digest {digest}\nhint: in the chain file, replace `digest` and `files` with the path of the folder"
+        "chain `{chain}` has no stored folder with digest {digest}{HINT}in the chain file, replace `digest` and `files` with the path of the folder"
     )]
     FolderMissing {
         /// The chain's name.
@@ -70,7 +71,7 @@ pub enum ChainUpdateError {
         digest: String,
     },
     /// The chain exists, and differs from the given spec.
-    #[error("chain `{chain}` {how}\nhint: {hint}")]
+    #[error("chain `{chain}` {how}{HINT}{hint}")]
     Exists {
         /// The chain's name.
         chain: String,
@@ -80,7 +81,7 @@ pub enum ChainUpdateError {
         hint: String,
     },
     /// An option that cannot change once the chain exists, or a value that only an existing chain may keep.
-    #[error("{message}\nhint: {hint}")]
+    #[error("{message}{HINT}{hint}")]
     Fixed {
         /// A description of the rejected change.
         message: String,
@@ -89,7 +90,7 @@ pub enum ChainUpdateError {
     },
     /// A node has the same address as another party's node.
     #[error(
-        "the address {address} of {node} is already used by {other} of another party\nhint: set `host` to an address that reaches your node"
+        "the address {address} of {node} is already used by {other} of another party{HINT}set `host` to an address that reaches your node"
     )]
     AddressTaken {
         /// This party's node.
@@ -104,7 +105,7 @@ pub enum ChainUpdateError {
     Stopped(#[from] StopError),
     /// A key Secret with the required name exists but does not belong to this chain.
     #[error(
-        "key Secret `{name}` of {subject} already exists and does not belong to this chain\nhint: give the chain \
+        "key Secret `{name}` of {subject} already exists and does not belong to this chain{HINT}give the chain \
          another name, or delete the Secret if its keys are no longer needed"
     )]
     ForeignVault {
@@ -116,7 +117,7 @@ pub enum ChainUpdateError {
     /// Another chain is being created at the same time and claims the same exclusive value.
     #[error(
         "{claim:?} is claimed by chain `{chain}` in namespace `{namespace}`, which is being created at the same \
-         time\nhint: run the same command again"
+         time{HINT}run the same command again"
     )]
     Claimed {
         /// The value that both chains claim.
@@ -128,9 +129,9 @@ pub enum ChainUpdateError {
     },
     /// A GitOps tool applies the chain, and would revert this change.
     #[error(
-        "chain `{chain}` is applied from Git, so the next sync would undo this change\nhint: update the chain's \
-         directory and commit it; to stop nodes, pass a file with -f that lists them under `spec.stopped`\nhint: with your flags, and --no-secrets if you use it, \
-         run: {}\nhint: if Argo CD or Flux no longer applies the chain, run: {}",
+        "chain `{chain}` is applied from Git, so the next sync would undo this change{HINT}update the chain's \
+         directory and commit it; to stop nodes, pass a file with -f that lists them under `spec.stopped`{HINT}with your flags, and --no-secrets if you use it, \
+         run: {}{HINT}if Argo CD or Flux no longer applies the chain, run: {}",
         suggest!("apply", chain, "--output-dir", "DIR"),
         Suggestion::kubectl(["annotate", "configmap", &head_name(chain), "chain.dev/gitops-"])
     )]
@@ -139,9 +140,7 @@ pub enum ChainUpdateError {
         chain: String,
     },
     /// The state record changed while the plan was being computed.
-    #[error(
-        "chain `{chain}` is being changed by another command\nhint: run the same command again"
-    )]
+    #[error("chain `{chain}` is being changed by another command{HINT}run the same command again")]
     HeadConflict {
         /// The chain's name.
         chain: String,
@@ -149,10 +148,7 @@ pub enum ChainUpdateError {
 }
 
 fn shown(problem: &Problem, files: &BTreeMap<String, String>) -> String {
-    match problem.hint(files) {
-        Some(hint) => format!("{problem}\nhint: {hint}"),
-        None => problem.to_string(),
-    }
+    compose!("{problem}{}", HINT.before_each("", problem.hint(files)))
 }
 
 impl From<PluginError> for ChainUpdateError {

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use chain_model::object::text;
 use chain_model::state::revision::Setting;
 use chain_model::state::{Head, PublicData, Revision, Store};
+use chain_process::text::{HINT, compose};
 use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use chain_runtime::recorded::was_built_in;
 use serde::Deserialize;
@@ -202,9 +203,9 @@ impl<'a> Replacement<'a> {
         let (old, new) = (&self.old, self.service.plugin.name());
         ChainUpdateError::Fixed {
             message: format!("{new} cannot replace {old} on existing nodes: {reason}"),
-            hint: format!(
-                "keep {old}, run the stack's migration if it has one, or create a new chain with {new}\n\
-                 hint: if you have converted the data and keys yourself, add --accept-plugin {new}"
+            hint: compose!(
+                "keep {old}, run the stack's migration if it has one, or create a new chain with {new}\
+                 {HINT}if you have converted the data and keys yourself, add --accept-plugin {new}"
             ),
         }
     }

@@ -16,9 +16,10 @@ use super::head::{self, creation_time, record_clusters, update_subjects};
 use super::known::{self, ancestor_secrets, find_vaults};
 use super::replacement::{self, Replacement};
 use super::{
-    ChainUpdateError, RunSettings, Verb, advice, defaults, differs, draining, entries, hosts,
-    own_secrets, returning, selectors, shared_claims, volume_sizes,
+    ChainUpdateError, RunSettings, Verb, advice, default_limits, defaults, differs, draining,
+    entries, hosts, own_secrets, returning, selectors, shared_claims, volume_sizes,
 };
+use crate::budget::Budget;
 use crate::connect::secret as connect_secret;
 use crate::exclusive::node_port_claims;
 use crate::expand::expand;
@@ -29,7 +30,7 @@ use crate::parties::{self, PartyChange, join, leave};
 use crate::quorum::{self, NodeChanges};
 use crate::resolve::Resolved;
 use crate::resolve::outside::check_record;
-use crate::run::{Known, Outcome, PipelineError, run};
+use crate::run::{Known, Outcome, PipelineError, run_within};
 use crate::shape::{Identity, shape};
 use crate::{addons, cluster_addresses, release_images, stopped};
 
@@ -46,6 +47,7 @@ pub(super) struct Run<'a, S> {
     pub last: Option<&'a Revision>,
     /// Whether Argo CD or Flux applies the chain.
     pub is_from_git: bool,
+    pub budget: Budget,
 }
 
 /// The subjects after the change, and which of them run.
@@ -121,6 +123,7 @@ impl<S: Store> Run<'_, S> {
         let (settings, last) = (self.settings, self.last);
         check_verb(self.verb, resolved, self.before, last)?;
         release_images::check(resolved, last)?;
+        default_limits::check(resolved, last)?;
         volume_sizes::check(&resolved.spec, self.stored_spec())?;
         let replacements = replacement::check(resolved, last, |resolved| {
             let (foreign, now_ms) = (
@@ -135,7 +138,7 @@ impl<S: Store> Run<'_, S> {
         }
         notes.extend(crate::local_inputs::check(
             resolved,
-            last,
+            (head, last),
             settings.granted,
         )?);
         Ok(replacements)
@@ -214,6 +217,7 @@ impl<S: Store> Run<'_, S> {
         let changes = NodeChanges::new(before, earlier, &leaving, &subjects, &stopped);
         update_subjects(head, &subjects, resolved, public);
         draining::record_extras(head, &subjects, resolved);
+        crate::local_inputs::History::record(resolved, head, last);
         head.chosen.clone_from(&resolved.chosen);
         head.chosen.retain(|_, value| !value.is_null());
         record_clusters(head, settings.clusters);
@@ -280,8 +284,17 @@ impl<S: Store> Run<'_, S> {
             secrets: None,
             vaults,
         };
-        let run_once =
-            |known: &Known| run(resolved, subjects.clone(), known, &inputs, settings.runtime);
+        let run_once = |known: &Known| {
+            self.budget.reset();
+            run_within(
+                resolved,
+                subjects.clone(),
+                known,
+                &inputs,
+                settings.runtime,
+                &self.budget,
+            )
+        };
         let running = own_secrets::run_with_secrets(store, resolved, &mut known, secrets, run_once);
         let mut outcome = Box::pin(running).await?;
         outcome.notes.extend(notes.into_iter().chain(old_keys));
@@ -344,7 +357,9 @@ impl<S: Store> Run<'_, S> {
         let builds =
             crate::stored_builds::add(resolved, &stored.folders, !self.is_from_git, outcome)?;
         let assembled =
-            manifest::assemble(&shape, parts, &new_secrets(outcome)).map_err(refusal)?;
+            manifest::assemble_within(&shape, parts, &new_secrets(outcome), &self.budget)
+                .map_err(refusal)?;
+        tracing::debug!("the render holds about {} MiB", self.budget.used() >> 20);
         let (mut objects, mut claims) = (assembled.objects, assembled.claims);
         selectors::make_distinct(&mut objects, head);
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_plugin_sdk::connect::{Answer, Arguments, Location};
+use chain_process::text::{HINT, compose};
 use serde_json::json;
 
 use super::{ConnectError, KeySource, describe_with, is_provided};
@@ -46,7 +47,7 @@ pub fn arguments(chain: &str, name: &str, entry: &ConnectSecret) -> Arguments {
 
 /// A Secret could not be rendered.
 #[derive(Debug, thiserror::Error)]
-#[error("spec.connectSecrets.{name}: {reason}{}", remove.as_ref().map(|command| format!("\nhint: to remove the Secret, run: {command}")).unwrap_or_default())]
+#[error("spec.connectSecrets.{name}: {reason}{}", remove.as_ref().map(|command| compose!("{HINT}to remove the Secret, run: {command}")).unwrap_or_default())]
 pub struct SecretError {
     name: String,
     reason: Box<ConnectError>,
@@ -131,7 +132,7 @@ pub(crate) async fn render<S: Store>(
             // A chain must remain operable, for example by `stop` and `doctor`, if its keys are lost or may not be read.
             Err(ConnectError::Keys(error)) if is_recorded => {
                 let id = object(resolved, name, &Answer::default()).id();
-                let cause = error.to_string();
+                let cause = compose!("{error}");
                 let warning = Diagnostic {
                     severity: Severity::Warning,
                     code: "connect-secret".to_owned(),

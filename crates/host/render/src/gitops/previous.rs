@@ -8,11 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use chain_process::text::HINT;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{Place, SYNC_WAVE, is_workload, place, set_annotation};
-use crate::manifest::Object;
+use super::{
+    Place, SYNC_WAVE, first_start_file, folder_of, is_workload, place, set_annotation, step_name,
+};
+use crate::manifest::{Object, yaml};
+use crate::output_dir::OutputFile;
 use chain_model::object::{get, list, text};
 use chain_model::state::labels::CHAIN;
 use chain_model::state::store::KEPT_REVISIONS;
@@ -23,7 +27,7 @@ const UNUSED_SINCE: &str = "chain.dev/unused-since-revision";
 /// A file of the folder cannot be read.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "cannot read {path}: {cause}\nhint: restore the file from Git; it lists the objects that running pods mount"
+    "cannot read {path}: {cause}{HINT}restore the file from Git; it lists the objects that running pods mount"
 )]
 pub struct PreviousFolderError {
     path: PathBuf,
@@ -41,7 +45,7 @@ impl PreviousFolder {
     pub fn read(root: &Path, clusters: &BTreeSet<&str>) -> Result<Self, PreviousFolderError> {
         let mut objects = Vec::new();
         for cluster in clusters {
-            let folder = root.join(super::folder_of(cluster));
+            let folder = root.join(folder_of(cluster));
             let kustomization = documents(&folder.join("kustomization.yaml"))?;
             let resources = kustomization
                 .iter()
@@ -67,6 +71,17 @@ impl PreviousFolder {
     pub fn describes(&self, chain: &str) -> bool {
         let mut workloads = self.objects.iter().filter(|object| is_workload(object));
         workloads.any(|object| text(&object.value, &["metadata", "labels", CHAIN]) == chain)
+    }
+
+    /// Returns the files that the folders had in [`FIRST_START`](super::FIRST_START) if the chain was new.
+    #[doc(hidden)]
+    pub fn first_start_files(&self) -> Result<Vec<OutputFile>, yaml::Error> {
+        let workloads = self.objects.iter().filter(|object| is_workload(object));
+        let file = |workload: &Object| {
+            let step = step_name(workload.namespace(), workload.name());
+            first_start_file(&folder_of(&workload.cluster), &step)
+        };
+        workloads.map(file).collect()
     }
 
     /// Pairs each earlier workload that `current` still has with its current form.

@@ -66,6 +66,9 @@ pub fn add<'a>(
                 // The add-on may render its own version of the object.
                 if !is_of(&object, addon) {
                     origin.addons.insert(object.id(), addon);
+                    if object.kind() == "Service" {
+                        origin.services.insert(object.id(), &subject.id);
+                    }
                     added.push(object);
                 }
             }

@@ -125,7 +125,8 @@ pub struct Archives<'a> {
 }
 
 impl<'a> Archives<'a> {
-    /// Returns the archive of the item at `address`, and records that a pod in `place` needs it.
+    /// Returns the archive of the item at `address`, and records that a pod in `place` needs it. Also returns the number of
+    /// bytes that this adds to the objects.
     pub fn put(
         &mut self,
         chain: &str,
@@ -133,16 +134,14 @@ impl<'a> Archives<'a> {
         address: AddressKey<'a>,
         kind: ArchiveKind,
         bytes: &'a [u8],
-    ) -> Arc<Archive<'a>> {
+    ) -> (Arc<Archive<'a>>, usize) {
         let archive = self.by_address.entry(address).or_insert_with(|| {
             let entry = self.by_content.entry((kind, digest_of(bytes)));
             Arc::clone(entry.or_insert_with(|| Arc::new(Archive::new(chain, kind, bytes))))
         });
-        self.places
-            .entry(archive.id.clone())
-            .or_default()
-            .insert(place);
-        Arc::clone(archive)
+        let places = self.places.entry(archive.id.clone()).or_default();
+        let copied = usize::from(places.insert(place)) * archive.compressed.len();
+        (Arc::clone(archive), copied)
     }
 
     /// Returns the `ConfigMaps` and Secrets of all archives.

@@ -27,6 +27,7 @@ use super::problem::{Problem, in_parallel};
 use super::seed;
 use super::sources::Sources;
 use super::{names, unbound, volumes};
+use crate::budget::Budget;
 use chain_model::object::{Object, apply_order, set};
 use chain_model::state::ObjectId;
 use chain_runtime::contract::Diagnostic;
@@ -52,9 +53,25 @@ pub struct Assembled {
 /// [`ChainLayout::services`] sets the container order. Only a Secret may contain any of the `secrets`.
 pub fn assemble(
     layout: &ChainLayout,
-    mut parts: Vec<Part>,
+    parts: Vec<Part>,
     secrets: &Scanner<'_>,
 ) -> Result<Assembled, Vec<Problem>> {
+    assemble_within(layout, parts, secrets, &Budget::default())
+}
+
+/// Like [`assemble()`], but charges the copies of files and the pods to the budget of the earlier stages.
+pub(crate) fn assemble_within(
+    layout: &ChainLayout,
+    mut parts: Vec<Part>,
+    secrets: &Scanner<'_>,
+    budget: &Budget,
+) -> Result<Assembled, Vec<Problem>> {
+    let check_budget = || {
+        budget.check().map_err(|exceeded| {
+            let (subject, why) = (format!("chain {}", layout.chain), exceeded.to_string());
+            vec![Problem::Layout { subject, why }]
+        })
+    };
     let service_order: HashMap<&Owner, usize> = layout
         .services
         .iter()
@@ -79,6 +96,7 @@ pub fn assemble(
     let (volumes, first_disk) = volumes::declared_volumes(layout, &mut problems);
     let mut assembler = Assembler {
         layout,
+        budget,
         volumes,
         first_disk,
         store: FileObjects::new(&layout.chain),
@@ -97,6 +115,7 @@ pub fn assemble(
     };
     assembler.check_layout();
     let mut objects = assembler.objects(&parts, &subjects, &sources);
+    check_budget()?;
     if !layout.addons.is_empty() {
         super::addons::add(
             layout,
@@ -129,6 +148,7 @@ pub fn assemble(
     objects.extend(layout.connect_secrets.iter().cloned());
     objects.extend(layout.schedules.iter().cloned());
     let objects = assembler.finish(objects, secrets);
+    check_budget()?;
     let mut problems = assembler.problems;
     problems.extend(assembler.store.leaks(secrets));
     if !problems.is_empty() {
@@ -154,6 +174,7 @@ pub fn assemble(
 /// The lookup tables and intermediate results of [`assemble()`].
 struct Assembler<'a> {
     layout: &'a ChainLayout,
+    budget: &'a Budget,
     services: HashMap<&'a Owner, &'a Service>,
     /// The disruption group of each subject.
     groups: HashMap<&'a str, &'a str>,
@@ -263,7 +284,7 @@ impl<'a> Assembler<'a> {
         let mut fragments = FragmentsByObject::default();
         let mut objects = Vec::new();
         let by_subject = parts.chunk_by(|a, b| a.subject == b.subject);
-        let files = SharedFiles::new(&layout.chain);
+        let files = SharedFiles::new(&layout.chain, self.budget);
         let mut problems = std::mem::take(&mut self.problems);
         let plan = |parts, problems: &mut Vec<Problem>| {
             let (subject, parsed) = parse_subject(layout, parts, subjects, problems)?;
@@ -301,6 +322,9 @@ impl<'a> Assembler<'a> {
         };
         let planned = in_parallel(by_subject, PODS_PER_THREAD, &mut problems, plan);
         self.problems = problems;
+        if self.budget.check().is_err() {
+            return objects;
+        }
         for (mut parts, planned, mounts) in planned.into_iter().flatten() {
             self.object_mounts.extend(mounts);
             for one in &mut parts {
@@ -475,6 +499,7 @@ impl<'a> Assembler<'a> {
             OBJECTS_PER_THREAD,
             &mut problems,
             |(id, mut object), problems| {
+                self.budget.check().ok()?;
                 let unmounted = self
                     .mount_into(id, &mut object, problems)
                     .filter(|_| !self.pods.contains_key(id));
@@ -482,11 +507,13 @@ impl<'a> Assembler<'a> {
                     let template = self.template(id, pod, problems);
                     set(&mut object.value, &["spec"], "template", template);
                 }
-                finisher.finish(id, object, unmounted, problems)
+                let finished = finisher.finish(id, object, unmounted, problems);
+                self.budget.charge(finished.template_bytes()).ok()?;
+                Some(finished)
             },
         );
         problems.extend(finisher.final_problems());
         self.problems = problems;
-        done
+        done.into_iter().flatten().collect()
     }
 }

@@ -182,6 +182,9 @@ pub fn plan_bindings<'a>(
             if check_binding(part, binding).is_err() {
                 continue;
             }
+            if context.store.budget.check().is_err() {
+                return plan;
+            }
             let result = context
                 .sources
                 .resolve(of, &part.part.owner, subject)
@@ -338,6 +341,8 @@ impl<'a> PodPlan<'a> {
         };
         let tree = !matches!(items, [("", _)]);
         for (rest, item) in items {
+            let charged = store.budget.charge(crate::budget::entry(&[path, rest]));
+            charged.map_err(|exceeded| exceeded.to_string())?;
             let at = if tree {
                 format!("{path}/{rest}")
             } else {

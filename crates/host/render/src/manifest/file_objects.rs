@@ -19,6 +19,7 @@ use super::leak::Scanner;
 use super::names::{data_key, hashed_key, hex_prefix, short_hash};
 use super::problem::{Problem, in_parallel};
 use super::sources::AddressKey;
+use crate::budget::Budget;
 use chain_model::object::Object;
 
 /// The stored size in bytes at which an object is split.
@@ -82,6 +83,8 @@ pub struct FileObjects<'a> {
     archives: Archives<'a>,
     /// Whether each file near the size limit fits into one object.
     fitting: HashMap<AddressKey<'a>, bool>,
+    /// The total size of the files in `groups`.
+    bytes: usize,
 }
 
 impl<'a> FileObjects<'a> {
@@ -93,6 +96,7 @@ impl<'a> FileObjects<'a> {
             index: HashMap::new(),
             archives: Archives::default(),
             fitting: HashMap::new(),
+            bytes: 0,
         }
     }
 
@@ -116,10 +120,13 @@ impl<'a> FileObjects<'a> {
             if files.keys.get(&key).is_some_and(|there| there.of != of) {
                 key = hashed_key(role, instance, name);
             }
-            files.keys.entry(key.clone()).or_insert(StoredFile {
-                of,
-                bytes,
-                chunk: 0,
+            files.keys.entry(key.clone()).or_insert_with(|| {
+                self.bytes += bytes.len();
+                StoredFile {
+                    of,
+                    bytes,
+                    chunk: 0,
+                }
             });
         }
         Slot { group: at, key }
@@ -156,23 +163,33 @@ impl<'a> FileObjects<'a> {
 
 /// A thread-safe [`FileObjects`] for planning pods in parallel. The result does not depend on thread order, because keys can collide
 /// only among the files of one workload, and a single thread adds those.
-pub struct SharedFiles<'a>(Mutex<FileObjects<'a>>);
+pub struct SharedFiles<'a> {
+    objects: Mutex<FileObjects<'a>>,
+    /// Each copy of a file is charged when it is planned. Check the budget before [`FileObjects::finish`] makes the copies.
+    pub budget: &'a Budget,
+}
 
 impl<'a> SharedFiles<'a> {
     /// Creates an empty collection for a chain.
-    pub fn new(chain: &'a str) -> Self {
-        Self(Mutex::new(FileObjects::new(chain)))
+    pub fn new(chain: &'a str, budget: &'a Budget) -> Self {
+        let objects = Mutex::new(FileObjects::new(chain));
+        Self { objects, budget }
     }
 
     /// Returns the collected files.
     pub fn into_inner(self) -> FileObjects<'a> {
-        self.0.into_inner().unwrap_or_else(PoisonError::into_inner)
+        self.objects
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// See [`FileObjects::put`].
     pub fn put(&self, group: Group<'a>, of: AddressKey<'a>, bytes: Cow<'a, [u8]>) -> Slot {
-        let mut objects = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        objects.put(group, of, bytes)
+        let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = objects.bytes;
+        let slot = objects.put(group, of, bytes);
+        let _ = self.budget.charge(objects.bytes - before);
+        slot
     }
 
     /// Whether a file fits into one object. A large file is encoded once, however many pods bind it.
@@ -180,7 +197,7 @@ impl<'a> SharedFiles<'a> {
         if bytes.len() <= MAX_OBJECT_SIZE / 2 || bytes.len() > MAX_OBJECT_SIZE {
             return bytes.len() <= MAX_OBJECT_SIZE;
         }
-        let mut objects = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
         let measure =
             || key_of(of).len() + EncodedData::new(secret, bytes).size() <= MAX_OBJECT_SIZE;
         *objects.fitting.entry(of).or_insert_with(measure)
@@ -194,9 +211,11 @@ impl<'a> SharedFiles<'a> {
         kind: ArchiveKind,
         bytes: &'a [u8],
     ) -> Arc<Archive<'a>> {
-        let mut objects = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
         let chain = objects.chain;
-        objects.archives.put(chain, place, of, kind, bytes)
+        let (archive, copied) = objects.archives.put(chain, place, of, kind, bytes);
+        let _ = self.budget.charge(copied);
+        archive
     }
 }
 

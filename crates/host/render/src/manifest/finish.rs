@@ -9,7 +9,7 @@ use super::leak::Scanner;
 use super::names::short_hash;
 use super::patch::Patches;
 use super::problem::Problem;
-use super::{architecture, init_limits, openshift};
+use super::{architecture, init_limits, openshift, source_ranges};
 use chain_model::addon::REPLICAS;
 use chain_model::object::Object;
 use chain_model::object::{get, map_mut, set};
@@ -79,7 +79,10 @@ impl<'a> Finisher<'a> {
             openshift::adapt(&mut object);
         }
         let unpatched = self.patches.has_one_for(id).then(|| object.clone());
-        self.patches.apply(id, &mut object.value, problems);
+        let subject = self.origin.services.get(id).copied();
+        source_ranges::around_patches(self.layout, subject, &mut object, |value| {
+            self.patches.apply(id, value, problems);
+        });
         // After the patches, which may set the limits of any container.
         if self.layout.init_limits {
             init_limits::inherit(&mut object.value);

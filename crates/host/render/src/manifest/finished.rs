@@ -60,6 +60,11 @@ impl Finished {
         (self.rest.kind() == kind).then(|| self.object())
     }
 
+    /// Returns the size of a workload's pod template.
+    pub(crate) fn template_bytes(&self) -> usize {
+        self.template.as_deref().map_or(0, str::len)
+    }
+
     /// The labels of a workload's pods.
     pub(crate) fn pod_labels(&self) -> Option<Value> {
         #[derive(serde::Deserialize)]

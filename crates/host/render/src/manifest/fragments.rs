@@ -193,6 +193,9 @@ impl<'a> FragmentsByObject<'a> {
                 .copied()
                 .unwrap_or(&none);
             add_host_fields(layout, &mut object, gathered.workload, settings);
+            if id.kind == "Service" {
+                origin.services.insert(id.clone(), &gathered.subject.id);
+            }
             origin.plugins.insert(id, plugins);
             objects.push(object);
         }

@@ -37,6 +37,7 @@ mod requests;
 mod routes;
 pub mod schema;
 pub mod seed;
+mod source_ranges;
 mod sources;
 mod spread;
 mod unbound;
@@ -51,6 +52,7 @@ mod fixture;
 mod tests;
 
 pub use allow_list::{FILE_PERMISSION, PATCHES, unchecked_effect, uses_permission};
+pub(crate) use assemble::assemble_within;
 pub use assemble::{Assembled, assemble};
 pub use chain_model::object;
 pub use finished::Finished;

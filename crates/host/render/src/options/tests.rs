@@ -232,3 +232,14 @@ fn a_schema_can_allow_an_empty_secret_file() {
     let options = check(&schema, &given, folder.path()).unwrap();
     assert_eq!(options.secret["password"], Secret(String::new()));
 }
+
+#[test]
+fn the_default_of_a_file_option_has_the_size_limit_of_a_file() {
+    let with_size =
+        |key: &str, size| json!({"type": "string", "format": "file", key: "x".repeat(size)});
+    assert_eq!(oversized_default(&with_size("default", 1 << 20)), None);
+    for key in ["default", PREVIOUS_DEFAULT] {
+        let error = oversized_default(&with_size(key, (1 << 20) + 1));
+        assert_eq!(error.unwrap(), "the file is larger than 1 MiB");
+    }
+}

@@ -1,22 +1,15 @@
-//! Keeps the files of plugins inside their chain's folder, and away from the user's files.
+//! Keeps the files of plugins inside their chain's folder.
 //!
-//! Plugins name the folders and the files. Users apply `manifests/` and `gitops/` with their own credentials, and often write into
-//! the root of a repository, where a hidden file such as `.github/workflows/ci.yml` or `.envrc` runs code.
+//! Plugins choose the paths, and two places are dangerous. Users apply `manifests/` and `gitops/` with their own credentials. And the
+//! output folder is often the root of a repository, where hidden files such as `.github/workflows/ci.yml` or `.envrc` run code.
 
-use std::collections::BTreeSet;
-use std::io;
-
-use chain_process::parallel;
 use chain_runtime::addon::addon_of;
 use chain_runtime::contract::Subject;
 
-use super::{OutputDir, OutputError, OutputFile};
 use crate::manifest::names::is_beneath;
 
 /// The host's own folders. The folders of other clusters add a dot and the cluster's name.
 const RESERVED: [&str; 5] = ["addons", "gitops", "manifests", "state", "vaults"];
-/// The file in a chain's state folder that lists the files of its subjects, one path per line.
-const RECORD: &str = "files";
 
 /// Whether a subject's folder is `CHAIN` or `STACK/CHAIN`, or lies below them.
 pub(crate) fn is_own_folder(stack: &str, chain: &str, folder: &str) -> bool {
@@ -40,13 +33,15 @@ pub(super) fn folder(stack: &str, chain: &str, subject: &Subject) -> String {
     }
 }
 
-/// Some file systems ignore case.
+/// Ignores case, because some file systems do.
 fn is_reserved(name: &str) -> bool {
-    RESERVED.iter().any(|it| it.eq_ignore_ascii_case(name))
+    RESERVED
+        .iter()
+        .any(|reserved| reserved.eq_ignore_ascii_case(name))
 }
 
-/// Appends a plugin's path to a folder. A component that starts with a dot gets the prefix `_`, so it neither hides nor leaves
-/// the folder.
+/// Appends a plugin's path to a folder. A component that starts with a dot gets the prefix `_`, so that it is not hidden and
+/// cannot leave the folder.
 pub(super) fn join(folder: &str, path: &str) -> String {
     let mut joined = folder.to_owned();
     for part in path.split(['/', '\\']).filter(|part| !part.is_empty()) {
@@ -54,50 +49,6 @@ pub(super) fn join(folder: &str, path: &str) -> String {
         joined.extend(part.chars().map(|c| if c.is_control() { '_' } else { c }));
     }
     joined
-}
-
-impl OutputDir {
-    /// Records that `files` belong to a chain. Call it before the files are written.
-    ///
-    /// # Errors
-    /// One of the files exists with other content, and no earlier run has written it.
-    pub fn claim(&self, chain: &str, files: &[OutputFile]) -> Result<(), OutputError> {
-        let read = |chain: &str| std::fs::read_to_string(self.state(chain).join(RECORD)).ok();
-        let record = read(chain);
-        // Releases up to 0.3.0 kept no record. This release writes the record before the manifests.
-        let is_unrecorded = record.is_none() && self.path.join(format!("{chain}.yaml")).exists();
-        // Two chains share the folder of an add-on that has the same name in both.
-        let records: Vec<String> = self.chains().iter().filter_map(|it| read(it)).collect();
-        let written: BTreeSet<&str> = records.iter().flat_map(|text| text.lines()).collect();
-        let new = files
-            .iter()
-            .filter(|file| !is_unrecorded && !written.contains(file.path.as_str()));
-        let foreign = parallel::map(new, 256, |file| {
-            let root = if file.secret {
-                &self.secrets
-            } else {
-                &self.path
-            };
-            let path = root.join(&file.path);
-            let exists = path.symlink_metadata().is_ok_and(|meta| !meta.is_dir());
-            (exists && std::fs::read(&path).ok() != file.bytes).then_some(path)
-        });
-        if let Some(path) = foreign.into_iter().flatten().next() {
-            let cause = "the file exists, and kubectl-chain did not write it\nhint: move the file away, and run the command again";
-            let source = io::Error::new(io::ErrorKind::AlreadyExists, cause);
-            return Err(OutputError { path, source });
-        }
-        let earlier = record.iter().flat_map(|text| text.lines());
-        let paths: BTreeSet<&str> = earlier.chain(files.iter().map(|it| &*it.path)).collect();
-        let text: String = paths.into_iter().flat_map(|path| [path, "\n"]).collect();
-        let record = OutputFile {
-            path: format!("state/{chain}/{RECORD}"),
-            bytes: Some(text.into_bytes()),
-            secret: true,
-            link: None,
-        };
-        self.write(&[record]).map(drop)
-    }
 }
 
 #[cfg(test)]

@@ -197,3 +197,20 @@ fn paths_that_earlier_releases_stored_do_not_block_a_chain() {
         .insert("/spec/options/x".to_owned(), "--x".to_owned());
     assert!(reads_canary(loaded, &catalog));
 }
+
+#[test]
+fn the_default_number_of_nodes_has_the_limits_of_the_flag() {
+    for (count, is_valid) in [
+        (0, false),
+        (10_000, true),
+        (10_001, false),
+        (u64::MAX, false),
+    ] {
+        let stack = Descriptor {
+            options: json!({chain_runtime::DEFAULT_NODES: count}),
+            ..Descriptor::default()
+        };
+        let nodes = values::default_nodes(&LoadedSpec::default(), &stack);
+        assert_eq!(nodes.is_ok(), is_valid, "{count}");
+    }
+}

@@ -11,9 +11,11 @@ mod shape;
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::descriptor::Descriptor;
 use plugin_yaml::json_pointer;
 
 use crate::chain_update::volume_sizes::is_too_small;
+use chain_model::spec::chain_spec::MAX_NODES;
 use chain_model::spec::host::invalid_host;
 use chain_model::spec::image::{invalid_image_prefix, invalid_image_reference};
 use chain_model::spec::labels::{invalid_label_key, invalid_label_value};
@@ -92,6 +94,24 @@ pub(super) fn check(loaded: &LoadedSpec) -> Result<(), SpecError> {
         }
     }
     Ok(())
+}
+
+/// Returns the stack's default number of nodes, which has the same limits as `--nodes`.
+pub(super) fn default_nodes(
+    loaded: &LoadedSpec,
+    stack: &Descriptor,
+) -> Result<Option<Nodes>, SpecError> {
+    match chain_runtime::default_nodes(stack) {
+        Some(count) if !(1..=MAX_NODES as u64).contains(&count) => Err(loaded.refuse(
+            "/spec/nodes",
+            format!(
+                "stack `{}` defaults to {count} nodes: expected 1 to {MAX_NODES}",
+                stack.stack
+            ),
+            Some("set the number with --nodes".to_owned()),
+        )),
+        count => Ok(count.map(Nodes::Count)),
+    }
 }
 
 /// Validates the values that the user supplies to this command, in a file or as flags.

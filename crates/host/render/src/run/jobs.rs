@@ -22,6 +22,9 @@ pub(super) struct Job {
 /// The minimum number of subjects in a job. For fewer subjects, another session costs more than it saves.
 const MIN_SUBJECTS: usize = 2;
 
+/// The memory of all idle sessions. It depends on the number of threads, so it is not part of the budget.
+const MAX_IDLE_BYTES: usize = 512 << 20;
+
 impl Run<'_> {
     /// Returns the jobs of a service in one phase, for the subjects whose index `wanted` accepts.
     pub(super) fn jobs(
@@ -149,15 +152,20 @@ impl Run<'_> {
                     );
                     view.set_overlay(self.renewal_secrets(service, subject, &call.renew));
                     let given = session.provision(&call, stream)?;
+                    let given = self.budget.hold(service, &subject.id, given)?;
                     provisioned = Some(service);
                     self.store_provisioned(service, subject, given)?;
                 }
                 Phase::Configure => {
-                    let given = session.configure(&call)?;
+                    let given =
+                        self.budget
+                            .hold(service, &subject.id, session.configure(&call)?)?;
                     self.configure(service, subject, given)?;
                 }
                 _ => {
-                    let rendered = session.render(&call)?;
+                    let rendered =
+                        self.budget
+                            .hold(service, &subject.id, session.render(&call)?)?;
                     self.note(service, rendered.notes.clone());
                     parts.push(RenderedPart {
                         service: job.service,
@@ -201,18 +209,17 @@ impl Run<'_> {
         Ok((view, session))
     }
 
-    /// Keeps a session open for the next job of its service, unless address space is limited.
+    /// Keeps a session open for the next job of its service, unless memory or address space is short.
     fn return_session(&self, service: &ResolvedService, session: Session) {
         let is_limited = address_space::max_parallel_sandboxes().is_some();
         if is_limited || self.run_inputs.call_order == CallOrder::OneSessionPerCall {
             return;
         }
-        self.sessions
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .entry(session_key(service))
-            .or_default()
-            .push(session);
+        let mut idle = self.sessions.lock().unwrap_or_else(PoisonError::into_inner);
+        let sessions = idle.values().flatten().chain([&session]);
+        if sessions.map(Session::memory_bytes).sum::<usize>() <= MAX_IDLE_BYTES {
+            idle.entry(session_key(service)).or_default().push(session);
+        }
     }
 }
 

@@ -152,7 +152,8 @@ impl Run<'_> {
                 &service.instance,
                 &staged(&subject.id),
             );
-            let generated = session.provision(&call, entropy)?.keep;
+            let generated = session.provision(&call, entropy)?;
+            let generated = self.budget.hold(service, &subject.id, generated)?.keep;
             view.set_overlay(HashMap::new());
             for item in &hidden {
                 let new = generated

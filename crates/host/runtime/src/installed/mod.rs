@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use cap_std::fs::Dir;
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_process::text::HINT;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::nearest;
@@ -67,9 +68,7 @@ impl InstalledPlugin {
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum InstalledError {
     /// The user has no home directory.
-    #[error(
-        "cannot determine the directory for installed plugins\nhint: set HOME or XDG_DATA_HOME"
-    )]
+    #[error("cannot determine the directory for installed plugins{HINT}set HOME or XDG_DATA_HOME")]
     NoFolder,
     /// The folder or one of its files is inaccessible.
     #[error("cannot access the installed plugins at {path}")]
@@ -80,13 +79,13 @@ pub enum InstalledError {
     },
     /// The index is missing or malformed.
     #[error(
-        "the list of installed plugins ({path}) is corrupt: {why}\nhint: to rebuild the list, run: {}",
+        "the list of installed plugins ({path}) is corrupt: {why}{HINT}to rebuild the list, run: {}",
         suggest!("plugin", "list", "--rebuild")
     )]
     Damaged { path: PathBuf, why: String },
     /// The index has a newer format.
     #[error(
-        "the list of installed plugins ({path}) was written by a newer kubectl-chain; this is version {}\nhint: upgrade kubectl-chain",
+        "the list of installed plugins ({path}) was written by a newer kubectl-chain; this is version {}{HINT}upgrade kubectl-chain",
         env!("CARGO_PKG_VERSION")
     )]
     Later { path: PathBuf },

@@ -1,5 +1,6 @@
 //! Provides random bytes to plugins, with a separate stream for each plugin and subject.
 
+use chain_process::text::HINT;
 use sha2::{Digest, Sha256};
 
 /// The maximum number of bytes per request. The next request continues the stream.
@@ -18,13 +19,13 @@ pub struct Entropy {
 pub enum EntropyRefusal {
     /// The request was made outside `provision`.
     #[error(
-        "it requested {0} random bytes, but randomness is only available in `provision`\nhint: this is a bug in the \
+        "it requested {0} random bytes, but randomness is only available in `provision`{HINT}this is a bug in the \
          plugin: generate random values in `provision` and keep them; in an operation, use the `seed` of the request"
     )]
     Phase(u32),
     /// The request exceeds the size limit.
     #[error(
-        "it requested {0} random bytes in one call, but the limit is {MAX_REQUEST}\nhint: this is a bug in the plugin: \
+        "it requested {0} random bytes in one call, but the limit is {MAX_REQUEST}{HINT}this is a bug in the plugin: \
          split the request into several calls, which each return different bytes"
     )]
     Length(u32),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chain_process::text::compose;
 use wasmtime::{Store, Trap};
 
 use super::{EntropyRefusal, StoreData};
@@ -45,7 +46,7 @@ pub(super) fn failed(
 /// Returns a message for the plugin's author if the cause is a panic or a refused entropy request.
 fn mistake(data: &StoreData, source: &wasmtime::Error) -> Option<String> {
     if let Some(refusal) = source.downcast_ref::<EntropyRefusal>() {
-        return Some(refusal.to_string());
+        return Some(compose!("{refusal}"));
     }
     match (source.downcast_ref::<Trap>(), &data.panic) {
         (Some(Trap::UnreachableCodeReached), Some(panic)) if !data.limits.exceeded => {

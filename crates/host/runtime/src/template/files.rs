@@ -5,6 +5,7 @@ use std::io::Read as _;
 use std::path::Path;
 
 use chain_plugin_toolchain::template::MAX_BUNDLE_BYTES;
+use chain_process::text::{HINT, compose};
 
 use super::invalid;
 use crate::error::PluginError;
@@ -23,8 +24,8 @@ fn cannot_read(path: &Path) -> impl FnOnce(std::io::Error) -> PluginError + use<
 }
 
 pub fn too_large(path: &Path) -> PluginError {
-    let message = format!(
-        "a template plugin can contain at most {} MiB\nhint: put large files in the image, or in an option with `format: folder`",
+    let message = compose!(
+        "a template plugin can contain at most {} MiB{HINT}put large files in the image, or in an option with `format: folder`",
         MAX_BUNDLE_BYTES >> 20
     );
     invalid(path, message)
@@ -102,7 +103,7 @@ pub fn read_templates(root: &Path) -> Result<Templates, PluginError> {
         if name.starts_with("templates/") && !is_yaml {
             return Err(invalid(
                 &path,
-                "expected a .yaml file\nhint: put other templates in files/",
+                compose!("expected a .yaml file{HINT}put other templates in files/"),
             ));
         }
         let text = read_text(&path)?;

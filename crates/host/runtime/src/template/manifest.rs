@@ -6,6 +6,7 @@ use chain_plugin_sdk::descriptor::{
     Budget, Descriptor, Image, Need, Phase, Port, SecretRequest, Volume,
 };
 use chain_plugin_sdk::quorum::Rule;
+use chain_process::text::{HINT, compose};
 use plugin_yaml::json_pointer::escape;
 use plugin_yaml::{Fault, Kind, Node};
 use serde::Deserialize;
@@ -118,7 +119,7 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
     let mut fields: Fields = root.read().map_err(|error| ManifestError {
         line: error.mark.line,
         message: match &error.near {
-            Some(near) => format!("{error}\nhint: did you mean `{near}`?"),
+            Some(near) => compose!("{error}{HINT}did you mean `{near}`?"),
             None => error.to_string(),
         },
     })?;

@@ -10,6 +10,7 @@ use super::files::Templates;
 use super::manifest::{ManifestError, add_kind, error_at, extract_templates};
 use crate::DEFAULT_NODES;
 use chain_model::object::set;
+use chain_model::spec::chain_spec::MAX_NODES;
 
 /// The value of `role` that makes a plugin a stack.
 pub const ROLE: &str = "stack";
@@ -64,10 +65,12 @@ impl Declared {
     ) -> Result<Value, ManifestError> {
         let (min, max) = (self.nodes.min.unwrap_or(1), self.nodes.max);
         let default = self.nodes.default.unwrap_or(min);
-        if min == 0 || default < min || max.is_some_and(|max| default > max) {
+        if min == 0 || default < min || default > max.unwrap_or(u64::MAX).min(MAX_NODES as u64) {
             return Err(ManifestError {
                 line: root.find("/nodes").unwrap_or(root.mark).line,
-                message: "nodes: expected 1 <= min <= default <= max".to_owned(),
+                message: format!(
+                    "nodes: expected 1 <= min <= default <= max, and a default of at most {MAX_NODES}"
+                ),
             });
         }
         if let Some(Rule::Number(needed)) = self.quorum

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use chain_process::text::HINT;
 use jiff::Timestamp;
 use sigstore_verify::crypto::CertificateInfo;
 use sigstore_verify::types::{KindVersion, TransparencyLogEntry};
@@ -15,13 +16,13 @@ use super::timestamp;
 pub enum SigstoreError {
     /// The identity or issuer that the user specified is invalid.
     #[error(
-        "{why}\nhint: --certificate-identity is the signer, such as ann@acme.example, and --certificate-oidc-issuer is \
+        "{why}{HINT}--certificate-identity is the signer, such as ann@acme.example, and --certificate-oidc-issuer is \
          the signer's OIDC provider, such as https://accounts.example"
     )]
     Identity { why: String },
     /// The trusted root file does not exist.
     #[error(
-        "cannot verify keyless signatures: the Sigstore trusted root {path} is missing\nhint: pass another file with \
+        "cannot verify keyless signatures: the Sigstore trusted root {path} is missing{HINT}pass another file with \
          --trusted-root, or create it with cosign 3.0.4 or later: {}{}",
         folder_first(path),
         renewal(path)
@@ -32,36 +33,36 @@ pub enum SigstoreError {
     },
     /// The directory for the trusted root cannot be determined.
     #[error(
-        "cannot determine the directory for the Sigstore trusted root\nhint: set HOME or XDG_CONFIG_HOME, or pass a \
+        "cannot determine the directory for the Sigstore trusted root{HINT}set HOME or XDG_CONFIG_HOME, or pass a \
          file with --trusted-root"
     )]
     NoFolder,
     /// The trusted root is unreadable or invalid.
     #[error(
-        "invalid Sigstore trusted root {path}: {why}\nhint: to recreate it, run: {}",
+        "invalid Sigstore trusted root {path}: {why}{HINT}to recreate it, run: {}",
         renewal(path)
     )]
     TrustedRoot { path: PathBuf, why: String },
     /// The signature is not a valid Sigstore bundle.
     #[error(
-        "invalid Sigstore bundle: {why}\nhint: get the bundle from the publisher again; it must be created with \
+        "invalid Sigstore bundle: {why}{HINT}get the bundle from the publisher again; it must be created with \
          `cosign sign-blob --bundle`"
     )]
     Bundle { why: String },
     /// The signature was made with a key, so it has no certificate identity.
     #[error(
-        "the signature was made with a key and has no certificate identity\nhint: pass the publisher's public key with --key FILE"
+        "the signature was made with a key and has no certificate identity{HINT}pass the publisher's public key with --key FILE"
     )]
     ByKey,
     /// The signature is for different bytes.
     #[error(
-        "the signature does not match the file\nhint: the plugin and the signature must be from the same release; get \
+        "the signature does not match the file{HINT}the plugin and the signature must be from the same release; get \
          both from the publisher again"
     )]
     Changed,
     /// The envelope holds an attestation that does not count as a signature.
     #[error(
-        "the bundle contains an attestation of type `{kind}`, not a signature\nhint: ask the publisher to sign with \
+        "the bundle contains an attestation of type `{kind}`, not a signature{HINT}ask the publisher to sign with \
          `cosign sign-blob`, or with `cosign sign` in a registry; SLSA provenance is also accepted"
     )]
     Statement {
@@ -70,25 +71,25 @@ pub enum SigstoreError {
     },
     /// The bundle has no transparency log entry.
     #[error(
-        "the bundle has no transparency log entry to prove the signing time\nhint: ask the publisher to sign again \
+        "the bundle has no transparency log entry to prove the signing time{HINT}ask the publisher to sign again \
          with cosign, with the transparency log enabled"
     )]
     Unlogged,
     /// A Rekor 1 entry does not prove the signing time.
     #[error(
-        "the bundle has no signed entry timestamp to prove the signing time\nhint: the bundle is incomplete; get it from \
+        "the bundle has no signed entry timestamp to prove the signing time{HINT}the bundle is incomplete; get it from \
          the publisher again"
     )]
     NoTime,
     /// A bundle with a Rekor 2 entry has no RFC 3161 timestamp.
     #[error(
-        "the bundle has a Rekor 2 log entry, but no RFC 3161 timestamp to prove the signing time\nhint: ask the \
+        "the bundle has a Rekor 2 log entry, but no RFC 3161 timestamp to prove the signing time{HINT}ask the \
          publisher to sign again with a timestamp authority in the signing config"
     )]
     NoTimestamp,
     /// No RFC 3161 timestamp is both for this signature and from a trusted authority.
     #[error(
-        "the bundle has no valid RFC 3161 timestamp from a timestamp authority that {root} trusts: {why}\nhint: for a \
+        "the bundle has no valid RFC 3161 timestamp from a timestamp authority that {root} trusts: {why}{HINT}for a \
          private Sigstore instance, pass --trusted-root; to update an outdated trusted root, run: {}",
         renewal(root)
     )]
@@ -99,7 +100,7 @@ pub enum SigstoreError {
     },
     /// The trusted root does not include the transparency log.
     #[error(
-        "the log entry is from transparency log {log}, which {root} does not trust at the signing time\nhint: the \
+        "the log entry is from transparency log {log}, which {root} does not trust at the signing time{HINT}the \
          trusted root may be outdated; to update it, run: {}",
         renewal(root)
     )]
@@ -110,42 +111,42 @@ pub enum SigstoreError {
     },
     /// The signed entry timestamp is invalid.
     #[error(
-        "the signed entry timestamp of the log entry is invalid\nhint: the bundle was modified; get it from the publisher again"
+        "the signed entry timestamp of the log entry is invalid{HINT}the bundle was modified; get it from the publisher again"
     )]
     EntryTime,
     /// The log entry is newer than the local clock.
-    #[error("the signing time {time} is in the future\nhint: check the clock of this computer")]
+    #[error("the signing time {time} is in the future{HINT}check the clock of this computer")]
     Future {
         /// When the log accepted the signature.
         time: Timestamp,
     },
     /// The log did not sign the checkpoint.
     #[error(
-        "the checkpoint in the bundle is not signed by the transparency log\nhint: the bundle was modified; get it from the \
+        "the checkpoint in the bundle is not signed by the transparency log{HINT}the bundle was modified; get it from the \
          publisher again. For Rekor 2, also check the `baseUrl` of the log in the trusted root"
     )]
     Checkpoint,
     /// The inclusion proof does not match the checkpoint.
     #[error(
-        "the inclusion proof of the log entry does not match the root hash in the checkpoint\nhint: the bundle was \
+        "the inclusion proof of the log entry does not match the root hash in the checkpoint{HINT}the bundle was \
          modified; get it from the publisher again"
     )]
     Proof,
     /// The bundle lacks a required inclusion proof.
     #[error(
-        "the bundle has no inclusion proof with a checkpoint, which is required since bundle version 0.2\nhint: get \
+        "the bundle has no inclusion proof with a checkpoint, which is required since bundle version 0.2{HINT}get \
          the bundle from the publisher again"
     )]
     NoProof,
     /// The log entry is for a different signature or file.
     #[error(
-        "the log entry is for another signature or another file\nhint: the bundle mixes parts of several bundles; get \
+        "the log entry is for another signature or another file{HINT}the bundle mixes parts of several bundles; get \
          the original from the publisher"
     )]
     OtherEntry,
     /// The certificate was not valid at the signing time.
     #[error(
-        "the certificate was valid from {from} to {to}, but was used at {used}\nhint: ask the publisher to sign the plugin again"
+        "the certificate was valid from {from} to {to}, but was used at {used}{HINT}ask the publisher to sign the plugin again"
     )]
     Expired {
         /// The start of the certificate's validity period.
@@ -157,7 +158,7 @@ pub enum SigstoreError {
     },
     /// The certificate's issuer is not in the trusted root.
     #[error(
-        "the certificate was not issued by an authority that {root} trusts at the signing time{}\nhint: for a \
+        "the certificate was not issued by an authority that {root} trusts at the signing time{}{HINT}for a \
          private Sigstore instance, pass --trusted-root; to update an outdated trusted root, run: {}",
         used.map(|time| format!(" ({time})")).unwrap_or_default(),
         renewal(root)
@@ -169,14 +170,14 @@ pub enum SigstoreError {
     },
     /// The certificate has no timestamp from a trusted certificate transparency log.
     #[error(
-        "the certificate has no timestamp from a certificate transparency log that {root} trusts\nhint: the publisher \
+        "the certificate has no timestamp from a certificate transparency log that {root} trusts{HINT}the publisher \
          may need to sign again; to update an outdated trusted root, run: {}",
         renewal(root)
     )]
     HiddenCertificate { root: PathBuf },
     /// The certificate has a different identity.
     #[error(
-        "it is signed by {is}\nhint: ask the publisher which identity signs the plugin; if it changes with each \
+        "it is signed by {is}{HINT}ask the publisher which identity signs the plugin; if it changes with each \
          release, use --certificate-identity-regexp"
     )]
     OtherIdentity {
@@ -185,7 +186,7 @@ pub enum SigstoreError {
     },
     /// The identity matches, but its OIDC issuer differs.
     #[error(
-        "the signer has a different OIDC issuer: {is}\nhint: ask the publisher for the OIDC issuer, and pass it with \
+        "the signer has a different OIDC issuer: {is}{HINT}ask the publisher for the OIDC issuer, and pass it with \
          --certificate-oidc-issuer"
     )]
     OtherIssuer {

@@ -17,6 +17,8 @@ pub mod section;
 pub mod template;
 pub mod warm;
 
+use chain_process::text::HINT;
+
 /// The text of the contract (`wit/contract.wit`).
 pub const CONTRACT: &str = include_str!("../../../../../wit/contract.wit");
 
@@ -43,12 +45,12 @@ pub enum BuildError {
     },
     /// The crate has no library that can become a plugin.
     #[error(
-        "{path} has no library of crate-type cdylib\nhint: add `[lib] crate-type = [\"cdylib\", \"rlib\"]`"
+        "{path} has no library of crate-type cdylib{HINT}add `[lib] crate-type = [\"cdylib\", \"rlib\"]`"
     )]
     NoLibrary { path: std::path::PathBuf },
     /// No Rust compiler for WebAssembly is installed.
     #[error(
-        "no Rust compiler found for wasm32-unknown-unknown\nhint: run `rustup target add wasm32-unknown-unknown`, or \
+        "no Rust compiler found for wasm32-unknown-unknown{HINT}run `rustup target add wasm32-unknown-unknown`, or \
          on Debian `apt-get install rustc-web cargo-web rust-web-src lld`"
     )]
     NoTarget,
@@ -62,7 +64,7 @@ pub enum BuildError {
     },
     /// The module exports none of the contract's functions. In Rust, this means that `export_plugin!` is missing.
     #[error(
-        "{what} does not export a plugin\nhint: add `chain_plugin_sdk::export_plugin!(MyPlugin);` to src/lib.rs, where \
+        "{what} does not export a plugin{HINT}add `chain_plugin_sdk::export_plugin!(MyPlugin);` to src/lib.rs, where \
          `MyPlugin` is the type that implements `Plugin`"
     )]
     NoPlugin {
@@ -71,7 +73,7 @@ pub enum BuildError {
     },
     /// The component imports something that the host does not provide, such as a file system or a clock.
     #[error(
-        "{what} imports {import}, which the host does not provide\nhint: build the plugin without WASI; with \
+        "{what} imports {import}, which the host does not provide{HINT}build the plugin without WASI; with \
          ComponentizeJS, use `disableFeatures`"
     )]
     ForeignImport { what: String, import: String },

@@ -14,6 +14,7 @@ use age::{Callbacks, DecryptError, encrypted, pq, x25519};
 use age_core::format::{FileKey, Stanza};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use chain_process::text::HINT;
 use ring::agreement::{EphemeralPrivateKey, UnparsedPublicKey, X25519, agree_ephemeral};
 use sha2::{Digest as _, Sha256};
 
@@ -27,20 +28,20 @@ pub type Recipient = Box<dyn age::Recipient>;
 pub type Identity = Box<dyn age::Identity>;
 
 const PUBLIC_KEY_HINT: &str =
-    "hint: a public key starts with age1 (from age-keygen or a plugin), ssh-ed25519 or ssh-rsa";
+    "a public key starts with age1 (from age-keygen or a plugin), ssh-ed25519 or ssh-rsa";
 
 /// Why a key cannot be used. No message quotes a private key or the content of a file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
     /// An argument is not a public key.
-    #[error("`{0}` is not an age public key\n{PUBLIC_KEY_HINT}")]
+    #[error("`{0}` is not an age public key{HINT}{PUBLIC_KEY_HINT}")]
     Recipient(String),
     /// A line of a file is not a public key.
-    #[error("line {0} is not an age public key\n{PUBLIC_KEY_HINT}")]
+    #[error("line {0} is not an age public key{HINT}{PUBLIC_KEY_HINT}")]
     RecipientLine(usize),
     /// A private key was given instead of a public key.
     #[error(
-        "expected a public key, but got a private key\nhint: use the .pub file of an SSH key; to print the public key of an age key, run: age-keygen -y FILE"
+        "expected a public key, but got a private key{HINT}use the .pub file of an SSH key; to print the public key of an age key, run: age-keygen -y FILE"
     )]
     Private,
     /// A line of a file is not a private key.
@@ -56,7 +57,7 @@ pub enum KeyError {
     SshType,
     /// An SSH private key is damaged, or has a format or cipher that age does not support.
     #[error(
-        "invalid or unsupported SSH private key\nhint: to convert a key to the OpenSSH format, run: ssh-keygen -p -f FILE"
+        "invalid or unsupported SSH private key{HINT}to convert a key to the OpenSSH format, run: ssh-keygen -p -f FILE"
     )]
     SshFormat,
     /// The program for a plugin key is not installed.

@@ -64,6 +64,10 @@ pub(super) async fn find(
         return Err(Refusal::LedgerNotSaved(Box::new(finding)).into());
     }
     for mut own in found {
+        // The pod may have the last copy of a key, so it must not restart.
+        if !stopped.contains(&own.id) && volumes::needs_unsaved_keys(&chain.head, &own.workload) {
+            continue;
+        }
         let ordered: Vec<String> = snapshot_order
             .iter()
             .filter_map(|name| own.claim(name))

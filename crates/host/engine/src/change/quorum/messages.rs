@@ -4,6 +4,7 @@ use std::fmt;
 
 use chain_plugin_sdk::quorum::Group;
 use chain_process::suggestion::suggest;
+use chain_process::text::{HINT, compose};
 use chain_render::quorum::NodeChanges;
 use chain_verdict::{Change, Need, Shortage, amount};
 
@@ -53,7 +54,7 @@ pub(super) fn removal_advice(
     let advice = Some(quorum.hint.replace("{name}", name)).filter(|advice| !advice.is_empty())?;
     Some(if is_stopped {
         let start = suggest!("start", chain, "--all");
-        format!("start the chain: {start}\nhint: {advice}")
+        compose!("start the chain: {start}{HINT}{advice}")
     } else {
         advice
     })
@@ -129,8 +130,8 @@ impl QuorumMessages<'_> {
     }
 
     fn error(&self, reason: &str, advice: &str) -> String {
-        format!(
-            "chain `{}` would lose quorum: {reason}\nhint: {advice}\nhint: to continue anyway and halt the chain, pass {FLAG}",
+        compose!(
+            "chain `{}` would lose quorum: {reason}{HINT}{advice}{HINT}to continue anyway and halt the chain, pass {FLAG}",
             self.chain
         )
     }
@@ -163,9 +164,9 @@ impl QuorumMessages<'_> {
         } else {
             format!("add at most {most} at a time")
         };
-        format!(
+        compose!(
             "chain `{}` would lose quorum because new nodes count as voters before they start: {}, but the \
-             chain has only {now} now\nhint: {advice}\nhint: to continue anyway, pass {FLAG}",
+             chain has only {now} now{HINT}{advice}{HINT}to continue anyway, pass {FLAG}",
             self.chain,
             must_run(quorum, &shortage.members),
         )

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use chain_model::finding::{self, Code, Finding};
 use chain_model::reasons::{Reason, groups};
 use chain_process::suggestion::suggest;
+use chain_process::text::compose;
 use chain_runtime::contract::Severity;
 
 use super::NodeReply;
@@ -53,7 +54,7 @@ fn group_notes(
         match report {
             Err(fault) => {
                 explained = true;
-                faults.add(Code::NodeUnresponsive, &name, &fault.to_string(), None);
+                faults.add(Code::NodeUnresponsive, &name, &compose!("{fault}"), None);
             }
             Ok(report) => {
                 for note in report.notes {

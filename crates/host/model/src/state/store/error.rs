@@ -173,8 +173,9 @@ impl StoreError {
             ),
             Self::HomeElsewhere { home_reference, .. } => Some(home_reference.home.hint()),
             Self::NamespaceTaken { hint, .. } => Some(hint.clone()),
-            Self::VaultMissing { name, .. } => Some(format!(
-                "keys are never regenerated: restore Secret {name:?} from a backup, or delete the chain with --purge"
+            Self::VaultMissing { subject, name, .. } => Some(format!(
+                "keys are never regenerated: restore Secret {name:?} from a backup{}",
+                super::super::head::key_repair(subject).map(|command| format!(", or from the node's running pod: {command}")).unwrap_or_default()
             )),
             Self::VaultDiffers { .. } => Some(
                 "restore the original key Secret from a backup; it is never replaced automatically"

@@ -54,6 +54,8 @@ pub struct Origin<'a> {
     pub plugins: HashMap<ObjectId, BTreeSet<&'a str>>,
     /// The objects that belong to an add-on alone.
     pub addons: HashMap<ObjectId, &'a AddonLayout>,
+    /// The subject of each Service.
+    pub services: HashMap<ObjectId, &'a str>,
     /// The containers of each workload, with their owners.
     pub containers: HashMap<ObjectId, Vec<(String, &'a str)>>,
     /// The workloads that the host built from bindings. They may refer to any object of the chain.

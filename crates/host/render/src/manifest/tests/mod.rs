@@ -1,5 +1,6 @@
 //! Tests the whole manifest layer on small chains of a made-up stack.
 
+mod budget;
 mod files;
 #[cfg(target_os = "linux")]
 mod large_files;

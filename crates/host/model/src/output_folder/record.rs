@@ -1,0 +1,272 @@
+//! The record of the files that a chain has written into an output folder.
+//!
+//! A new path is recorded as pending before its file is written. A pending path belongs to the chain only if its file has the
+//! recorded content, so an interrupted run never claims a file that the user creates later.
+//!
+//! Release 0.4 listed its paths without digests, and omitted the GitOps folders. Older releases listed nothing. Their
+//! files are recognized by a manifest that contains the chain's UID and is not recorded.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::io;
+
+use chain_process::parallel;
+use chain_process::text::{HINT, compose};
+use serde::{Deserialize, Serialize};
+
+use super::disk::{Disk, Existing, link_text};
+use super::{Content, File, FileError, GITOPS, OutputFolder, Part};
+use crate::state::store::digest_of;
+
+/// The record's name in the chain's state folder.
+const RECORD: &str = "written.json";
+/// The list of release 0.4, with one path per line.
+const OLD_LIST: &str = "files";
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Entry {
+    /// The digest of the content, or "" if it is unknown.
+    digest: String,
+    /// Whether the file may be a key, which is never removed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    keep: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pending: bool,
+}
+
+/// Entries by path. A path below `DIR.secrets` starts with a slash.
+type Entries = BTreeMap<String, Entry>;
+
+/// A recorded file that the chain no longer has.
+pub struct Obsolete {
+    pub path: String,
+    /// Whether the file is in `DIR.secrets`.
+    pub is_separate: bool,
+    pub is_modified: bool,
+}
+
+/// A chain's record during one write.
+pub struct Record {
+    state: Disk,
+    public: Disk,
+    secrets: Disk,
+    entries: Entries,
+    /// The entries of the files that are being written.
+    current: Entries,
+    /// The paths of the folder's other chains. Two chains share the folder of an add-on that has the same name in both.
+    shared: BTreeSet<String>,
+}
+
+impl Record {
+    /// Records `files` as pending. Fails if a path has other content that no earlier run wrote.
+    pub fn claim(
+        folder: &OutputFolder,
+        chain: &str,
+        files: &[File<'_>],
+    ) -> Result<Self, FileError> {
+        let has_secrets_folder = folder.secrets.is_some();
+        let mut record = Self {
+            state: folder.state_folder(chain)?,
+            public: folder.open(false)?,
+            secrets: folder.open(true)?,
+            entries: Entries::new(),
+            current: entries(files, has_secrets_folder),
+            shared: BTreeSet::new(),
+        };
+        record.entries = record.load(&record.state, has_secrets_folder)?;
+        for other in folder.chains().iter().filter(|other| *other != chain) {
+            let entries = record.load(&folder.state_folder(other)?, has_secrets_folder)?;
+            record.shared.extend(entries.into_keys());
+        }
+        let is_recorded = |file: &File<'_>| {
+            let key = key(file, has_secrets_folder);
+            record.entries.contains_key(&key) || record.shared.contains(&key)
+        };
+        let (mut adopted, mut is_adopted) = (Entries::new(), record.adoption(chain)?);
+        for (disk, files) in folder.by_folder(files)? {
+            for file in disk.conflicts(&files)? {
+                if !is_recorded(file) && !is_adopted(file) {
+                    return Err(FileError::foreign(&disk, file));
+                }
+                adopted.insert(key(file, has_secrets_folder), Entry::unknown());
+            }
+        }
+        drop(is_adopted);
+        let pending = record.current.iter().map(|(key, entry)| {
+            let mut entry = entry.clone();
+            entry.pending = true;
+            (key.clone(), entry)
+        });
+        for (key, entry) in adopted.into_iter().chain(pending) {
+            record.entries.entry(key).or_insert(entry);
+        }
+        record.save()?;
+        Ok(record)
+    }
+
+    /// Returns the open folder for public files, or `DIR.secrets`.
+    pub fn disk(&self, is_separate: bool) -> &Disk {
+        if is_separate {
+            &self.secrets
+        } else {
+            &self.public
+        }
+    }
+
+    fn digest(&self, key: &str) -> Option<String> {
+        let (is_separate, path) = split(key);
+        self.disk(is_separate).digest(path)
+    }
+
+    /// Reads the record in a state folder, without the pending files that were never written.
+    fn load(&self, state: &Disk, has_secrets_folder: bool) -> Result<Entries, FileError> {
+        let parsed = state
+            .read(RECORD)?
+            .map(|bytes| serde_json::from_slice(&bytes));
+        let damaged = |cause| {
+            let cause = compose!("{cause}{HINT}delete the file, and run the command again");
+            FileError::new(state.path().join(RECORD), io::Error::other(cause))
+        };
+        let mut entries: Entries = parsed.transpose().map_err(damaged)?.unwrap_or_default();
+        entries.retain(|key, entry| {
+            !std::mem::take(&mut entry.pending) || self.digest(key).as_ref() == Some(&entry.digest)
+        });
+        let list = state.read(OLD_LIST)?.unwrap_or_default();
+        for path in String::from_utf8_lossy(&list).lines() {
+            let separate = has_secrets_folder.then(|| format!("/{path}"));
+            for key in separate.into_iter().chain([path.to_owned()]) {
+                entries.entry(key).or_insert_with(Entry::unknown);
+            }
+        }
+        Ok(entries)
+    }
+
+    /// Returns a function that decides whether an earlier release wrote the file at an unrecorded path.
+    fn adoption(&self, chain: &str) -> Result<impl FnMut(&File<'_>) -> bool, FileError> {
+        let head = self.state.read("head.json")?.unwrap_or_default();
+        let head: serde_json::Value = serde_json::from_slice(&head).unwrap_or_default();
+        let uid = crate::object::text(&head, &["uid"]).to_owned();
+        let mut known = HashMap::new();
+        let mut has_uid = move |path: &str| {
+            *known.entry(path.to_owned()).or_insert_with(|| {
+                let bytes = self.public.read(path).ok().flatten().unwrap_or_default();
+                !uid.is_empty() && String::from_utf8_lossy(&bytes).contains(&uid)
+            })
+        };
+        Ok(move |file: &File<'_>| {
+            // Identities and links never change, so other content is the user's.
+            if file.is_identity || matches!(file.content, Content::SymbolicLink(_)) {
+                return false;
+            }
+            let gitops = gitops_folder(&file.path);
+            let manifest = match gitops {
+                Some(folder) => format!("{folder}/chain/objects.yaml"),
+                None => format!("{chain}.yaml"),
+            };
+            // Earlier releases left the workload of a removed node behind, and the node may return.
+            (!self.entries.contains_key(&manifest) && has_uid(&manifest))
+                || (gitops.is_some() && has_uid(&file.path))
+        })
+    }
+
+    /// Takes the obsolete files of `part` out of the record, and returns those that exist. Keys stay in the record.
+    pub fn take_obsolete(&mut self, part: Part<'_>) -> Vec<Obsolete> {
+        let mut all = std::mem::take(&mut self.entries);
+        if let Part::GitOps { unrecorded } = part {
+            for (key, entry) in entries(unrecorded, false) {
+                all.entry(key).or_insert(entry);
+            }
+        }
+        let mut obsolete = Vec::new();
+        all.retain(|key, entry| {
+            let (is_separate, path) = split(key);
+            let is_in_part = gitops_folder(path).is_some() == matches!(part, Part::GitOps { .. });
+            if !is_in_part || self.current.contains_key(key) {
+                return true;
+            }
+            if entry.keep {
+                return self.disk(is_separate).exists(path);
+            }
+            let found = self.digest(key).filter(|_| !self.shared.contains(key));
+            obsolete.extend(found.map(|digest| Obsolete {
+                path: path.to_owned(),
+                is_separate,
+                is_modified: digest != entry.digest,
+            }));
+            false
+        });
+        self.entries = all;
+        obsolete
+    }
+
+    /// Records that the claimed files are written.
+    pub fn confirm(mut self) -> Result<(), FileError> {
+        self.entries.append(&mut self.current);
+        self.save()
+    }
+
+    fn save(&self) -> Result<(), FileError> {
+        // Serializing a map with string keys cannot fail.
+        let bytes = serde_json::to_vec(&self.entries).unwrap_or_default();
+        if self.state.read(RECORD)?.as_ref() != Some(&bytes) {
+            let file = File::regular(RECORD, &bytes, true);
+            self.state.write(&[&file], Existing::Replace)?;
+        }
+        if self.state.exists(OLD_LIST) {
+            self.state.remove(OLD_LIST, |_| true)?;
+        }
+        Ok(())
+    }
+}
+
+impl Entry {
+    /// The entry of a file that an earlier release wrote.
+    fn unknown() -> Self {
+        Self {
+            keep: true,
+            ..Self::default()
+        }
+    }
+}
+
+fn key(file: &File<'_>, has_secrets_folder: bool) -> String {
+    let is_separate = file.is_secret && has_secrets_folder;
+    format!("{}{}", if is_separate { "/" } else { "" }, file.path)
+}
+
+/// Splits a key into whether its file is in `DIR.secrets`, and the file's path.
+fn split(key: &str) -> (bool, &str) {
+    key.strip_prefix('/')
+        .map_or((false, key), |path| (true, path))
+}
+
+/// Returns the first component of a path, if it is a GitOps folder.
+fn gitops_folder(path: &str) -> Option<&str> {
+    let (folder, _) = path.split_once('/')?;
+    (folder.split('.').next() == Some(GITOPS)).then_some(folder)
+}
+
+fn entries(files: &[File<'_>], has_secrets_folder: bool) -> Entries {
+    let digests = parallel::map(files, 16, |file| match &file.content {
+        Content::Bytes(bytes) => Some((&file.path, digest_of(bytes))),
+        Content::SymbolicLink(target) => {
+            let text = link_text(&file.path, target);
+            Some((&file.path, digest_of(text.as_bytes())))
+        }
+        Content::HardLink(_) | Content::Folder => None,
+    });
+    let digests: HashMap<&String, String> = digests.into_iter().flatten().collect();
+    let entries = files.iter().filter_map(|file| {
+        let path = match &file.content {
+            Content::HardLink(target) => target,
+            _ => &file.path,
+        };
+        let entry = Entry {
+            digest: digests.get(path)?.clone(),
+            keep: file.is_secret || file.is_identity,
+            pending: false,
+        };
+        Some((key(file, has_secrets_folder), entry))
+    });
+    entries.collect()
+}

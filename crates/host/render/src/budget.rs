@@ -1,0 +1,183 @@
+//! Bounds the memory of one render.
+//!
+//! The sandbox limits each call, but a chain has thousands of calls, and the host copies their output. So every stage charges what
+//! it keeps to one [`Budget`]. The charges are estimates that depend only on the data, so a chain fits on every computer or on none.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use chain_process::text::{self, HINT};
+use chain_runtime::PluginError;
+use chain_runtime::contract::{
+    Configured, Content, Diagnostic, Place, Provisioned, Ref, Rendered, Source, Subject, Target,
+};
+
+use crate::resolve::ResolvedService;
+
+/// The budget of a render.
+const MAX_BYTES: u64 = 4 << 30;
+/// The host's bookkeeping for one file, item, mount or note.
+const ENTRY_BYTES: usize = 512;
+/// The objects and settings that the host creates for a subject with a pod.
+const WORKLOAD_BYTES: usize = 16 << 10;
+
+/// The bytes that a render has used.
+#[derive(Debug)]
+pub struct Budget {
+    limit: u64,
+    used: AtomicU64,
+}
+
+/// The budget is used up.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "rendering the chain needs more than {} GiB of memory{HINT}use fewer nodes, or smaller files",
+    MAX_BYTES >> 30
+)]
+pub struct Exceeded;
+
+impl Default for Budget {
+    fn default() -> Self {
+        Self::new(MAX_BYTES)
+    }
+}
+
+impl Budget {
+    pub fn new(limit: u64) -> Self {
+        let used = AtomicU64::new(0);
+        Self { limit, used }
+    }
+
+    /// Adds `bytes` to the total, and fails if the total exceeds the limit.
+    pub fn charge(&self, bytes: usize) -> Result<(), Exceeded> {
+        self.used.fetch_add(bytes as u64, Ordering::Relaxed);
+        self.check()
+    }
+
+    /// Charges the result of a call about `subject`, and returns that result.
+    pub fn hold<T: Held>(
+        &self,
+        service: &ResolvedService,
+        subject: &str,
+        result: T,
+    ) -> Result<T, PluginError> {
+        // The host stores the subject's ID with each entry of the result.
+        let copies = 1 + subject.len() / ENTRY_BYTES;
+        let charged = self.charge(result.bytes().saturating_mul(copies));
+        charged
+            .map(|()| result)
+            .map_err(|exceeded| PluginError::Refused {
+                plugin: service.plugin.name().to_owned(),
+                what: format!("{subject:.100}"),
+                why: text::to_string(&exceeded),
+            })
+    }
+
+    /// Fails if an earlier charge has failed.
+    pub fn check(&self) -> Result<(), Exceeded> {
+        (self.used() <= self.limit).then_some(()).ok_or(Exceeded)
+    }
+
+    pub fn used(&self) -> u64 {
+        self.used.load(Ordering::Relaxed)
+    }
+
+    /// Starts over, after the results of a run have been dropped.
+    pub fn reset(&self) {
+        self.used.store(0, Ordering::Relaxed);
+    }
+}
+
+/// Data from a plugin that the host keeps until the end of the render.
+pub trait Held {
+    /// Estimates the memory that the data takes in the host.
+    fn bytes(&self) -> usize;
+}
+
+/// Returns the size of an entry that consists of these texts.
+pub fn entry(texts: &[&str]) -> usize {
+    ENTRY_BYTES + texts.iter().map(|text| text.len()).sum::<usize>()
+}
+
+/// Estimates the size of parsed JSON, in which an object takes a B-tree node, and every other value takes a slot.
+fn json(text: &str) -> usize {
+    let size = |byte| match byte {
+        b'{' => 640,
+        b'[' | b',' => 64,
+        _ => 1,
+    };
+    text.bytes().map(size).sum()
+}
+
+fn reference(from: &Ref) -> usize {
+    from.subject.len() + from.role.len() + from.instance.len() + from.name.len()
+}
+
+impl<T: Held> Held for Vec<T> {
+    fn bytes(&self) -> usize {
+        self.iter().map(T::bytes).sum()
+    }
+}
+
+impl Held for Diagnostic {
+    fn bytes(&self) -> usize {
+        let hint = self.hint.as_deref().unwrap_or_default();
+        entry(&[&self.code, &self.path, &self.message, hint])
+    }
+}
+
+impl Held for Subject {
+    fn bytes(&self) -> usize {
+        let workload = self.workload.as_ref().map_or(0, |_| WORKLOAD_BYTES);
+        entry(&[&self.id, &self.name, &self.folder]) + json(&self.extra) + workload
+    }
+}
+
+// Items and configured files are held three times: as bytes, for their record, and in base64.
+impl Held for Provisioned {
+    fn bytes(&self) -> usize {
+        let Self { keep, facts, notes } = self;
+        let items = keep.iter();
+        let items = items.map(|item| entry(&[&item.name, &item.media]) + 3 * item.bytes.len());
+        items.sum::<usize>() + json(facts) + notes.bytes()
+    }
+}
+
+impl Held for Configured {
+    fn bytes(&self) -> usize {
+        let files = self.files.iter();
+        let files = files.map(|file| entry(&[&file.name]) + 3 * file.bytes.len());
+        let fingerprint = self.fingerprint.as_ref().map_or(0, String::len);
+        files.sum::<usize>() + json(&self.facts) + fingerprint + self.notes.bytes()
+    }
+}
+
+impl Held for Rendered {
+    fn bytes(&self) -> usize {
+        let files = self.files.iter().map(|file| {
+            entry(&[&file.name])
+                + match &file.content {
+                    Content::Bytes(bytes) => bytes.len(),
+                    Content::Kept(from) => reference(from),
+                    Content::Directory => 0,
+                }
+        });
+        let bindings = self.bindings.iter().map(|binding| {
+            let (Target::Path(target) | Target::Env(target)) = &binding.target;
+            entry(&[&binding.container, target])
+                + match &binding.source {
+                    Source::File(from) => reference(from),
+                    Source::Volume((volume, folder)) => volume.len() + folder.len(),
+                }
+        });
+        let fragments = self.fragments.iter().map(|fragment| {
+            let cluster = match &fragment.place {
+                Place::Object(Some(cluster)) => cluster,
+                _ => "",
+            };
+            entry(&[cluster]) + json(&fragment.body)
+        });
+        let claims = self.claims.iter().map(|claim| entry(&[claim]));
+        let entries = files.chain(bindings).chain(fragments).chain(claims);
+        entries.sum::<usize>() + self.notes.bytes()
+    }
+}

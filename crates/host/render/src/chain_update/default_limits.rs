@@ -1,0 +1,54 @@
+//! Applies the limits of flags to the defaults of a third-party plugin.
+//!
+//! The option schema checks defaults and flags alike, and `resolve` checks the default number of nodes.
+
+use chain_model::spec::image::invalid_image_reference;
+use chain_model::spec::names::invalid_quantity;
+use chain_model::state::Revision;
+use chain_runtime::PluginError;
+
+use super::volume_sizes::is_too_small;
+use crate::options;
+use crate::resolve::{Resolved, ResolvedService};
+
+/// Refuses a default that the user could not set. A chain may keep the plugin builds that it already has.
+pub(super) fn check(resolved: &Resolved, last: Option<&Revision>) -> Result<(), PluginError> {
+    let pins = || last.iter().flat_map(|last| last.lock.values());
+    for service in resolved.all().chain(resolved.overrides.values()) {
+        let plugin = &service.plugin;
+        let is_known = plugin.is_built_in() || pins().any(|pin| pin.digest == plugin.digest);
+        if !is_known && let Some((what, why)) = invalid_default(service) {
+            return Err(PluginError::Refused {
+                plugin: plugin.name().to_owned(),
+                what: format!("the default of {what}"),
+                why,
+            });
+        }
+    }
+    Ok(())
+}
+
+/// Returns the first invalid default, and the reason.
+fn invalid_default(service: &ResolvedService) -> Option<(String, String)> {
+    let descriptor = &service.plugin.descriptor;
+    let images = service.images.iter().filter_map(|(name, image)| {
+        Some((format!("image `{name}`"), invalid_image_reference(image)?))
+    });
+    let sized = descriptor.volumes.iter();
+    let volumes = sized
+        .filter(|volume| !volume.size.is_empty())
+        .filter_map(|volume| {
+            let is_disk = ["", "disk"].contains(&volume.medium.as_str());
+            let too_small = (is_disk && is_too_small(&volume.size))
+                .then(|| "expected a volume size, such as 10Gi".to_owned());
+            let why = invalid_quantity(&volume.size).or(too_small)?;
+            Some((format!("volume `{}`", volume.name), why))
+        });
+    let files = options::properties(&descriptor.options).filter_map(|(name, property)| {
+        Some((
+            format!("option `{name}`"),
+            options::oversized_default(property)?,
+        ))
+    });
+    images.chain(volumes).chain(files).next()
+}

@@ -1,0 +1,174 @@
+//! Lists the files in the folder of each subject. A file that many nodes mount is in memory only once.
+
+use std::collections::HashMap;
+
+use chain_model::output_folder::{self, File as FolderFile};
+use chain_model::state::Vault;
+use chain_runtime::contract::{Content, File, Ref, Source};
+
+use super::confine;
+use crate::chain_update::Prepared;
+use crate::run::Outcome;
+use crate::run_state::address_of;
+
+/// A public file above this size is stored once. The folders of the nodes that mount it get hard links.
+const MAX_COPIED_BYTES: usize = 1 << 20;
+
+/// Returns the rendered files of each subject. A node also gets references to the public files of other subjects that its pod
+/// mounts, so that its folder has everything that its services read.
+pub fn rendered_files(outcome: &Outcome) -> Vec<(String, Vec<File>)> {
+    let mut public: HashMap<(&str, &str, &str, &str), &File> = HashMap::new();
+    for part in &outcome.parts {
+        let Some(service) = outcome.services.get(part.service) else {
+            continue;
+        };
+        for file in part.rendered.files.iter().filter(|file| !file.secret) {
+            let (role, instance) = (service.role.as_str(), service.instance.as_str());
+            public.insert((&part.subject, role, instance, &file.name), file);
+        }
+    }
+    let mounted = |from: &Ref| -> Option<File> {
+        let address = address_of(from);
+        let key = (
+            &*address.subject,
+            &*address.role,
+            &*address.instance,
+            &*address.name,
+        );
+        let reference = Content::Kept(from.clone());
+        let (content, mode) = match public.get(&key) {
+            Some(file) if matches!(file.content, Content::Bytes(_)) => (reference, file.mode),
+            Some(file) => (file.content.clone(), file.mode),
+            None if outcome.configured.contains_key(&address) => (reference, 0o644),
+            None => return None,
+        };
+        Some(File {
+            name: from.name.clone(),
+            content,
+            mode,
+            secret: false,
+        })
+    };
+    let by_subject = outcome.parts.iter().map(|part| {
+        let mut files = part.rendered.files.clone();
+        for binding in &part.rendered.bindings {
+            match &binding.source {
+                Source::File(from) if from.subject != part.subject => files.extend(mounted(from)),
+                _ => {}
+            }
+        }
+        (part.subject.clone(), files)
+    });
+    by_subject.collect()
+}
+
+/// The content that rendered files can refer to.
+struct Contents<'a> {
+    outcome: &'a Outcome,
+    /// The public rendered files, by subject and name.
+    rendered: HashMap<(&'a str, &'a str), &'a [u8]>,
+    /// The key Secrets of each subject, oldest first.
+    vaults: HashMap<&'a str, Vec<&'a Vault>>,
+}
+
+impl<'a> Contents<'a> {
+    /// Returns the file for a reference in the folder of `subject`. Returns `None` for a secret of another subject, which must
+    /// appear only in its owner's folder.
+    fn resolve(&self, path: String, subject: &str, from: &Ref) -> Option<FolderFile<'a>> {
+        let address = address_of(from);
+        if let Some(bytes) = self.outcome.configured.get(&address) {
+            return Some(FolderFile::regular(path, bytes, false));
+        }
+        let Some(item) = self.outcome.items.get(&address) else {
+            let bytes = *self.rendered.get(&(&*from.subject, &*from.name))?;
+            return Some(FolderFile::regular(path, bytes, false));
+        };
+        if !item.secret {
+            return Some(identity(path, item.bytes.as_ref()?, false));
+        }
+        let vaults = self.vaults.get(subject).filter(|_| from.subject == subject);
+        // A renewed item is in the newest Secret.
+        let mut newest_first = vaults?.iter().rev();
+        let item = newest_first.find_map(|vault| vault.items.get(&address.key()))?;
+        Some(identity(path, &item.bytes, true))
+    }
+}
+
+fn identity(path: String, bytes: &[u8], is_secret: bool) -> FolderFile<'_> {
+    let mut file = FolderFile::regular(path, bytes, is_secret);
+    file.is_identity = true;
+    file
+}
+
+/// Returns the rendered files, configured files and kept items of each current subject. `vaults` must be all key Secrets of the chain.
+pub fn files_of_subjects<'a>(
+    prepared: &'a Prepared,
+    rendered: &'a [(String, Vec<File>)],
+    vaults: &[&'a Vault],
+) -> Vec<FolderFile<'a>> {
+    let (head, outcome) = (&prepared.head, &prepared.outcome);
+    let folders = outcome.subjects.iter().map(|subject| {
+        let folder = confine::folder(&head.stack, &head.chain, subject);
+        (subject.id.as_str(), folder)
+    });
+    let folders: HashMap<&str, String> = folders.collect();
+    let path_of = |subject: &str, name: &str| Some(confine::join(folders.get(subject)?, name));
+    let rendered = rendered
+        .iter()
+        .flat_map(|(subject, files)| files.iter().map(move |file| (subject.as_str(), file)));
+    let (mut public, mut by_subject) = (HashMap::new(), HashMap::<_, Vec<_>>::new());
+    for (subject, file) in rendered.clone().filter(|(_, file)| !file.secret) {
+        if let Content::Bytes(bytes) = &file.content {
+            public.entry((subject, &*file.name)).or_insert(&**bytes);
+        }
+    }
+    for vault in vaults {
+        by_subject.entry(&*vault.subject).or_default().push(*vault);
+    }
+    let contents = Contents {
+        outcome,
+        rendered: public,
+        vaults: by_subject,
+    };
+
+    let rendered = rendered.filter_map(|(subject, file)| {
+        let path = path_of(subject, &file.name)?;
+        let from = match &file.content {
+            Content::Bytes(bytes) => return Some(FolderFile::regular(path, bytes, file.secret)),
+            Content::Directory => {
+                return Some(FolderFile::new(path, output_folder::Content::Folder, false));
+            }
+            Content::Kept(from) => from,
+        };
+        let mut copy = contents.resolve(path, subject, from)?;
+        copy.is_secret |= file.secret;
+        let is_large = matches!(&copy.content, output_folder::Content::Bytes(bytes) if bytes.len() > MAX_COPIED_BYTES);
+        let is_linked = is_large && !copy.is_secret && !copy.is_identity;
+        let target = is_linked.then(|| path_of(&from.subject, &from.name));
+        if let Some(target) = target.flatten().filter(|target| *target != copy.path) {
+            copy.content = output_folder::Content::HardLink(target);
+        }
+        Some(copy)
+    });
+    let configured = outcome.configured.iter().filter_map(|(address, bytes)| {
+        let path = path_of(&address.subject, &address.name)?;
+        Some(FolderFile::regular(path, bytes, false))
+    });
+    let public_items = outcome.items.iter().filter_map(|(address, item)| {
+        let bytes = item.bytes.as_ref().filter(|_| !item.secret)?;
+        let path = path_of(&address.subject, &address.name)?;
+        Some(identity(path, bytes, false))
+    });
+    let secret_items = vaults.iter().flat_map(|vault| {
+        let items = vault.items.iter().filter(|(_, item)| item.secret);
+        items.filter_map(|((_, _, name), item)| {
+            Some(identity(path_of(&vault.subject, name)?, &item.bytes, true))
+        })
+    });
+    let stored = configured.chain(public_items).chain(secret_items);
+    let mut files: Vec<FolderFile<'a>> = rendered.chain(stored).collect();
+    files.sort_by(|a, b| a.path.cmp(&b.path));
+    // Two services of a node may read the same file of the chain.
+    files.dedup_by(|a, b| a.path == b.path);
+    files
+}
