@@ -5,6 +5,7 @@ mod commands_page;
 mod container_settings;
 mod converted;
 mod evm_files;
+mod external_keys;
 mod fabric_import;
 mod fabric_inputs;
 #[path = "create_offline/files.rs"]

@@ -90,7 +90,8 @@ async fn every_built_in_plugin_passes_without_a_word() {
         assert!(skipped.is_empty(), "{}: {skipped:?}", plugin.name());
         count += 1;
     }
-    // Only an orderer whose address has changed needs this permission.
+    // Only a node with an external key, and an orderer whose address has changed, need these permissions.
+    said.retain(|line| !line.contains("`volume:csi` was not used"));
     said.retain(|line| {
         !(line.starts_with("fabric: ") && line.contains("`externalIPs` was not used"))
     });

@@ -9,13 +9,14 @@ const GRANT: &str = "grant";
 const PREFIX: &str = "host.";
 
 /// The commands that stop or replace pods.
-const COMMANDS: [&str; 12] = [
+const COMMANDS: [&str; 13] = [
     "apply",
     "delete",
     "image",
     "join",
     "repair",
     "restart",
+    "restore",
     "rollback",
     "rotate",
     "run",

@@ -313,10 +313,10 @@ impl<'a> SortedDocuments<'a> {
                     raw.path.display(),
                 );
                 bail!(compose!(
-                    "{} is for stack `{}` and {two} is for stack `{}`, but a chain has only one stack{HINT}pass only one of them with -f",
+                    "{} needs the converter of `{}`, but {two} needs that of `{}`{HINT}pass only one of them with -f; `convert` prints each as a chain file, which you can merge",
                     one.map(|path| path.to_string()).unwrap_or_default(),
-                    reader.0.descriptor.stack,
-                    other.0.descriptor.stack,
+                    reader.0.name(),
+                    other.0.name(),
                 ));
             }
             files.push(raw);

@@ -4,11 +4,25 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use chain_cluster::Connection;
+use chain_engine::local::Folder;
+use chain_engine::rotate::erase::Erasure;
 use chain_engine::rotate::{Request, Update};
-use clap::Args;
+use chain_engine::stored::ChainContext;
+use chain_process::suggestion::suggest;
+use chain_process::text::{HINT, compose};
+use clap::{Arg, ArgAction, Args, value_parser};
 
 use super::Context;
 use crate::ui::{Printer, sanitize};
+
+const OPTION: &str = "option";
+const ERASE: &str = "erase-copy";
+const FOLDER: &str = "output-dir";
+
+fn assignment(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
 
 /// Replace a key, so that the network rejects the old one
 ///
@@ -17,13 +31,24 @@ use crate::ui::{Printer, sanitize};
 ///
 /// If the command is interrupted, or waits for other parties, run it again. It
 /// resumes at the unfinished step.
+///
+/// For a key in a secret store or a token, name the next key with --option.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Show the plan for the key of a node
   kubectl chain rotate node1 --dry-run
 
+  # Switch to a key that you have created in a secret store
+  kubectl chain rotate node1 --option publicKey=PUBLIC_KEY --option keyFileName=node1-2027
+
   # Replace the CA of a Fabric organization
   kubectl chain rotate org1 --key ca --chain test-chain")]
+#[command(arg = Arg::new(OPTION).long(OPTION).value_name("NAME=VALUE").value_parser(assignment).action(ArgAction::Append)
+    .help("Option that names the next external key; may be repeated"))]
+#[command(arg = Arg::new(ERASE).long(ERASE).action(ArgAction::SetTrue).conflicts_with(OPTION)
+    .help("Keep the key, and erase the chain's copy after the key has moved to an external store"))]
+#[command(arg = Arg::new(FOLDER).long(FOLDER).value_name("DIR").value_parser(value_parser!(PathBuf)).requires(ERASE)
+    .help("With --erase-copy, the folder from which the chain is applied"))]
 pub struct Rotate {
     /// Node, user, organization or add-on that has the key
     #[arg(value_name = "NAME")]
@@ -53,6 +78,25 @@ impl Rotate {
         let chain = context
             .read_chain(&connection, self.chain.as_deref())
             .await?;
+        let flags = context
+            .matches
+            .subcommand()
+            .map(|(_, flags)| flags.clone())
+            .unwrap_or_default();
+        if matches!(flags.try_get_one(ERASE), Ok(Some(true))) {
+            return self
+                .erase(&chain, flags.try_get_one(FOLDER).ok().flatten(), context)
+                .await;
+        }
+        let options = flags
+            .try_get_many::<(String, String)>(OPTION)
+            .ok()
+            .flatten();
+        context
+            .engine
+            .intent
+            .key_options
+            .extend(options.into_iter().flatten().cloned());
         let request = Request {
             name: &self.owner,
             key: self.key.as_deref(),
@@ -67,6 +111,48 @@ impl Rotate {
             .engine
             .rotate(&chain, &request, &context.progress)
             .await?;
+        Ok(true)
+    }
+
+    async fn erase(
+        &self,
+        chain: &ChainContext,
+        path: Option<&PathBuf>,
+        context: &Context,
+    ) -> anyhow::Result<bool> {
+        let request = Erasure {
+            name: &self.owner,
+            key: self.key.as_deref(),
+            folder: path.map(|path| Folder::with_chain(path, &chain.head.chain)),
+            dry_run: self.dry_run,
+            timeout: self.timeout,
+        };
+        let (key, was_stored) =
+            Box::pin(context.engine.erase_key(chain, &request, &context.progress)).await?;
+        let (printer, owner) = (&context.printer, &self.owner);
+        if !was_stored {
+            printer.line(&format!("the chain has no copy of key `{key}` of {owner}"))?;
+        } else if !self.dry_run {
+            printer.line(&format!("erased the stored key `{key}` of {owner}"))?;
+            let rotate = suggest!(
+                "rotate",
+                owner,
+                "--key",
+                key,
+                "--chain",
+                chain.head.chain,
+                "--dry-run"
+            );
+            printer.warning(&compose!(
+                "older backups and etcd snapshots still contain the key{HINT}to revoke it, rotate to a key that was created in the store: {rotate}"
+            ));
+            if let Some(path) = path {
+                printer.note(&format!(
+                    "commit and apply {} now, and replace your other copies of its key Secrets",
+                    path.display()
+                ));
+            }
+        }
         Ok(true)
     }
 

@@ -70,7 +70,7 @@ fn filter(text: &str, keep: impl Fn(char) -> bool + Copy) -> Cow<'_, str> {
 /// Returns `true` for C0, C1 and DEL, and for bidirectional formatting marks, which can make one name look like another.
 fn is_control(character: char) -> bool {
     character.is_control()
-        || matches!(character, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+        || matches!(character, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Copies the allowed characters. Also returns whether a color is still active at the end.

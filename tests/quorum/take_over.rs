@@ -30,6 +30,22 @@ fn reached(one: &Operator, node: &str) -> String {
     one.kubectl(&["get", "pods", "-o", "name", "-l"], &labels)
 }
 
+/// Runs the hints that bind the `hostPath` volumes to their Kubernetes nodes.
+fn bind_volumes(one: &Operator) {
+    let refusal = one.fails("take-over demo --dry-run");
+    let hints = refusal.lines().filter_map(|line| {
+        line.strip_prefix("hint: to bind the volume to its Kubernetes node, run: ")
+    });
+    let script: Vec<&str> = hints.collect();
+    assert_eq!(script.len(), 4, "{refusal}");
+    let mut shell = assert_cmd::Command::new("sh");
+    shell
+        .args(["-ec", &script.join("\n")])
+        .env("KUBECONFIG", &one.kubeconfig)
+        .assert()
+        .success();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_network_moves_node_by_node_and_back() {
     let pods = plane().pods_folder();
@@ -41,7 +57,7 @@ async fn a_network_moves_node_by_node_and_back() {
     );
     one.kubectl(&["apply", "-f"], objects.to_str().unwrap());
     let words = ["wait", "--for=condition=Available", "--timeout=60s"];
-    one.kubectl(&words, "deployment/node1-deployment");
+    one.kubectl(&[&words[..], &["--all"]].concat(), "deployment");
     let live = one.kubectl(&["get", "deployments,configmaps", "-o"], "yaml");
     one.write_file("live.yaml", &live);
     one.write_file("qubernetes.yaml", &network());
@@ -51,6 +67,7 @@ async fn a_network_moves_node_by_node_and_back() {
     // Creating the chain next to the network does not change the network.
     one.run("create demo -f chain.yaml --dry-run=server");
     one.run("create demo -f chain.yaml");
+    bind_volumes(&one);
     let sets = one.of_chain("apps", "StatefulSet").await;
     assert_eq!(sets["demo-node1"]["spec"]["replicas"], 0);
     let spec = &sets["demo-node1"]["spec"]["template"]["spec"];
@@ -157,6 +174,7 @@ async fn a_helm_installation_of_besu_keeps_its_volumes_and_services() {
         ),
     );
     one.run("create demo -f live.yaml");
+    bind_volumes(&one);
     let sets = one.of_chain("apps", "StatefulSet").await;
     let pod = &sets["demo-v1"]["spec"]["template"]["spec"];
     pod["volumes"]
@@ -216,6 +234,7 @@ async fn a_helm_installation_of_besu_keeps_its_volumes_and_services() {
         .assert_contains("v2 is running, but has not caught up");
     answer("besu-node-v2-0");
     one.run("take-over demo v2 --back");
+    answer("demo-v2-0");
 
     let (code, _, notes) = one.output("take-over demo");
     assert_eq!(code, Some(0), "{notes}");

@@ -112,12 +112,15 @@ impl Command {
 
     /// Returns whether the command may fail although the chain is healthy, current and completely running.
     pub fn may_fail(&self, chain: &Snapshot) -> bool {
-        let nodes = chain.revision["spec"]["nodes"].as_u64();
+        let nodes = chain.settings()["count nodes"].parse::<u64>().ok();
         let removes_voter =
             |(key, count): &(String, &str)| key == "count nodes" && count.parse().ok() < nodes;
         self.0.contains(BAD_IMAGE)
             || self.has("--timeout")
             || self.has("--remove")
+            || (self.verb() == "rotate"
+                && chain.facts[format!("node/{}", self.words()[1])]["client"]["externalKeys"]
+                    .is_object())
             || (self.verb() == "rotate" && (self.has("org1") || self.has("account")))
             || self.verb() == "rollback"
             || self.sets(chain).iter().any(removes_voter)

@@ -123,7 +123,7 @@ const UPGRADE_STEPS: &[Choice] = &[
     (2, ALL, "heal"),
 ];
 
-/// The first seed that loses key Secrets.
+/// The first seed that loses key Secrets, and moves keys out of them.
 const FIRST_KEY_SEED: usize = 4_000_000;
 
 const KEY_STEPS: &[Choice] = &[
@@ -132,6 +132,11 @@ const KEY_STEPS: &[Choice] = &[
         2,
         VOTES,
         "try rotate {voter}; heal; start --all; lose-key {1-6} {same-node}",
+    ),
+    (
+        6,
+        |chain| CREATED(chain) && matches!(chain.stack, Stack::Qbft | Stack::Raft),
+        "heal; start --all; move-key {1-24} {voter}",
     ),
     (2, ALL, "{command}"),
 ];

@@ -4,6 +4,7 @@
 mod besu;
 mod chains;
 mod command;
+mod external_keys;
 mod generator;
 mod infrastructure;
 mod invariants;

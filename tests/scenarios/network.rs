@@ -31,6 +31,8 @@ pub struct Network {
     lost_logs: BTreeMap<String, u16>,
     /// The public key with which each EVM node connects.
     node_keys: BTreeMap<String, String>,
+    /// The public keys that nodes report instead of their own.
+    pub wrong_keys: BTreeMap<String, String>,
     /// The text of the bundles that each party has received.
     pub bundles: BTreeMap<&'static str, String>,
     /// The hosts of the parties that have moved. A bundle without that host has an address that leads nowhere.
@@ -63,6 +65,7 @@ impl Network {
             running: BTreeSet::new(),
             lost_logs: BTreeMap::new(),
             node_keys: BTreeMap::new(),
+            wrong_keys: BTreeMap::new(),
             bundles: BTreeMap::new(),
             hosts: BTreeMap::new(),
             cut: None,
@@ -330,6 +333,12 @@ impl Network {
         let client_name = |node: &str| json!(self.besu.get(node).map(Besu::client_name));
         if method == "web3_clientVersion" {
             return Ok(client_name(node));
+        }
+        if method == "admin_nodeInfo" {
+            let key = self.wrong_keys.get(node).or(self.node_keys.get(node));
+            return Ok(
+                json!({"enode": key.map(|key| format!("enode://{key}@192.0.2.1:30303")), "name": client_name(node)}),
+            );
         }
         if method == "admin_peers" {
             let entry = |peer: &String| {

@@ -232,7 +232,12 @@ impl Snapshot {
             settings.insert(format!("image {role}"), image.to_owned());
         }
         for kind in ["nodes", "peers"] {
-            settings.insert(format!("count {kind}"), spec[kind].to_string());
+            settings.insert(
+                format!("count {kind}"),
+                spec[kind]
+                    .as_array()
+                    .map_or(spec[kind].to_string(), |list| list.len().to_string()),
+            );
         }
         for word in spec["orgs"]
             .to_string()

@@ -133,7 +133,8 @@ fn a_validator_with_another_encoding_is_no_spare_voter() {
     let mut world = World::new(&OLD_BESU);
     let nodes = "[{services: {client: {image: 'hyperledger/besu:26.5.0'}}}, {}, {}, {}]";
     let file = format!(
-        "spec: {{stack: evm, nodes: {nodes}, services: {{client: {{image: 'hyperledger/besu:24.12.1'}}}}}}"
+        "metadata: {{name: {}}}\nspec: {{stack: evm, nodes: {nodes}, services: {{client: {{image: 'hyperledger/besu:24.12.1'}}}}}}",
+        world.name
     );
     world.user.write_file("mixed.yaml", &file);
     world.run("apply -f mixed.yaml --allow-quorum-loss");
@@ -142,7 +143,10 @@ fn a_validator_with_another_encoding_is_no_spare_voter() {
     status.assert_contains("26.5.0");
     status.assert_lacks("fault tolerance: 1");
     status.assert_lacks("kubectl chain rollback");
-    world.run("doctor").output.assert_contains("encoding");
+    world
+        .run("doctor")
+        .output
+        .assert_contains("cannot exchange consensus messages");
     world
         .run("stop node1")
         .output

@@ -189,6 +189,7 @@ impl World {
             "scale-down" => return self.scale_down(),
             "power-off" => self.lose_host(point, line)?,
             "lose-key" => self.lose_key(point, line)?,
+            "move-key" => return self.move_key(point, line),
             "lose-volume" => self.lose_volume(rest),
             "recreate" | "purge-restore" => {
                 self.replace(kind == "purge-restore", point, line == "--minimal")?

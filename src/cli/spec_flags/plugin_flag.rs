@@ -256,7 +256,20 @@ pub(super) fn plugin_flags(
             flags.entry(longer(name)).or_insert(flag);
         }
     }
-    flags.retain(|name, _| !reserved.contains(name));
+    // Clap prints these texts unchanged, also in its errors.
+    flags.retain(|name, _| {
+        !reserved.contains(name)
+            && !name.contains(|letter: char| letter.is_control() || letter.is_whitespace())
+    });
+    for flag in flags.values_mut() {
+        for text in flag
+            .plugins
+            .iter_mut()
+            .chain([&mut flag.help, &mut flag.heading])
+        {
+            *text = crate::ui::sanitize::one_line(text).into_owned();
+        }
+    }
     flags
 }
 

@@ -1,5 +1,7 @@
 //! Prints the events about a stored chain.
 
+use chain_process::text::compose;
+
 use crate::ui::{Level, Message, Printer};
 use chain_engine::stored::StoredEvent;
 
@@ -27,8 +29,8 @@ pub(super) fn show(event: &StoredEvent<'_>, printer: &Printer) {
         )),
         StoredEvent::KeysMissing(keys) => {
             let restore = keys.restore_hint();
-            let hint = format!("nodes cannot start again without their keys, and {restore}");
-            printer.message(&Message::new(Level::Warning, keys.to_string()).hint(Some(hint)));
+            let hint = compose!("nodes cannot start again without their keys, and {restore}");
+            printer.message(&Message::new(Level::Warning, compose!("{keys}")).hint(Some(hint)));
         }
         StoredEvent::OriginalUnchecked { chain, place, reason } => printer.warning(&format!(
             "cannot check that the original of chain `{chain}` in namespace `{}` of {} is still stopped: {reason}",

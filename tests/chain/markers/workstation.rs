@@ -32,7 +32,14 @@ const KINDS: &str = "ConfigMap Secret Service ServiceAccount PersistentVolumeCla
     PodDisruptionBudget Namespace Kustomization ExternalSecret";
 
 /// The commands whose standard output is data that the user has requested.
-const DATA: [&str; 5] = ["connect demo -o", "export", "graph demo -o", "logs", "exec"];
+const DATA: [&str; 6] = [
+    "run mark",
+    "connect demo -o",
+    "export",
+    "graph demo -o",
+    "logs",
+    "exec",
+];
 
 /// Panics if the marker starts a line, or can control the terminal.
 fn check_lines(text: &str, report: &str) {

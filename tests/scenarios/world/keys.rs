@@ -1,16 +1,18 @@
-//! Deletes key Secrets, and lets the simulated pods return the files that they have mounted.
+//! The steps that delete key Secrets, or move keys out of them. The simulated pods return the files that they have mounted.
+
+use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::World;
 use super::faults::reference;
 use crate::scenarios::chains::{kubectl, kubectl_output};
 use crate::scenarios::invariants::{Checked, require};
 use crate::scenarios::process::Outcome;
-use crate::scenarios::snapshot::{items, name_in, text};
+use crate::scenarios::snapshot::{Snapshot, entries, items, name_in, text};
 use crate::scenarios::{plane_folder, write_program};
 use crate::support::guests::put;
 
@@ -112,9 +114,72 @@ impl World {
         secret
     }
 
+    /// Gives a node an external source for its key, and erases the stored key. The first attempt to erase is killed at `point`.
+    pub(super) fn move_key(&mut self, point: &str, node: &str) -> Checked<Vec<Outcome>> {
+        let (id, chain) = (format!("node/{node}"), self.now.clone());
+        let facts = &chain.facts[&id]["client"];
+        if !self.is_intact() || facts["externalKeys"].is_object() {
+            return Ok(Vec::new());
+        }
+        let mut file: Value =
+            serde_yaml::from_str(&self.user.run(&format!("get {} -o yaml", self.name))).unwrap();
+        let nodes = &mut file["spec"]["nodes"];
+        if let Some(count) = nodes.as_u64() {
+            *nodes = (0..count).map(|_| json!({})).collect();
+        }
+        let index: usize = node.trim_start_matches("node").parse().unwrap();
+        nodes[index]["services"]["client"]["options"] = json!({"publicKey": facts["nodeId"], "secretProviderClass": "keys", "keyFileName": node});
+        self.user.write_file("edited.yaml", &file.to_string());
+        self.step("apply -f edited.yaml")?;
+
+        let erase = format!("rotate {node} --erase-copy -y");
+        let outcomes = vec![
+            self.signal(point, &erase, Signal::KILL),
+            self.succeed(&erase)?,
+        ];
+        self.settle();
+        // The values of the node's items whose names end with `suffix`.
+        let values = |chain: &Snapshot, suffix: &str| -> BTreeSet<String> {
+            let secrets = chain
+                .secrets
+                .iter()
+                .filter(|(name, _)| name.contains(&format!("-vault-node-{node}-")));
+            let items = secrets.flat_map(|(_, secret)| entries(&secret["data"]));
+            items
+                .filter(|(key, _)| key.contains(suffix))
+                .map(|(_, value)| value.to_string())
+                .collect()
+        };
+        require!(
+            "keys",
+            values(&self.now, "nodekey").is_empty(),
+            "a Secret still has the key of {node}"
+        );
+        require!(
+            "keys",
+            values(&self.now, "keystore") == values(&chain, "keystore"),
+            "{node} has lost its account"
+        );
+        require!(
+            "keys",
+            self.now.facts[&id]["client"]["nodeId"] == facts["nodeId"],
+            "{node} has another identity"
+        );
+        let quorum_loss = self.network().lock().unwrap().quorum_loss.take();
+        require!(
+            "quorum",
+            quorum_loss.is_none(),
+            "only {quorum_loss:?} were running"
+        );
+        self.count("moved key");
+        Ok(outcomes)
+    }
+
     /// Deletes a node's key Secret. `stop` must then refuse, and `repair` must bring the Secret back, also after a kill at `point`.
     pub(super) fn lose_key(&mut self, point: &str, node: &str) -> Checked<Vec<Outcome>> {
-        if !self.is_intact() || self.now.workloads[node]["kind"] == "Deployment" {
+        let is_external =
+            self.now.facts[format!("node/{node}")]["client"]["externalKeys"].is_object();
+        if !self.is_intact() || is_external || self.now.workloads[node]["kind"] == "Deployment" {
             return Ok(Vec::new());
         }
         let (secret, pod) = (

@@ -240,9 +240,39 @@ pub(crate) fn pod_reason(pod: &Value, events: &[Value]) -> Option<String> {
     let is_cause =
         |event: &Value| is_warning(event) && field(event, "reason") != "FailedScheduling";
     Some(match latest_event(events, "Pod", pod, is_cause) {
-        Some(event) => format!("{message}; {}", one_line(field(event, "message"))),
+        Some(event) => {
+            let cause = field(event, "message");
+            secret_store_failure(cause).unwrap_or_else(|| format!("{message}; {}", one_line(cause)))
+        }
         None => message,
     })
+}
+
+/// Explains an event of the Secrets Store CSI driver, whose cause follows a long prefix.
+fn secret_store_failure(event: &str) -> Option<String> {
+    let causes = [
+        (
+            "driver name secrets-store.csi.k8s.io not found",
+            "the Secrets Store CSI driver is not installed on the pod's Kubernetes node",
+        ),
+        (
+            "failed to get secretproviderclass",
+            "the SecretProviderClass is missing",
+        ),
+        (
+            "provider not found",
+            "the provider of the SecretProviderClass is not installed on the pod's Kubernetes node",
+        ),
+        (
+            "failed to mount secrets store objects",
+            "the secret store is unreachable, or refuses the pod",
+        ),
+    ];
+    let (_, cause) = causes.iter().find(|(words, _)| event.contains(words))?;
+    let detail = event
+        .rsplit_once("desc = ")
+        .map(|(_, detail)| format!(" ({})", one_line(detail)));
+    Some(format!("{cause}{}", detail.unwrap_or_default()))
 }
 
 /// Names the last init container that runs. Earlier ones that still run are sidecars.
@@ -268,7 +298,11 @@ fn container_reason(status: &Value) -> Option<String> {
         }
         let mut text = reason.to_owned();
         // The exit code is more useful than the message, which only gives the back-off delay.
-        if let (true, Some(ended)) = (reason == "CrashLoopBackOff", ended) {
+        // A hook also fails if its container exits at once.
+        let has_message = ended.is_some_and(|ended| !field(ended, "message").is_empty());
+        let has_crashed =
+            reason == "CrashLoopBackOff" || (reason == "PostStartHookError" && has_message);
+        if let (true, Some(ended)) = (has_crashed, ended) {
             text.push_str(&exit_text(ended));
             return Some(text);
         }

@@ -26,7 +26,9 @@ use super::preflight::claims::{ChainIdentity, find_claim_holder};
 use super::request::Preconditions;
 use super::{head_object, home_reference_object, vault_object};
 use chain_model::state::revision::{Summary, obsolete};
-use chain_model::state::store::{KEPT_REVISIONS, check_vault, digest_of, from_json, verified};
+use chain_model::state::store::{
+    KEPT_REVISIONS, NewVault, check_vault, digest_of, from_json, verified,
+};
 use chain_model::state::{
     ClusterNamespace, CurrentHolder, Head, HeadCreation, HeadPut, HeadVersion, PublicData,
     Revision, Store, StoreError, StoredHead, Vault, VaultCreation, VaultRef,
@@ -347,6 +349,34 @@ impl Store for ClusterStore {
                 Ok(VaultCreation::Exists(Box::new(there)))
             }
             Err(error) => Err(backend(format!("write {what}"), error)),
+        }
+    }
+
+    #[allow(deprecated, reason = "the caller is a transaction")]
+    async fn replace_vault(&self, new: &NewVault<'_>) -> Result<(), StoreError> {
+        let NewVault {
+            location,
+            name,
+            vault,
+        } = new;
+        if self
+            .find_vault(*location, name)
+            .await?
+            .is_some_and(|found| found != **vault)
+        {
+            let conditions = crate::request::Preconditions::default();
+            let deleting = self
+                .of(*location)?
+                .delete(&self.secret, location.namespace, name, &conditions)
+                .await;
+            deleting.map_err(|error| backend(format!("delete key Secret {name:?}"), error))?;
+        }
+        match self.create_vault(*location, name, vault).await? {
+            VaultCreation::Exists(found) if *found != **vault => Err(StoreError::CannotStore {
+                what: format!("key Secret {name:?}"),
+                why: "a finalizer or a controller keeps the old Secret".to_owned(),
+            }),
+            _ => Ok(()),
         }
     }
 

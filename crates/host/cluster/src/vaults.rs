@@ -128,7 +128,8 @@ pub fn lost<'a>(
         };
         let cluster = head.clusters.get(location.cluster);
         let context = cluster.map_or("", |record| record.context.as_str());
-        for vault in &remembered.vaults {
+        let listed = remembered.vaults.iter();
+        for vault in listed.filter(|vault| head.erased_vault(subject, vault).is_none()) {
             if let Some(state) = vault_state(there.get(&vault.name), vault) {
                 all.push(LostVault {
                     subject: subject.clone(),

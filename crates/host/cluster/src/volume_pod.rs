@@ -1,6 +1,7 @@
 //! An idle helper pod that mounts a stopped node's volumes, because a PVC can be read and written only through a pod. The helper uses
 //! the node's image, user and scheduling constraints.
 
+mod key_check;
 mod manifest;
 mod placing;
 
@@ -9,6 +10,8 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::time::Instant;
 
+#[doc(hidden)]
+pub use self::key_check::check_keys;
 use self::manifest::manifest;
 pub use self::placing::{is_placed, place, place_with};
 use super::connect::Connection;

@@ -382,12 +382,17 @@ pub(crate) async fn apply_amendment_with(
     Box::pin(engine.apply(plan, progress)).await.map(drop)
 }
 
-/// Returns whether a patch has a field that can name a Secret or ConfigMap.
+/// Returns whether a patch has a field that can name a Secret, ConfigMap or ServiceAccount.
 fn names_object(patch: &serde_json::Value) -> bool {
     let is_reference = |key: &str| {
-        ["secret", "configmap", "externalcertificate"]
-            .iter()
-            .any(|word| key.to_lowercase().contains(word))
+        [
+            "secret",
+            "configmap",
+            "externalcertificate",
+            "serviceaccount",
+        ]
+        .iter()
+        .any(|word| key.to_lowercase().contains(word))
     };
     let mut fields = patch.as_object().into_iter().flatten();
     fields.any(|(key, value)| is_reference(key) || names_object(value))

@@ -108,6 +108,12 @@ pub enum Error {
     Obstacles(#[from] crate::take_over::Obstacles),
     #[error(transparent)]
     LostKeys(#[from] crate::repair::Unrecoverable),
+    #[error(transparent)]
+    #[doc(hidden)]
+    Erase(#[from] crate::rotate::erase::EraseError),
+    #[error(transparent)]
+    #[doc(hidden)]
+    UnreachableKeys(#[from] crate::restore::UnreachableKeys),
 }
 
 /// Returns the text of an error and of its causes, separated by colons. Skips a cause that its wrapper only repeats.

@@ -152,12 +152,15 @@ fn own_subjects(subjects: &[Subject]) -> impl Iterator<Item = &Subject> {
     })
 }
 
-/// The facts about a subject. Omits the add-ons' facts, because other parties do not run the add-ons.
+/// The facts about a subject. Omits the add-ons' facts, because other parties do not run the add-ons, and where keys are.
 fn stack_facts(chain: &ChainContext, subject: &Subject) -> BTreeMap<String, Value> {
     let facts = chain.public.facts.get(&subject.id);
     let mut facts = facts.cloned().unwrap_or_default();
     for addon in chain.services.iter().filter(|service| service.is_addon()) {
         facts.remove(&addon.key());
+    }
+    for facts in facts.values_mut().filter_map(Value::as_object_mut) {
+        facts.remove(chain_model::state::external_keys::FACT);
     }
     facts
 }

@@ -21,6 +21,9 @@ pub struct Intent {
     pub allow_data_loss: bool,
     /// Allows a deletion to halt the network for other parties. Other requests have their own field.
     pub allow_quorum_loss: bool,
+    /// The options, by name, that name the external key to which `rotate` switches. An empty value removes an option.
+    #[doc(hidden)]
+    pub key_options: Vec<(String, String)>,
     /// Asks the user about a step. It may block.
     pub confirm: Option<Confirm>,
 }

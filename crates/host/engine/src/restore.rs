@@ -2,6 +2,7 @@
 
 mod checks;
 mod error;
+pub(crate) mod external_keys;
 mod filling;
 mod layout;
 mod moving;
@@ -26,6 +27,7 @@ use chain_process::log_target::STEP;
 
 use self::checks::Stage;
 pub use self::error::RestoreError;
+pub use self::external_keys::UnreachableKeys;
 use self::opening::Saved;
 pub use self::opening::{Verified, unlock, verify, verify_copies, verify_with_expiry};
 pub use self::parties::ForkRisk;
@@ -91,6 +93,8 @@ pub struct Plan {
     store: ClusterStore,
     other_copies: Vec<OtherCopy>,
     allows_data_loss: bool,
+    /// The IDs of the nodes that cannot reach their external keys.
+    without_keys: BTreeSet<String>,
     /// Warnings about the spec, each with the name of its plugin.
     warnings: Vec<(String, Diagnostic)>,
 }
@@ -209,6 +213,7 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
         store,
         other_copies,
         allows_data_loss: false,
+        without_keys: BTreeSet::new(),
         warnings,
     })
 }
@@ -263,6 +268,13 @@ async fn write(
             .change(change::Request::new(file, options), progress)
             .await?;
         let created = ChainContext::read(engine, connection, Some(&chain), progress).await?;
+        plan.without_keys = Box::pin(external_keys::check(
+            engine,
+            &created,
+            plan.request.timeout,
+            progress,
+        ))
+        .await?;
         let saved = &mut plan.saved;
         filling::fill(&plan.request, saved, &created, interrupt, progress).await?;
         let held = parties::nodes_to_hold(&created).await?;

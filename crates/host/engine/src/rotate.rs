@@ -1,5 +1,8 @@
 //! Replaces a key of a running chain. The plan and its progress are stored, so any user can resume an interrupted rotation.
 
+#[doc(hidden)]
+pub mod erase;
+mod external;
 mod plan;
 
 use std::time::Duration;
@@ -83,6 +86,14 @@ pub enum RotateError {
     PartOfRotation(String),
     #[error(transparent)]
     Observer(OperatorError),
+    #[error(
+        "the key of {name} is external: {location}{HINT}create the next key there, and run: {command}"
+    )]
+    NeedsNextKey {
+        name: String,
+        location: String,
+        command: Box<Suggestion>,
+    },
 }
 
 fn command(chain: &ChainContext, name: &str, key: &str) -> Box<Suggestion> {
@@ -109,6 +120,17 @@ impl Engine {
             Box::pin(self.check_may_render(&chain, &name)).await?;
             let mut rotation =
                 Box::pin(plan::make(&chain, &subject, request.key, progress)).await?;
+            let next_key =
+                Box::pin(external::next_key(self, &chain, &subject, &mut rotation)).await?;
+            if next_key.is_some() {
+                for step in rotation
+                    .steps
+                    .iter_mut()
+                    .filter(|step| step.action == Action::Generate)
+                {
+                    "store the new public key".clone_into(&mut step.says);
+                }
+            }
             notify(Update::Planned(&rotation))?;
             if rotation.done == 0 {
                 let action = format!("the rotation of key `{}` of {}", rotation.key, subject.name);
@@ -124,6 +146,17 @@ impl Engine {
                 timeout: request.timeout,
                 ..Options::default()
             };
+            if chain.head.next_key(&subject.id) != next_key {
+                let recording = edit_head(&chain.store, |head| {
+                    head.set_next_key(&subject.id, next_key.as_ref());
+                    // An unfinished rotation starts again with the other key.
+                    if head.rotations().any(|(id, _)| id == subject.id) {
+                        head.record_rotation(&subject.id, &rotation);
+                    }
+                });
+                recording.await?;
+                chain = chain.reload(self).await?;
+            }
             let (resumed_at, mut files) = (rotation.done, None);
             while let Some(step) = rotation.steps.get(rotation.done) {
                 notify(Update::Step(&rotation))?;
@@ -166,6 +199,9 @@ impl Engine {
                             .rotations
                             .insert(subject.id.clone(), rotation.clone());
                     });
+                    if is_last {
+                        head.set_next_key(&subject.id, None);
+                    }
                     // A chain-wide key, such as a shared password, does not certify other subjects, so it does not make their keys
                     // outdated.
                     if rotation.is_active() && subject.parent.is_some() {
@@ -239,7 +275,22 @@ impl Steps<'_> {
         }
         match action {
             Action::Generate => self.amend(replace(GENERATE)).await?,
-            Action::Activate => self.amend(replace(ACTIVATE)).await?,
+            Action::Activate => match self.chain.head.next_key(id) {
+                Some(next) => {
+                    let entries = [format!("{ACTIVATE}{}", self.rotation.key)];
+                    let request = external::activation(
+                        self.chain,
+                        self.subject,
+                        &next,
+                        &entries,
+                        self.options.clone(),
+                    )
+                    .await?;
+                    let plan = Box::pin(self.engine.plan(request, self.progress)).await?;
+                    Box::pin(self.engine.apply(plan, self.progress)).await?;
+                }
+                None => self.amend(replace(ACTIVATE)).await?,
+            },
             Action::Stop => Box::pin(self.stop()).await?,
             Action::Start => self.start().await?,
             Action::Call(step) => return self.call(step).await,

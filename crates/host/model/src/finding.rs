@@ -39,6 +39,7 @@ pub enum Code {
     CommandRunning,
     Drift,
     DuplicateIdentity,
+    ExternalKeys,
     FaultTolerance,
     HealthCheckPending,
     ImageUpdate,

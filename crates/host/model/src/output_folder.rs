@@ -4,7 +4,7 @@
 //!
 //! - No symbolic link is followed, except in the path that the user has named.
 //! - A file is replaced only if an earlier run wrote it. `.gitignore` only gains lines.
-//! - An obsolete file is removed only if it is recorded and unmodified. Keys are never removed.
+//! - An obsolete file is removed only if it is recorded and unmodified. Keys are removed only on request.
 
 pub(crate) mod disk;
 mod ignored;
@@ -227,6 +227,11 @@ impl OutputFolder {
         }
         record.confirm()?;
         Ok(changes)
+    }
+
+    /// Removes the recorded files of a chain whose content is one of these keys. The user must have asked to erase the keys.
+    pub fn remove_copies(&self, chain: &str, keys: &[Vec<u8>]) -> Result<(), FileError> {
+        Record::claim(self, chain, &[])?.remove_copies(keys)
     }
 
     /// Records that `files` are about to be written.

@@ -14,6 +14,7 @@ mod differs;
 pub mod draining;
 mod entries;
 mod error;
+mod external_keys;
 mod head;
 mod hosts;
 mod known;
@@ -185,6 +186,7 @@ pub async fn prepare_from<S: Store>(
             .flat_map(|last| crate::settings::describe_changes(resolved, last)),
     );
     keep_pending(&mut head, &mut outcome, &known.public);
+    external_keys::check(&mut head, &outcome, &settings.run_inputs.renew)?;
     let identity = Identity {
         uid: head.uid.clone(),
         stopped: members.stopped,

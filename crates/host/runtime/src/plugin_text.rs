@@ -24,6 +24,12 @@ pub fn quoted(text: &str) -> String {
         .collect()
 }
 
+/// Returns the text with `| ` before each further line, and before a first line that looks like a hint.
+pub(crate) fn message(text: &str) -> String {
+    let (first, others) = text.split_at(text.trim_end().find('\n').unwrap_or(text.len()));
+    quoted(first) + &others.trim_end().replace('\n', "\n| ")
+}
+
 /// Returns a plugin's hint with the name of its author.
 fn attributed(plugin: &str, hint: &str) -> String {
     let lead = format!("plugin {plugin} suggests: ");

@@ -554,7 +554,7 @@ impl Run {
             operate::Turn::Done(report) => {
                 self.sandbox.mark(&mut report.notes);
                 if self.has_messages {
-                    report.text = plugin_text::quoted(&known::hide(&report.text, Author::Plugin));
+                    report.text = plugin_text::message(&known::hide(&report.text, Author::Plugin));
                     report.table = known::hide(&report.table, Author::Host);
                     plugin_text::mark_table(self.sandbox.plugin.name(), &mut report.table);
                 }

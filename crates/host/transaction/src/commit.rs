@@ -243,6 +243,17 @@ impl Transaction {
         Ok(())
     }
 
+    /// Replaces a key Secret that the state lists as erased.
+    #[doc(hidden)]
+    pub async fn replace_vault<S: Store>(
+        &self,
+        store: &S,
+        new: &NewVault<'_>,
+    ) -> Result<(), LockError> {
+        self.check(store).await?;
+        Ok(store.replace_vault(new).await?)
+    }
+
     /// Records that the objects of a revision are applied and pruned, and deletes obsolete revisions.
     pub async fn mark_applied<S: Store>(
         &self,

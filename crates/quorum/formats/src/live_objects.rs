@@ -176,11 +176,10 @@ impl<'a> Container<'a> {
             .collect()
     }
 
-    /// Returns the source of the volume that shows a path, such as `csi`.
-    pub fn volume_kind(&self, path: &str) -> Option<&'a str> {
-        let keys = self.volume(self.locate(path)?.0)?.entries().iter();
-        keys.map(|entry| entry.key.as_str())
-            .find(|key| *key != "name")
+    /// Returns the settings of the CSI volume that shows a path, and the corresponding path within the volume.
+    pub fn csi_file(&self, path: &str) -> Option<(&'a Node, String)> {
+        let (mount, inner) = self.locate(path)?;
+        Some((self.volume(mount)?.get("csi")?, inner))
     }
 
     /// Returns the PVC that is mounted at `path`, and the corresponding directory within the PVC.

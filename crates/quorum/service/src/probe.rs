@@ -20,7 +20,7 @@ use crate::operation::step;
 use crate::raft_cluster::{self, Member};
 use crate::rpc::{self, RpcError};
 use crate::voting::methods;
-use crate::{CHAIN, CLIENT, CONSENSUS, Nodes, proposer_order};
+use crate::{CHAIN, CLIENT, CONSENSUS, Nodes, identity, proposer_order};
 
 /// The pause between two polls of a node.
 pub const POLL_INTERVAL_MS: u32 = 250;
@@ -69,6 +69,8 @@ pub struct NodeState {
     pub raft_members: Vec<Member>,
     /// Its version, if it runs Besu.
     pub client: Option<ClientName>,
+    /// Its public key, if the chain has stored another key for it.
+    pub wrong_key: Option<NodeId>,
 }
 
 impl NodeState {
@@ -216,6 +218,7 @@ impl ChainProbe {
             ("net_peerCount", json!([])),
             ("txpool_status", json!([])),
             ("web3_clientVersion", json!([])),
+            (identity::METHOD, json!([])),
         ];
         let members = self.members.as_ref();
         calls.extend(members.map(|call| (call.method.as_str(), call.params.clone())));
@@ -254,6 +257,9 @@ impl ChainProbe {
             client: results
                 .get("web3_clientVersion")
                 .and_then(|name| ClientName::parse(name.as_str()?)),
+            wrong_key: results
+                .get(identity::METHOD)
+                .and_then(|info| identity::wrong_key(info, self.public_key(id))),
         })
     }
 

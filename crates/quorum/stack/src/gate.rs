@@ -9,13 +9,13 @@ use std::fmt;
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::quorum::Pace;
-use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_service::fault::refuse_with;
 use quorum_service::network::NetworkView;
 use quorum_service::operation::report;
 use quorum_service::probe::{ChainProbe, MAX_WATCH_MS, NodeState, POLL_INTERVAL_MS};
 use quorum_service::rpc::RpcError;
-use quorum_service::{raft_cluster, restart_validators};
+use quorum_service::{identity, raft_cluster, restart_validators};
 use serde_json::json;
 
 /// The name of the operation.
@@ -68,6 +68,7 @@ pub fn start(
         let others = probe.own_ids().filter(|other| *other != id);
         let others = probe.states(&runner, others.take(MAX_ASKED_NODES)).await;
         let Some(top) = others.first() else {
+            check_key(&probe, probe.state(&runner, id).await.as_ref())?;
             return Ok(report("no other node responds", &json!({}), Vec::new()));
         };
         let gate = Gate {
@@ -82,6 +83,22 @@ pub fn start(
         };
         gate.wait().await
     }))
+}
+
+fn check_key(probe: &ChainProbe, state: Option<&NodeState>) -> Result<(), Diagnostics> {
+    let mismatch = state.and_then(|state| {
+        Some(identity::mismatch(
+            &probe.nodes,
+            &state.id,
+            state.wrong_key?,
+        ))
+    });
+    mismatch.map_or(Ok(()), |error| {
+        Err(vec![Diagnostic {
+            path: String::new(),
+            ..error
+        }])
+    })
 }
 
 /// What the node still lacks.
@@ -137,6 +154,7 @@ impl Gate<'_> {
                 continue;
             };
             failed_requests = 0;
+            check_key(probe, Some(&state))?;
             let Some(missing) = self.missing(&state).await else {
                 let text = format!("{name} is back at block {}", state.height);
                 return Ok(report(text, &json!({}), Vec::new()));

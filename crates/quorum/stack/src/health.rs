@@ -21,8 +21,8 @@ use quorum_service::fork::{self, Fork, SYNC_TIMEOUT_MS};
 use quorum_service::network::{NO_PEERS, NetworkView, TOLERATED_LAG};
 use quorum_service::operation::report;
 use quorum_service::probe::{ChainProbe, MAX_WATCH_MS, NodeState, POLL_INTERVAL_MS, Progress};
-use quorum_service::restart_validators;
 use quorum_service::rotation::GOQUORUM;
+use quorum_service::{identity, restart_validators};
 use serde_json::json;
 
 use crate::rpc_service;
@@ -84,6 +84,17 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     let nodes = &probe.nodes;
     let running = probe.own_ids().filter(|id| args.is_running(id));
     let mut states = probe.states(runner, running).await;
+    let mismatch = |state: &NodeState| Some(identity::mismatch(nodes, &state.id, state.wrong_key?));
+    let mut mismatches: Diagnostics = states.iter().filter_map(mismatch).collect();
+    if !mismatches.is_empty() {
+        // Such a node causes most other findings.
+        let view = NetworkView::observe(runner, probe, &states).await;
+        mismatches.extend(
+            view.has_lost_quorum()
+                .then(|| view.quorum_error(probe, |id| !args.is_running(id))),
+        );
+        return mismatches;
+    }
     let Some(top) = states.first() else {
         let message = "no node responds, so the health of the network is unknown";
         return vec![warning(NAME, "", message)];

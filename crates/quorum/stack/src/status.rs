@@ -1,18 +1,19 @@
 //! The `status` hook, which reports a node's state, whether it is a consensus member, and whether the chain produces blocks.
 //!
-//! The hook sends four JSON-RPC requests concurrently. The client's facts provide the method that lists the members. If the consensus
+//! The hook sends five JSON-RPC requests concurrently. The client's facts provide the method that lists the members. If the consensus
 //! produces blocks at a fixed interval, the hook polls the height until it grows or a block is long overdue. If that would take more
 //! than a minute, it checks the age of the latest block instead.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join};
-use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, error};
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Report, Request, Topology, error};
+use quorum_formats::enode::NodeId;
 use quorum_service::block_timing::{BlockTiming, ClientPace};
 use quorum_service::facts::{ClientFacts, ConsensusFacts, known};
 use quorum_service::members_call::MembersCall;
 use quorum_service::operation::step;
 use quorum_service::probe::{CLOCK_SKEW_MS, MAX_WATCH_MS, POLL_INTERVAL_MS};
 use quorum_service::rpc::{self, RpcError};
-use quorum_service::{CHAIN, CLIENT, CONSENSUS};
+use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, identity};
 use serde_json::{Value, json};
 
 /// The columns that the hook adds to `kubectl chain status`.
@@ -25,6 +26,7 @@ const REQUEST_TIMEOUT_MS: u32 = 5000;
 pub fn start(all: Topology, what: Request, host: &dyn Host) -> AsyncOperation {
     let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
     let node: Option<ClientFacts> = known(host, &what.subject, CLIENT);
+    let public_key = node.as_ref().and_then(|node| node.node_id.parse().ok());
     let names = node.into_iter().flat_map(|node| {
         [
             Some(node.node_id),
@@ -38,6 +40,8 @@ pub fn start(all: Topology, what: Request, host: &dyn Host) -> AsyncOperation {
     let pace: ClientPace = known(host, &what.subject, CLIENT).unwrap_or_default();
     let query = StatusQuery {
         port: rpc::port(&all),
+        nodes: Nodes::new(all),
+        public_key,
         subject: what.subject,
         members: MembersCall::of(host),
         names: names.collect(),
@@ -79,6 +83,8 @@ impl BlockRate {
 struct StatusQuery {
     subject: String,
     port: String,
+    nodes: Nodes,
+    public_key: Option<NodeId>,
     members: Option<MembersCall>,
     /// The lowercase node ID and addresses that can identify the node in a member list.
     names: Vec<String>,
@@ -92,12 +98,18 @@ impl StatusQuery {
             let call = self.members.as_ref()?;
             Some(self.ask(&runner, &call.method, &call.params).await)
         };
-        let ((last, peers), (syncing, members)) = join(
+        let ((last, peers), ((syncing, info), members)) = join(
             join(
                 self.ask(&runner, "eth_blockNumber", &none),
                 self.ask(&runner, "net_peerCount", &none),
             ),
-            join(self.ask(&runner, "eth_syncing", &none), members),
+            join(
+                join(
+                    self.ask(&runner, "eth_syncing", &none),
+                    self.ask(&runner, identity::METHOD, &none),
+                ),
+                members,
+            ),
         )
         .await;
         let first = last.as_ref().ok().and_then(rpc::quantity);
@@ -121,6 +133,13 @@ impl StatusQuery {
             .find_map(|answer| answer.as_ref().err())
             .map(|fault| fault.message().to_owned());
         let faults = [silent, stalled, leaderless].into_iter().flatten();
+        let wrong_key = info
+            .ok()
+            .and_then(|info| identity::wrong_key(&info, self.public_key));
+        let mismatch = wrong_key.map(|key| Diagnostic {
+            path: String::new(),
+            ..identity::mismatch(&self.nodes, &self.subject, key)
+        });
         let shown = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         let number = |number: u64| number.to_string();
         let height = shown(height.map(number));
@@ -138,7 +157,10 @@ impl StatusQuery {
             ),
             table: table.to_string(),
             files: Vec::new(),
-            notes: faults.map(|why| error("status", "", why)).collect(),
+            notes: mismatch
+                .into_iter()
+                .chain(faults.map(|why| error("status", "", why)))
+                .collect(),
         })
     }
 

@@ -3,6 +3,7 @@
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::besu_releases::{Feature, LEGACY_FLAG, LEGACY_IDENTITY};
 use quorum_formats::version::Version;
+use quorum_service::external_key::{self, ExternalKey};
 use quorum_service::facts::{ClientChain, ConsensusFacts};
 use quorum_service::fault::refuse_with;
 use quorum_service::{CHAIN, CLIENT, MONITOR, Nodes, admission, bootnodes, rpc_proxy};
@@ -64,6 +65,21 @@ pub fn of_node(
     Ok(all)
 }
 
+/// Replaces the arguments that select the node's key.
+pub fn with_external_key(arguments: &[String], key: &ExternalKey) -> Vec<String> {
+    let mut own = key.token_arguments();
+    own.push(format!(
+        "--node-private-key-file={}",
+        external_key::KEY_FILE
+    ));
+    let (replacements, mut all) = (Settings::new(&own, &[]), Settings::new(arguments, &[]).0);
+    all.retain(|setting| !replacements.has(&setting.flag));
+    all.into_iter()
+        .flat_map(|setting| setting.words)
+        .chain(own)
+        .collect()
+}
+
 /// The arguments that decide which nodes may connect.
 ///
 /// Besu's own allowlist compares addresses instead of keys, so it fails behind NAT. Static peers are known by their keys, and are
@@ -79,7 +95,7 @@ fn admission_arguments(
         if let Some(limit) = options.settings().get("max-peers") {
             let message = format!("{} would turn off `permissioned`", limit.describe());
             let hint = "remove that setting; nodes in the node list are exempt from the peer limit";
-            return Err(refuse_with("permissioned", "/extraArgs", message, hint));
+            return Err(refuse_with("permissioned", "/permissioned", message, hint));
         }
         arguments.push(("max-peers", "0".to_owned()));
     } else {
@@ -175,7 +191,7 @@ pub fn reserved() -> Value {
         "--key-value-storage": {"values": ["rocksdb"], "ledger": true},
         "--data-storage-format": {"option": "storageFormat"},
         "--genesis-file": file(format!("{FILES}/{}", genesis::FILE)),
-        "--node-private-key-file": file(format!("{FILES}/keys/{}", keys::NODE_KEY)),
+        "--node-private-key-file": {"values": [format!("{FILES}/keys/{}", keys::NODE_KEY), external_key::KEY_FILE], "required": true},
         "--static-nodes-file": file(format!("{DATA}/static-nodes.json")),
         "--security-module": {"values": ["localfile"]},
         "--network": {},

@@ -5,6 +5,7 @@ use chain_plugin_sdk::{CallContext, Diagnostics, Item};
 use quorum_formats::enode::NodeId;
 use quorum_formats::node_key::NodeKey;
 use quorum_service::container::item;
+use quorum_service::external_key::ExternalKey;
 use quorum_service::fault::at as fault_at;
 use serde::Deserialize;
 
@@ -23,9 +24,21 @@ pub struct ImportedKey {
 }
 
 /// Returns the items to store if the node is new, and the node's public key.
-pub fn identity(at: &CallContext<'_>) -> Result<(Vec<Item>, NodeId), Diagnostics> {
+pub fn identity(
+    at: &CallContext<'_>,
+    external: Option<&ExternalKey>,
+) -> Result<(Vec<Item>, NodeId), Diagnostics> {
     if let Some(id) = at.kept_text(NODE_ID) {
         return Ok((Vec::new(), id.parse().map_err(fault_at(NODE_ID, ""))?));
+    }
+    let public = |id: NodeId| {
+        vec![
+            item(NODE_ID, &id.to_string(), false),
+            quorum_service::funded_account::keys_version(),
+        ]
+    };
+    if let Some(key) = external {
+        return Ok((public(key.id), key.id));
     }
     let ImportedKey { node_key } = at.options()?;
     let key = match node_key {
@@ -33,10 +46,7 @@ pub fn identity(at: &CallContext<'_>) -> Result<(Vec<Item>, NodeId), Diagnostics
         None => NodeKey::generate(&mut |length| at.host.entropy(length))
             .map_err(fault_at("entropy", ""))?,
     };
-    let keep = vec![
-        item(NODE_KEY, &key.key_file(), true),
-        item(NODE_ID, &key.id().to_string(), false),
-        quorum_service::funded_account::keys_version(),
-    ];
+    let mut keep = vec![item(NODE_KEY, &key.key_file(), true)];
+    keep.extend(public(key.id()));
     Ok((keep, key.id()))
 }

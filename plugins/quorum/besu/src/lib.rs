@@ -33,6 +33,7 @@ use chain_plugin_sdk::{
 use quorum_service::block_timing::ClientPace;
 use quorum_service::bootnodes::Peering;
 use quorum_service::container::{kept, need};
+use quorum_service::external_key::{self, ExternalKey};
 use quorum_service::facts::{self, ClientFacts, ClientSupport};
 use quorum_service::fault::refuse_with;
 use quorum_service::funded_account;
@@ -70,6 +71,8 @@ struct NodeFacts {
     imported: Imported,
     #[serde(flatten)]
     peering: Peering,
+    #[serde(flatten)]
+    external: external_key::Facts,
 }
 
 impl Plugin for Besu {
@@ -120,6 +123,7 @@ impl Plugin for Besu {
             ],
             ports: [node::ports(), vec![quorum_service::rpc_proxy::port()]].concat(),
             resources: node::resources(),
+            permissions: vec![external_key::PERMISSION.to_owned()],
             operations: operations::operations(),
             formats: convert::formats(),
             budget: genesis_settings::budget().into(),
@@ -139,7 +143,11 @@ impl Plugin for Besu {
             return funded_account::provision(&self.nodes, at);
         }
         let node = self.nodes.subject(&at.call.subject)?;
-        let (keep, id) = keys::identity(at)?;
+        let external =
+            ExternalKey::provision(&self.nodes, at, at.kept_text(keys::NODE_ID).as_deref())?;
+        let (keep, id) = keys::identity(at, external.as_ref())?;
+        let stored_key =
+            external_key::stored_key_warning(&self.nodes, at).filter(|_| !keep.is_empty());
         let fork_times = at.options::<Schedule>()?.times();
         let discovery = discovery::Discovery::of(&options::Options::of(at)?);
         if !keep.is_empty() {
@@ -161,10 +169,14 @@ impl Plugin for Besu {
             schedule: NodeSchedule { fork_times },
             imported: options::Options::of(at)?.imported(),
             peering: discovery.peering,
+            external: external_key::Facts::of(external.as_ref()),
         };
         Ok(Provisioned {
             keep,
-            notes: Vec::from_iter(rotation::ignored_key(&self.nodes, at)),
+            notes: rotation::ignored_key(&self.nodes, at)
+                .into_iter()
+                .chain(stored_key)
+                .collect(),
             ..facts::provisioned(&facts)
         })
     }

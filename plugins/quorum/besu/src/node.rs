@@ -6,6 +6,7 @@ use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, Rendered, RenderedBuilder};
 use quorum_formats::node_list::NodeList;
 use quorum_service::bootnodes;
+use quorum_service::external_key::{self, ExternalKey};
 use quorum_service::facts::{ClientChain, ClientFacts, ConsensusFacts, ConsensusNode};
 use quorum_service::fault::{at as fault_at, refuse_with};
 use quorum_service::members_call::check_same_client;
@@ -75,6 +76,7 @@ pub fn resources() -> Value {
 /// Renders the files that all nodes share: the node list, the start script and the account allowlist.
 pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
     check_same_client(nodes, at.host, true)?;
+    external_key::check_distinct(nodes, at)?;
     let options = Options::of(at)?;
     let enodes = nodes.all().map(|node| {
         let facts: ClientFacts = at.fact(&node.id, CLIENT)?;
@@ -185,7 +187,11 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     };
     let discovery = Discovery::of(&options);
     let identity: ClientFacts = at.fact(&node.id, CLIENT)?;
-    let arguments = arguments::of_node(nodes, at, &options, &discovery, &consensus)?;
+    let mut arguments = arguments::of_node(nodes, at, &options, &discovery, &consensus)?;
+    let external = ExternalKey::of(nodes, at)?;
+    if let Some(key) = &external {
+        arguments = arguments::with_external_key(&arguments, key);
+    }
     let mut warnings = check::notes(&options, version.as_ref(), &arguments);
     warnings.extend(schedule::withdrawals_bug(at, version.as_ref())?);
     let pod = warnings
@@ -211,7 +217,10 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     if discovery.peering.discovery {
         bootnodes::add_discovery(&mut client, &ports());
     }
-    let pod = plugin_jars::add(pod, &mut client, &options.plugin_images);
+    let mut pod = plugin_jars::add(pod, &mut client, &options.plugin_images);
+    if let Some(key) = &external {
+        pod = key.add_to(pod, &mut client, at);
+    }
     let mut builder = rpc_proxy::add_containers(pod, client, nodes, node, at).volume(
         CONTAINER,
         DATA,
@@ -228,7 +237,15 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     } else {
         genesis::FILE
     };
-    Ok(bind_files(builder, at, &options, genesis_file).build())
+    builder = bind_files(builder, at, &options, genesis_file);
+    if external.is_none() {
+        let (path, key) = (
+            format!("{FILES}/keys/{}", keys::NODE_KEY),
+            at.own(keys::NODE_KEY),
+        );
+        builder = builder.bind(CONTAINER, &path, key, Delivery::Mounted, Change::Roll);
+    }
+    Ok(builder.build())
 }
 
 /// Mounts the files that the container reads. `genesis_file` is the file to mount as the genesis file.
@@ -248,21 +265,13 @@ fn bind_files(
         let file = at.own_of(CHAIN, PERMISSIONS);
         builder = builder.bind(CONTAINER, &path, file, Delivery::SeedStart, roll);
     }
-    static_peers::mount(builder, at, CONTAINER, FILES)
-        .bind(
-            CONTAINER,
-            &format!("{FILES}/nodes/{LIST}"),
-            at.own_of(CHAIN, LIST),
-            Delivery::Live,
-            Change::Wait,
-        )
-        .bind(
-            CONTAINER,
-            &format!("{FILES}/keys/{}", keys::NODE_KEY),
-            at.own(keys::NODE_KEY),
-            mounted,
-            roll,
-        )
+    static_peers::mount(builder, at, CONTAINER, FILES).bind(
+        CONTAINER,
+        &format!("{FILES}/nodes/{LIST}"),
+        at.own_of(CHAIN, LIST),
+        Delivery::Live,
+        Change::Wait,
+    )
 }
 
 /// Returns the liveness probe. If the RPC proxy is enabled, the probe uses the proxy, which also detects a stalled sync.

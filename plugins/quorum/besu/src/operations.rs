@@ -92,7 +92,10 @@ pub fn operations() -> Vec<Operation> {
     all.extend(upgrade::operations());
     all.push(encoding::operation());
     all.push(metrics::operation());
-    all.push(resync::operation());
+    all.push(Operation {
+        exec: vec![CONTAINER.to_owned()],
+        ..resync::operation()
+    });
     all.push(chain_plugin_sdk::rotate::operation(rotation::NAME));
     all.push(restart_validators::operation(CONTAINER));
     all.push(drop_transaction::operation(CONTAINER));

@@ -10,7 +10,7 @@ use quorum_formats::quantity::Quantity;
 use quorum_formats::version::Version;
 use quorum_service::fault::at as fault_at;
 use quorum_service::genesis_settings::{self, Imported};
-use quorum_service::{alloc, funded_account, gas_limit};
+use quorum_service::{alloc, external_key, funded_account, gas_limit};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -188,6 +188,8 @@ pub fn schema() -> Value {
         schema::of::<alloc::Options>(),
         schema::of::<funded_account::Options>(),
         schema::of::<ImportedKey>(),
+        schema::of::<external_key::FileOptions>(),
+        schema::of::<external_key::TokenOptions>(),
         transitions,
     ])
 }

@@ -3,14 +3,15 @@
 //! The user may provide both keys. They are validated when the node is created, and never read again. A keystore with an empty password
 //! is re-encrypted with a random password.
 
-use chain_plugin_sdk::{CallContext, Diagnostics, Item};
+use chain_plugin_sdk::{CallContext, Diagnostic, Diagnostics, Item, warning};
 use quorum_formats::account::{Account, Password};
 use quorum_formats::enode::NodeId;
 use quorum_formats::keystore::{Keystore, KeystoreError, Seed};
 use quorum_formats::node_key::NodeKey;
 use quorum_service::container::item;
+use quorum_service::external_key::ExternalKey;
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
-use quorum_service::proposer_order;
+use quorum_service::{CONSENSUS, Nodes, proposer_order};
 
 use crate::options::{ImportedKeys, Options};
 
@@ -38,19 +39,30 @@ pub struct Identity {
 }
 
 /// Returns the items to store if the node is new, and the node's identity.
-pub fn identity(at: &CallContext<'_>) -> Result<(Vec<Item>, Identity), Diagnostics> {
+pub fn identity(
+    at: &CallContext<'_>,
+    external: Option<&ExternalKey>,
+) -> Result<(Vec<Item>, Identity), Diagnostics> {
     if let (Some(node), Some(account)) = (at.kept_text(NODE_ID), at.kept_text(ACCOUNT)) {
         let node = node.parse().map_err(fault_at(NODE_ID, ""))?;
         return Ok((Vec::new(), Identity { node, account }));
     }
-    create(at)
+    create(at, external)
 }
 
-fn create(at: &CallContext<'_>) -> Result<(Vec<Item>, Identity), Diagnostics> {
+fn create(
+    at: &CallContext<'_>,
+    external: Option<&ExternalKey>,
+) -> Result<(Vec<Item>, Identity), Diagnostics> {
     let imported = ImportedKeys::of(at)?;
-    let node = match &imported.node_key {
-        Some(text) => NodeKey::parse(text).map_err(fault_at("node-key", "/nodeKey"))?,
-        None => generate_node_key(at)?,
+    let (node, key_file) = if let Some(key) = external {
+        (key.id, None)
+    } else {
+        let key = match &imported.node_key {
+            Some(text) => NodeKey::parse(text).map_err(fault_at("node-key", "/nodeKey"))?,
+            None => generate_node_key(at)?,
+        };
+        (key.id(), Some(item(NODE_KEY, &key.key_file(), true)))
     };
     let (account, file, password) = if let Some(text) = &imported.account_key {
         import(at, text, imported.password())?
@@ -60,18 +72,27 @@ fn create(at: &CallContext<'_>) -> Result<(Vec<Item>, Identity), Diagnostics> {
         encrypt(at, account)?
     };
     let identity = Identity {
-        node: node.id(),
+        node,
         account: account.address().to_string(),
     };
-    let keep = vec![
-        item(NODE_KEY, &node.key_file(), true),
+    let others = [
         item(NODE_ID, &identity.node.to_string(), false),
         item(KEYSTORE, &file, true),
         item(ACCOUNT, &identity.account, false),
         item(PASSWORD, &password.file(), true),
         quorum_service::funded_account::keys_version(),
     ];
-    Ok((keep, identity))
+    Ok((key_file.into_iter().chain(others).collect(), identity))
+}
+
+/// Warns if the address of an external key can make QBFT validators disagree on their order; see [`proposer_order`].
+pub fn order_warning(nodes: &Nodes, at: &CallContext<'_>, key: &ExternalKey) -> Option<Diagnostic> {
+    let is_qbft = nodes.extra.service(CONSENSUS)?.plugin == "qbft";
+    (is_qbft && !proposer_order::is_stable(key.id.address())).then(|| {
+        let (name, address) = (nodes.name(&at.call.subject), key.id.address());
+        let message = format!("GoQuorum may reject the proposals of {name} after a restart, because of its address {address}");
+        warning("node-key", "/publicKey", message).hint("prefer a key whose address has no capital letter in its first five digits")
+    })
 }
 
 /// Generates a node key whose address keeps its place among the validators after a restart; see [`proposer_order`].

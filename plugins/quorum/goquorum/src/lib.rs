@@ -27,6 +27,7 @@ use chain_plugin_sdk::{
 use quorum_service::block_timing::ClientPace;
 use quorum_service::bootnodes::Peering;
 use quorum_service::container::{kept, need, requests};
+use quorum_service::external_key::{self, ExternalKey};
 use quorum_service::facts::{self, ClientFacts};
 use quorum_service::funded_account;
 use quorum_service::genesis_settings::{self, Imported, Settings};
@@ -49,6 +50,8 @@ struct NodeFacts {
     imported: Imported,
     #[serde(flatten)]
     peering: Peering,
+    #[serde(flatten)]
+    external: external_key::Facts,
 }
 
 /// A session of the `goquorum` plugin.
@@ -101,6 +104,7 @@ impl Plugin for GoQuorum {
             }, quorum_service::rpc_proxy::image()],
             ports: [node::ports(), vec![quorum_service::rpc_proxy::port()]].concat(),
             resources: requests(quorum_service::rpc_proxy::CPU_REQUEST, "1Gi"),
+            permissions: vec![external_key::PERMISSION.to_owned()],
             operations: operations::operations(),
             // This also covers the standard parameters of scrypt, which take 256 MiB at once.
             budget: genesis_settings::budget().into(),
@@ -120,7 +124,14 @@ impl Plugin for GoQuorum {
             return funded_account::provision(&self.nodes, at);
         }
         let node = self.nodes.subject(&at.call.subject)?;
-        let (keep, identity) = keys::identity(at)?;
+        let external =
+            ExternalKey::provision(&self.nodes, at, at.kept_text(keys::NODE_ID).as_deref())?;
+        let (keep, identity) = keys::identity(at, external.as_ref())?;
+        let of_new_key = match &external {
+            _ if keep.is_empty() => None,
+            Some(key) => keys::order_warning(&self.nodes, at, key),
+            None => external_key::stored_key_warning(&self.nodes, at),
+        };
         let facts = ClientFacts {
             node_id: identity.node.to_string(),
             node_address: identity.node.address().to_string(),
@@ -135,10 +146,14 @@ impl Plugin for GoQuorum {
             pace: ClientPace::of(at)?,
             imported: Imported::of(options.genesis.as_deref(), Settings::of_goquorum),
             peering: bootnodes.peering(options.genesis.is_some()),
+            external: external_key::Facts::of(external.as_ref()),
         };
         Ok(Provisioned {
             keep,
-            notes: Vec::from_iter(rotation::ignored_key(&self.nodes, at)),
+            notes: rotation::ignored_key(&self.nodes, at)
+                .into_iter()
+                .chain(of_new_key)
+                .collect(),
             ..facts::provisioned(&facts)
         })
     }

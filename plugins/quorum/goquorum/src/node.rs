@@ -10,6 +10,7 @@ use quorum_formats::dropped_flags::{FlagChange, replace_dropped_flags};
 use quorum_formats::node_list::NodeList;
 use quorum_formats::version::Version;
 use quorum_service::block_timing::{BlockTiming, ClientPace};
+use quorum_service::external_key::{self, ExternalKey};
 use quorum_service::facts::{
     self, ClientChain, ClientFacts, ConsensusFacts, ConsensusNode, PrivacyNode,
 };
@@ -50,6 +51,7 @@ pub fn ports() -> Vec<Port> {
 /// Renders the files that all nodes share: the node list and the scripts.
 pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
     check_same_client(nodes, at.host, false)?;
+    external_key::check_distinct(nodes, at)?;
     let options = Options::of(at)?;
     let mut enodes = peers::enodes(nodes, at, nodes.all())?;
     enodes.extend(peers::successors(nodes, at)?);
@@ -124,6 +126,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     }
     let own = ChainFacts::of(at)?;
     let locked = locked_signer(node, &options, &consensus, &member, &own)?;
+    let external = ExternalKey::of(nodes, at)?;
     let flags = ClientFlags {
         data_dir: DATA.to_owned(),
         consensus: crate::consensus_config::flags(
@@ -155,6 +158,12 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     let timing = BlockTiming::of(&consensus, ClientPace::of(at)?);
     arguments.extend(recommit::argument(&options, &consensus, rules, timing));
     arguments.extend(further);
+    if external.is_some() {
+        let stored = format!("{KEYS}/{}", keys::NODE_KEY);
+        for argument in &mut arguments {
+            *argument = argument.replace(&stored, external_key::KEY_FILE);
+        }
+    }
     if let Some((address, port)) = rpc_proxy::client_address(&nodes.extra) {
         // The last flag wins, also over a user's flag that repeats the usual address.
         let prefix = if arguments.iter().any(|flag| flag == "--http") {
@@ -190,7 +199,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         Some(_) => (transitions::SCRIPT, transitions::FILE),
         None => (START, genesis::FILE),
     };
-    let pod = RenderedBuilder::new().pod(&json!({
+    let mut pod = RenderedBuilder::new().pod(&json!({
         "metadata": {"annotations": {"kubectl.kubernetes.io/default-container": CONTAINER}},
         "spec": {"terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS},
     }));
@@ -206,6 +215,9 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     });
     let host = bootnodes::advertised_host(nodes, node);
     discovery::enable(&mut client, &options, &host);
+    if let Some(key) = &external {
+        pod = key.add_to(pod, &mut client, at);
+    }
     let mut builder = rpc_proxy::add_containers(pod, client, nodes, node, at).volume(
         CONTAINER,
         DATA,
@@ -219,6 +231,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         builder = builder.pod(&quorum_service::checkpoint::rules());
     }
     builder = bind_files(builder, at, &consensus.kind, socket.is_some(), genesis_file);
+    builder = bind_keys(builder, at, external.is_none());
     if start != START {
         let (mounted, roll) = (Delivery::Mounted, Change::Roll);
         let script = at.own_of(CHAIN, start);
@@ -355,12 +368,27 @@ fn bind_files(
         let file = of_chain(name);
         builder = builder.bind(CONTAINER, &path, file, Delivery::Live, Change::Wait);
     }
-    for (name, path) in [
-        (keys::NODE_KEY, format!("{KEYS}/{}", keys::NODE_KEY)),
+    builder
+}
+
+/// Mounts the account, and the node key if the chain stores it.
+fn bind_keys(
+    mut builder: RenderedBuilder,
+    at: &CallContext<'_>,
+    has_node_key: bool,
+) -> RenderedBuilder {
+    let node_key = has_node_key.then(|| (keys::NODE_KEY, format!("{KEYS}/{}", keys::NODE_KEY)));
+    for (name, path) in node_key.into_iter().chain([
         (keys::PASSWORD, format!("{KEYS}/{}", keys::PASSWORD)),
         (keys::KEYSTORE, format!("{KEYS}/{}/key", keys::KEYSTORE)),
-    ] {
-        builder = builder.bind(CONTAINER, &path, at.own(name), mounted, roll);
+    ]) {
+        builder = builder.bind(
+            CONTAINER,
+            &path,
+            at.own(name),
+            Delivery::Mounted,
+            Change::Roll,
+        );
     }
     builder
 }
@@ -414,7 +442,7 @@ pub fn reserved_arguments() -> Value {
         "--datadir": {"values": [DATA], "required": true, "ledger": true},
         "--datadir.ancient": {"ledger": true},
         "--raftlogdir": {"values": [DATA], "ledger": true},
-        "--nodekey": file(keys::NODE_KEY),
+        "--nodekey": {"values": [format!("{KEYS}/{}", keys::NODE_KEY), external_key::KEY_FILE], "required": true},
         "--nodekeyhex": {},
         "--keystore": file(keys::KEYSTORE),
         "--networkid": {"option": "networkId"},

@@ -106,7 +106,7 @@ pub fn operations() -> Vec<Operation> {
     all.extend([
         transition_check::operation(),
         metrics::operation(),
-        resync::operation(),
+        Operation { exec: vec![CONTAINER.to_owned()], ..resync::operation() },
         rotation::goquorum_operation(rotation::NAME),
         restart_validators::operation(CONTAINER), drop_transaction::operation(CONTAINER),
         of_node(

@@ -165,6 +165,7 @@ pub fn schema() -> Value {
         schema::of::<quorum_service::alloc::Options>(),
         schema::of::<quorum_service::funded_account::Options>(),
         schema::of::<ImportedKeys>(),
+        schema::of::<quorum_service::external_key::FileOptions>(),
         transitions,
     ])
 }

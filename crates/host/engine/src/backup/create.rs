@@ -181,6 +181,7 @@ async fn write(
         .await?;
     }
     let without_checkpoint = RefCell::default();
+    crate::restore::external_keys::report_unsaved(chain, progress);
     let chain = &Box::pin(without_lost_keys(chain, progress)).await?;
     loop {
         let mut nodes = nodes::find(chain, request, &rules.snapshot_order, progress).await?;

@@ -82,8 +82,9 @@ impl Records {
             for listed in &record.vaults {
                 let is_optional =
                     record.retired || head.unsaved_keys(subject).contains(&listed.name);
+                let reading = head.read_vault(store, subject, listed);
                 work.push(async move {
-                    match store.read_vault(record.location(), subject, listed).await {
+                    match reading.await {
                         Err(StoreError::VaultMissing { .. } | StoreError::VaultDiffers { .. })
                             if is_optional =>
                         {

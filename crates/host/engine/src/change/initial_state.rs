@@ -141,8 +141,14 @@ impl ResolvedRequest {
         };
         let (secrets, rendered) = Box::pin(join(listing, rendering)).await;
         let ((prepared, verb), secrets) = (rendered?, secrets?);
-        key_check::check(&secrets, &prepared.head, self.options.only_stops, progress)?;
         let lost_keys = secrets.lost(&prepared.head);
+        // Other nodes can stop and start, as they do in a backup.
+        let is_unaffected = self.scaled.as_ref().is_some_and(|nodes| {
+            !lost_keys.is_empty() && !key_check::are_needed(&lost_keys, &prepared, nodes)
+        });
+        if !is_unaffected {
+            key_check::check(&secrets, &prepared.head, self.options.only_stops, progress)?;
+        }
         let uid = prepared.head.uid.clone();
         let store = store.with_uid(&uid).reaching(&clusters);
         let store = store.with_births(&prepared.head);

@@ -48,6 +48,19 @@ pub struct Written {
 }
 
 impl Folder {
+    /// Selects a folder that has a chain, whether or not its secrets are separate.
+    #[doc(hidden)]
+    pub fn with_chain(path: &std::path::Path, chain: &str) -> Self {
+        let separate_secrets = OutputFolder::new(path, true)
+            .chains()
+            .iter()
+            .any(|name| name == chain);
+        Self {
+            path: path.to_owned(),
+            separate_secrets,
+        }
+    }
+
     pub(crate) fn output(&self) -> OutputFolder {
         OutputFolder::new(&self.path, self.separate_secrets)
     }
@@ -280,7 +293,7 @@ async fn all_vaults<S: Store>(store: &S) -> Result<Vec<(SubjectRecord, String, V
             .filter(|(_, record)| !record.retired)
         {
             for listed in &record.vaults {
-                let vault = store.read_vault(record.location(), id, listed).await?;
+                let vault = stored.head.read_vault(store, id, listed).await?;
                 vaults.push((record.clone(), listed.name.clone(), vault));
             }
         }

@@ -1,12 +1,13 @@
-//! Recreates a lost key Secret. The private items come from a running pod, and the public items from the stored revisions. The
+//! Recreates a lost key Secret. The private items come from a running pod or from the files that a plugin has rendered, and the public items from the stored revisions. The
 //! Secret is written only if its digest is the recorded one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use chain_cluster::labels::{NODE, label, meta};
+use chain_cluster::labels::{CHAIN, NODE, label, meta};
 use chain_cluster::mounted_keys;
+use chain_cluster::request::ListQuery;
 use chain_cluster::vaults::{LostVault, VaultState};
 use chain_model::state::store::NewVault;
 use chain_model::state::vault::ItemKey;
@@ -22,8 +23,10 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::{ChainContext, key_check};
 use crate::{Result, transaction};
 
-/// The most combinations of media types that are tried for one Secret.
+/// The most combinations of contents and media types that are tried for one Secret.
 const MAX_GUESSES: usize = 20_000;
+const MIN_KEY_LENGTH: usize = 8;
+const PRIVATE_KEY_LENGTH: usize = 32;
 const BINARY: &str = "application/octet-stream";
 
 /// A key Secret cannot be recreated.
@@ -65,37 +68,115 @@ fn media_types(bytes: &[u8]) -> Vec<&'static str> {
     vec![special, "text/plain", ""]
 }
 
-/// Tries media types until the vault has this digest. `known` has those of other subjects' items.
-fn find_media(mut vault: Vault, digest: &str, known: &BTreeMap<ItemKey, String>) -> Option<Vault> {
-    // `rotate` gives this type to all items that it activates.
-    let mut activated = vault.clone();
-    for item in activated.items.values_mut() {
-        BINARY.clone_into(&mut item.media);
-    }
-    if activated.digest() == digest {
-        return Some(activated);
-    }
-    let choices = vault.items.iter().map(|((role, instance, name), item)| {
-        let name = name.trim_start_matches(STAGED).to_owned();
-        match known.get(&(role.clone(), instance.clone(), name)) {
-            Some(media) if media != BINARY => vec![media.as_str()],
-            _ => media_types(&item.bytes),
-        }
-    });
-    let choices: Vec<Vec<&str>> = choices.collect();
-    let count = choices
-        .iter()
-        .fold(1_usize, |count, types| count.saturating_mul(types.len()));
-    for mut guess in 0..count.min(MAX_GUESSES) {
-        for (item, types) in vault.items.values_mut().zip(&choices) {
-            (*types.get(guess % types.len())?).clone_into(&mut item.media);
-            guess /= types.len();
-        }
-        if vault.digest() == digest {
-            return Some(vault);
+/// An item whose content is one of several candidates.
+#[derive(Clone)]
+struct Guess {
+    contents: Vec<Vec<u8>>,
+    secret: bool,
+}
+
+/// Tries contents and media types until the vault has this digest. `peers` has the items of other subjects.
+fn find_items(
+    mut vault: Vault,
+    guesses: &BTreeMap<ItemKey, Guess>,
+    digest: &str,
+    peers: &BTreeMap<ItemKey, KeptItem>,
+) -> Option<Vault> {
+    // `rotate` gives one type to all items that it activates.
+    for is_activated in [false, true] {
+        let choices = guesses.iter().map(|(key @ (role, instance, name), guess)| {
+            let peer = peers.get(&(
+                role.clone(),
+                instance.clone(),
+                name.trim_start_matches(STAGED).to_owned(),
+            ));
+            let candidates = guess.contents.iter().flat_map(|bytes| {
+                let types = match peer {
+                    _ if is_activated => vec![BINARY],
+                    Some(peer) if peer.media != BINARY => vec![peer.media.as_str()],
+                    _ => media_types(bytes),
+                };
+                types.into_iter().map(|media| KeptItem {
+                    bytes: bytes.clone(),
+                    secret: guess.secret,
+                    media: media.to_owned(),
+                })
+            });
+            (key, candidates.collect::<Vec<_>>())
+        });
+        let choices: Vec<_> = choices.collect();
+        let count = choices.iter().fold(1_usize, |count, (_, items)| {
+            count.saturating_mul(items.len())
+        });
+        for mut number in 0..count.min(MAX_GUESSES) {
+            for (key, items) in &choices {
+                vault
+                    .items
+                    .insert((*key).clone(), items.get(number % items.len())?.clone());
+                number /= items.len();
+            }
+            if vault.digest() == digest {
+                return Some(vault);
+            }
         }
     }
     None
+}
+
+/// Returns each value that a key may have, if a plugin has rendered it into these files in another encoding.
+fn embedded_keys(files: &[Vec<u8>]) -> BTreeSet<Vec<u8>> {
+    let mut found = BTreeSet::new();
+    for text in files.iter().map(|file| String::from_utf8_lossy(file)) {
+        let words = [" \t\r\n\"':,;", " \t\r\n\"':,;=@/"]
+            .into_iter()
+            .flat_map(|separators| text.split(move |letter| separators.contains(letter)));
+        for word in words.filter(|word| word.len() >= MIN_KEY_LENGTH) {
+            found.insert(word.as_bytes().to_vec());
+            let decoded = [
+                hex::decode(word.trim_start_matches("0x")).ok(),
+                BASE64.decode(word).ok(),
+            ];
+            for bytes in decoded.iter().flatten() {
+                // A key pair often has the private key first.
+                for key in [Some(&bytes[..]), bytes.get(..PRIVATE_KEY_LENGTH)]
+                    .into_iter()
+                    .flatten()
+                {
+                    found.extend([
+                        key.to_vec(),
+                        hex::encode(key).into(),
+                        BASE64.encode(key).into(),
+                    ]);
+                }
+            }
+        }
+    }
+    found
+}
+
+/// Returns the files in the chain's Secrets that the workload of a subject mounts.
+async fn secret_files(chain: &ChainContext, subject: &str) -> Result<Vec<Vec<u8>>> {
+    let Some(node) = chain.nodes().find(|node| node.id == subject) else {
+        return Ok(Vec::new());
+    };
+    let (connection, workload) = crate::backup::volumes::workload(chain, node).await?;
+    let (kind, labels) = (
+        connection.kind_of("v1", "Secret").await?,
+        format!("{CHAIN}={}", chain.head.chain),
+    );
+    let query = ListQuery {
+        labels: &labels,
+        ..ListQuery::default()
+    };
+    let mut secrets = connection.list(&kind, &connection.namespace, query).await?;
+    secrets.retain(|secret| mounted_keys::uses(&workload, meta(secret, "name")));
+    let data = secrets
+        .iter()
+        .filter_map(|secret| secret.get("data")?.as_object())
+        .flatten();
+    Ok(data
+        .filter_map(|(_, text)| BASE64.decode(text.as_str()?).ok())
+        .collect())
 }
 
 /// The other key Secrets that help to rebuild one.
@@ -103,7 +184,8 @@ fn find_media(mut vault: Vault, digest: &str, known: &BTreeMap<ItemKey, String>)
 struct Survivors {
     /// The items in the subject's earlier Secrets, which a later Secret does not repeat.
     earlier: BTreeMap<ItemKey, KeptItem>,
-    media: BTreeMap<ItemKey, String>,
+    /// The items of all these Secrets, which show the usual length and media type.
+    examples: BTreeMap<ItemKey, KeptItem>,
 }
 
 impl Survivors {
@@ -126,12 +208,7 @@ impl Survivors {
             let Ok(vault) = chain.store.read_vault(record.location(), id, listed).await else {
                 continue;
             };
-            found.media.extend(
-                vault
-                    .items
-                    .iter()
-                    .map(|(key, item)| (key.clone(), item.media.clone())),
-            );
+            found.examples.extend(vault.items.clone());
             if *id == lost.subject {
                 found.earlier.extend(vault.items);
             }
@@ -150,52 +227,70 @@ async fn rebuild(chain: &ChainContext, lost: &LostVault) -> Result<Result<Vault,
         .cloned()
         .unwrap_or_default();
     let listed = record.vaults.iter().find(|listed| listed.name == lost.name);
-    let version = lost
-        .name
-        .rsplit('-')
-        .next()
-        .and_then(|number| number.parse().ok());
-    let Some((listed, version)) = listed.zip(version) else {
+    let Some(listed) = listed else {
         return Ok(Err("the chain no longer lists it".to_owned()));
     };
-    let item = |bytes, secret| KeptItem {
-        bytes,
-        secret,
-        media: String::new(),
-    };
+    let survivors = Survivors::read(chain, lost, &record).await;
     let mut private = BTreeMap::new();
     for (key, _) in
         items(&chain.public.sealed, &lost.subject).filter(|(_, secret)| **secret == lost.name)
     {
-        let mut bytes = None;
+        let mut contents = Vec::new();
         for pod in &pods {
-            if bytes.is_none() {
-                bytes =
-                    mounted_keys::read(&connection, pod, &lost.name, &Vault::data_key(&key)).await;
+            if contents.is_empty() {
+                contents.extend(
+                    mounted_keys::read(&connection, pod, &lost.name, &Vault::data_key(&key)).await,
+                );
             }
         }
-        let Some(bytes) = bytes else {
+        if contents.is_empty() {
+            let files = secret_files(chain, &lost.subject).await?;
+            let length = survivors
+                .examples
+                .get(&key)
+                .map(|example| example.bytes.len());
+            contents.extend(
+                embedded_keys(&files)
+                    .into_iter()
+                    .filter(|bytes| length.is_none_or(|length| length == bytes.len())),
+            );
+        }
+        if contents.is_empty() {
             return Ok(Err(format!("no running pod has its item {}", key.2)));
-        };
-        private.insert(key, item(bytes, true));
+        }
+        private.insert(
+            key,
+            Guess {
+                contents,
+                secret: true,
+            },
+        );
     }
-    let survivors = Survivors::read(chain, lost, &record).await;
     let with_public = |public: &PublicData| {
         let decoded = items(&public.items, &lost.subject)
-            .filter_map(|(key, value)| Some((key, item(BASE64.decode(value).ok()?, false))));
-        let is_new = |(key, item): &(ItemKey, KeptItem)| {
+            .filter_map(|(key, value)| Some((key, BASE64.decode(value).ok()?)));
+        let new = decoded.filter(|(key, bytes)| {
             survivors
                 .earlier
                 .get(key)
-                .is_none_or(|earlier| earlier.bytes != item.bytes)
-        };
-        let vault = Vault {
-            chain_uid: chain.head.uid.clone(),
-            subject: lost.subject.clone(),
-            version,
-            items: decoded.filter(is_new).chain(private.clone()).collect(),
-        };
-        find_media(vault, &listed.digest, &survivors.media)
+                .is_none_or(|earlier| earlier.bytes != *bytes)
+        });
+        let guesses = new.map(|(key, bytes)| {
+            (
+                key,
+                Guess {
+                    contents: vec![bytes],
+                    secret: false,
+                },
+            )
+        });
+        let vault = chain.head.without_items(&lost.subject, listed);
+        find_items(
+            vault,
+            &guesses.chain(private.clone()).collect(),
+            &listed.digest,
+            &survivors.examples,
+        )
     };
     // A later Secret may have renewed a certificate, whose first version only an earlier revision has.
     let mut tried = BTreeSet::new();
@@ -289,10 +384,7 @@ impl NodeRepair<'_> {
             if let Some(group) = groups.find(|group| {
                 group.voters.contains(&node.id) && !group.follows && !group.hint.is_empty()
             }) {
-                vote = format!(
-                    "first remove its vote ({}); then ",
-                    group.hint.replace("{name}", &node.name)
-                );
+                vote = format!("{}; then ", group.hint.replace("{name}", &node.name));
             }
         }
         let name = &chain.head.chain;

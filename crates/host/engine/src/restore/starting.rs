@@ -78,7 +78,7 @@ impl Starter<'_> {
         let (plan, chain) = (self.plan, self.chain);
         let mut named = plan.file.spec.stopped.clone().unwrap_or_default();
         let mut left_stopped = stopped(&named, &chain.topology.subjects)?;
-        let mut unusable = plan.saved.truncated.clone();
+        let mut unusable = &plan.saved.truncated | &plan.without_keys;
         if chain
             .head
             .subjects

@@ -242,8 +242,7 @@ impl Survey {
                 // The node's cluster has its own finding, and no command could restart the node.
                 Some(examined) if examined.failing.contains(id) || unreached.contains(id) => {}
                 Some(_) if view.state(id) == Some(Liveness::Down) => {
-                    let lead =
-                        "check the network policies and firewalls between the nodes, and then run";
+                    let lead = "if no other finding explains that, check the network policies and firewalls between the nodes, and then run";
                     let nodes = vec![name_of_id(id).to_owned()];
                     let error = Code::VoterAbsent.error(warning.message, lead.to_owned());
                     findings.push(error.resolved_by(

@@ -1,5 +1,6 @@
 //! Refuses to change a chain whose key Secrets are missing, before anything is written.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use super::{ChainContext, StoredError, StoredEvent};
@@ -11,6 +12,8 @@ use chain_cluster::{Clusters, Connection, mounted_keys};
 use chain_model::state::Head;
 use chain_process::suggestion::suggest;
 use chain_process::text::LINE;
+use chain_render::chain_update::Prepared;
+use chain_render::manifest::Finished;
 use serde_json::Value;
 
 /// The key Secrets that a chain has lost.
@@ -55,6 +58,33 @@ pub fn check(secrets: &KnownSecrets, head: &Head, stops: bool, progress: &Progre
     }
     progress.emit(StoredEvent::KeysMissing(&keys));
     Ok(())
+}
+
+/// Returns whether one of these nodes has a lost Secret, or mounts one.
+pub(crate) fn are_needed(
+    lost: &[LostVault],
+    prepared: &Prepared,
+    nodes: &BTreeSet<String>,
+) -> bool {
+    let subjects = prepared
+        .outcome
+        .subjects
+        .iter()
+        .filter(|subject| nodes.contains(&subject.id));
+    let names: BTreeSet<&str> = subjects
+        .filter_map(|subject| Some(subject.workload.as_ref()?.split_once('/')?.1))
+        .collect();
+    let workloads = prepared
+        .objects
+        .iter()
+        .filter(|object| object.id().group == "apps" && names.contains(object.id().name.as_str()));
+    let workloads: Vec<_> = workloads.map(Finished::object).collect();
+    lost.iter().any(|lost| {
+        nodes.contains(&lost.subject)
+            || workloads
+                .iter()
+                .any(|workload| mounted_keys::uses(&workload.value, &lost.name))
+    })
 }
 
 /// Returns the key Secrets that are missing now.

@@ -199,6 +199,21 @@ impl Record {
         obsolete
     }
 
+    /// Removes the recorded files that have one of these contents.
+    pub fn remove_copies(&self, contents: &[Vec<u8>]) -> Result<(), FileError> {
+        let digests: BTreeSet<String> = contents.iter().map(|bytes| digest_of(bytes)).collect();
+        for key in self.entries.keys() {
+            if self
+                .digest(key)
+                .is_some_and(|digest| digests.contains(&digest))
+            {
+                let (is_separate, path) = split(key);
+                self.disk(is_separate).remove(path, |_| true)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Records that the claimed files are written.
     pub fn confirm(mut self) -> Result<(), FileError> {
         self.entries.append(&mut self.current);

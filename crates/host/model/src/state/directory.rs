@@ -298,6 +298,13 @@ impl Store for DirectoryStore {
         self.vault_creation(name, is_new)
     }
 
+    async fn replace_vault(&self, new: &NewVault<'_>) -> Result<(), StoreError> {
+        let bytes = pretty("a vault", &VaultFile::from_vault(new.vault))?;
+        self.folder
+            .write(VAULTS, &vault_file(&new.name)?, &bytes, Existing::Replace)
+            .map(drop)
+    }
+
     async fn create_vaults(
         &self,
         vaults: &[NewVault<'_>],

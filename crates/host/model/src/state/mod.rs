@@ -8,6 +8,8 @@
 pub mod activity;
 pub mod bundle;
 pub mod directory;
+#[doc(hidden)]
+pub mod external_keys;
 pub mod head;
 pub mod home_reference;
 pub mod journal;

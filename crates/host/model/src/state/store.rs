@@ -4,7 +4,7 @@
 //!
 //! - `create_head` and `create_vault` never overwrite.
 //! - `put_head` is a compare-and-swap.
-//! - Key Secrets, revisions and public data are immutable.
+//! - Key Secrets, revisions and public data are immutable. Only an erased key Secret is replaced.
 //! - A listed key Secret that is unreadable or has the wrong digest causes an error. It is never treated as absent.
 //! - A state record from a newer host is never overwritten.
 //!
@@ -239,6 +239,20 @@ pub trait Store: Send + Sync {
             .collect();
         let results = stream::iter(writes).buffered(MAX_CONCURRENT);
         results.collect::<Vec<_>>().map(Result::from_iter)
+    }
+
+    /// Replaces a key Secret that the state record lists as erased. This is idempotent.
+    #[doc(hidden)]
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
+    fn replace_vault(
+        &self,
+        new: &NewVault<'_>,
+    ) -> impl Future<Output = Result<(), StoreError>> + Send {
+        let (what, why) = (
+            new.name.clone(),
+            "this store cannot replace a key Secret".to_owned(),
+        );
+        async { Err(StoreError::CannotStore { what, why }) }
     }
 
     /// Reads public data by its digest (64 hex digits), and verifies the digest.

@@ -74,7 +74,7 @@ pub(super) async fn ancestor_secrets<S: Store>(
             continue;
         };
         for listed in &record.vaults {
-            let vault = store.read_vault(record.location(), id, listed).await?;
+            let vault = head.read_vault(store, id, listed).await?;
             secrets.add(&vault);
         }
     }

@@ -46,7 +46,11 @@ pub(super) async fn run_with_secrets<S: Store>(
                 .any(|(role, instance)| split_key(key) == (role.as_str(), instance.as_str()))
         };
         let mut reads = Vec::new();
-        for (id, record) in known.head.iter().flat_map(|head| &head.subjects) {
+        let subjects = known
+            .head
+            .iter()
+            .flat_map(|head| head.subjects.iter().map(move |entry| (head, entry)));
+        for (head, (id, record)) in subjects {
             let services = known.public.sealed.get(id).into_iter().flatten();
             let names: BTreeSet<&String> = services
                 .filter(|(key, _)| is_wanted(key))
@@ -56,7 +60,7 @@ pub(super) async fn run_with_secrets<S: Store>(
                 .vaults
                 .iter()
                 .filter(|vault| !record.retired && names.contains(&vault.name));
-            reads.extend(listed.map(|listed| store.read_vault(record.location(), id, listed)));
+            reads.extend(listed.map(|listed| head.read_vault(store, id, listed)));
         }
         let vaults: Vec<_> = stream::iter(reads).buffered(MAX_CONCURRENT).collect().await;
         for vault in vaults {

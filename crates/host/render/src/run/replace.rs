@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use chain_model::state::{ItemAddress, KeptItem, PublicData};
+use chain_model::state::{ItemAddress, KeptItem, PublicData, external_keys};
 use chain_operate::run_state::ServiceView;
 use chain_plugin_sdk::rotate::{Key, previous, staged};
 use chain_runtime::PluginError;
 use chain_runtime::contract::Subject;
 use chain_runtime::{Entropy, Session};
+use serde_json::Value;
 
 use super::{PipelineError, Run};
 use crate::ResolvedService;
@@ -120,6 +121,7 @@ impl Run<'_> {
                 .is_some_and(|stored| stored.secret)
         };
         let hidden = self.requested(GENERATE, service, subject);
+        let activated = self.requested(ACTIVATE, service, subject);
         if !hidden.is_empty() {
             // A plugin may derive its items from the new key of an earlier plugin.
             let items = self
@@ -146,6 +148,19 @@ impl Run<'_> {
                 chain_plugin_sdk::descriptor::Phase::Provision,
             );
             call.renew = hidden.iter().map(|item| item.name.clone()).collect();
+            // The spec gets the options of the next key only with the activation.
+            let next = self
+                .known
+                .head
+                .as_ref()
+                .and_then(|head| head.next_key(&subject.id));
+            if let Some(next) =
+                next.filter(|next| next.service == service.key() && activated.is_empty())
+            {
+                let mut options = serde_json::from_str(&call.options).unwrap_or_default();
+                next.apply_to(&mut options);
+                call.options = Value::Object(options).to_string();
+            }
             let entropy = Entropy::stream(
                 &self.run_inputs.seed,
                 service.plugin.name(),
@@ -153,10 +168,19 @@ impl Run<'_> {
                 &staged(&subject.id),
             );
             let generated = session.provision(&call, entropy)?;
-            let generated = self.budget.hold(service, &subject.id, generated)?.keep;
+            let generated = self.budget.hold(service, &subject.id, generated)?;
             view.set_overlay(HashMap::new());
-            for item in &hidden {
+            let external = external_keys::in_facts(
+                &serde_json::from_str(&generated.facts).unwrap_or_default(),
+            );
+            let mut declared = service.plugin.descriptor.keys();
+            declared.retain(|name, _| external.contains_key(name));
+            let is_external = |item: &ItemAddress| {
+                is_secret(item) && declared.values().any(|key| key.items.contains(&item.name))
+            };
+            for item in hidden.iter().filter(|item| !is_external(item)) {
                 let new = generated
+                    .keep
                     .iter()
                     .find(|new| new.name == item.name)
                     .ok_or_else(|| refuse(item, "`provision` did not create the item"))?;
@@ -174,7 +198,13 @@ impl Run<'_> {
                 );
             }
         }
-        for item in self.requested(ACTIVATE, service, subject) {
+        // Of an external key, only the public items have successors.
+        let has_successor = |item: &ItemAddress| bytes_of(&successor(item)).is_some();
+        let is_generated = activated.iter().any(has_successor);
+        for item in activated {
+            if is_generated && is_secret(&item) && !has_successor(&item) {
+                continue;
+            }
             let bytes = bytes_of(&successor(&item))
                 .ok_or_else(|| refuse(&item, "the plan has not generated it"))?;
             if bytes_of(&item).as_ref() != Some(&bytes) {

@@ -5,6 +5,8 @@ use chain_plugin_sdk::quorum::Liveness;
 use plugin_pods::members::{NO_RESPONSE, behind};
 
 use super::{NetworkView, TOLERATED_LAG};
+use crate::facts::Identity;
+use crate::identity::WRONG_KEY;
 use crate::probe::{ChainProbe, NodeState};
 use crate::raft_cluster;
 
@@ -44,6 +46,12 @@ pub(super) async fn classify(
                 "not connected to the Raft cluster".to_owned(),
             ),
             None => (Liveness::Down, NO_RESPONSE.to_owned()),
+            // A Clique signer votes with its account.
+            Some(state)
+                if state.wrong_key.is_some() && probe.consensus.identity != Identity::Account =>
+            {
+                (Liveness::Down, WRONG_KEY.to_owned())
+            }
             // Raft has its own connections, so such a member may still vote.
             Some(state) if state.peers == Some(0) && needs_peers && entry.is_some() => {
                 (Liveness::Unknown, NO_PEERS.to_owned())

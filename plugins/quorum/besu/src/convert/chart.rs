@@ -79,7 +79,7 @@ pub fn read(texts: &[&str]) -> Result<(Value, Diagnostics), Diagnostics> {
 
 /// Returns the nodes in the node lists that are not among `nodes`.
 fn partners(nodes: &[OldNode]) -> Vec<String> {
-    let own: BTreeSet<String> = nodes.iter().map(|node| node.key.id().to_string()).collect();
+    let own: BTreeSet<String> = nodes.iter().map(|node| node.id.to_string()).collect();
     let mut seen = own;
     let listed = nodes.iter().flat_map(|node| &node.peers);
     let is_new = |url: &&String| {
@@ -135,7 +135,7 @@ fn spec(first: &OldNode, nodes: &[OldNode], partners: &[String]) -> Result<Value
     };
     let block = besu::parse(&first.genesis).map_err(fault_at("genesis", ""))?;
     let founders = besu::validators(&block.extra_data, *dialect).unwrap_or_default();
-    let is_founder = |node: &OldNode| founders.contains(&node.key.address());
+    let is_founder = |node: &OldNode| founders.contains(&node.id.address());
     let has_founders = nodes.iter().any(is_founder) || !partners.is_empty();
 
     let each =
@@ -146,7 +146,7 @@ fn spec(first: &OldNode, nodes: &[OldNode], partners: &[String]) -> Result<Value
     let mut entries = Vec::new();
     let parts = clients.into_iter().zip(own_options).zip(storages);
     for (node, ((mut client, mut options), storage)) in nodes.iter().zip(parts) {
-        options.insert("nodeKey".into(), node.key.key_file().trim().into());
+        options.extend(node.key_options.clone());
         client.insert("options".into(), options.into());
         let mut entry = json!({"name": node.name, "services": {CLIENT: client}});
         let votes_later = has_founders && !is_founder(node);
@@ -236,7 +236,7 @@ fn notes(nodes: &[OldNode], partners: &[String]) -> Diagnostics {
         let (service, namespace) = (&node.workload, &node.namespace);
         format!(
             "\n  enode://{}@{service}.{namespace}.svc.cluster.local:30303",
-            node.key.id()
+            node.id
         )
     });
     messages.push(info(format!(
@@ -244,14 +244,17 @@ fn notes(nodes: &[OldNode], partners: &[String]) -> Diagnostics {
         nodes.first().map(OldNode::host).unwrap_or_default(),
         addresses.collect::<String>()
     )));
-    messages.push(
+    let has_keys = nodes
+        .iter()
+        .any(|node| node.key_options.contains_key("nodeKey"));
+    messages.extend(has_keys.then(|| {
         warning(
             CODE,
             "",
             "the converted chain contains the private keys of the nodes",
         )
-        .hint("if you save it, delete the file after `create`, which stores the keys in Secrets"),
-    );
+        .hint("if you save it, delete the file after `create`, which stores the keys in Secrets")
+    }));
     messages.push(info(
         "no node starts yet; `kubectl chain take-over` moves the nodes one at a time".to_owned(),
     ));

@@ -61,6 +61,42 @@ fn each_node_keeps_its_key_volume_image_and_storage_format() {
 }
 
 #[test]
+fn a_node_with_a_secret_store_keeps_its_class_and_service_account() {
+    let with_store = |number| {
+        let csi =
+            "csi: {driver: secrets-store.csi.k8s.io, volumeAttributes: {secretProviderClass: own}}";
+        let text = release(number).replace(
+            &format!("secret: {{secretName: besu-node-v{number}-keys}}"),
+            csi,
+        );
+        text.replace(
+            "          volumes:",
+            "          serviceAccountName: quorum-sa\n          volumes:",
+        )
+    };
+    let (chain, notes) = chart::read(&[GENESIS, &with_store(1)]).unwrap();
+    let options = &chain["spec"]["nodes"][0]["services"]["client"]["options"];
+    assert_eq!(
+        [&options["secretProviderClass"], &options["keyFileName"]],
+        ["own", "nodekey"]
+    );
+    assert!(
+        options["publicKey"]
+            .as_str()
+            .unwrap()
+            .starts_with("79be667e")
+    );
+    assert_eq!(options.get("nodeKey"), None);
+    assert_eq!(
+        chain["spec"]["patches"][0]["patch"]["spec"]["template"]["spec"]["serviceAccountName"],
+        "quorum-sa"
+    );
+    assert!(!messages(&notes).contains("private keys"));
+    let refusal = chart::read(&[GENESIS, &with_store(2)]).unwrap_err();
+    assert!(messages(&refusal).contains("its public key is not in its node list"));
+}
+
+#[test]
 fn a_listed_peer_of_another_operator_becomes_a_bootnode() {
     let (chain, _) = chart::read(&[GENESIS, &release(2)]).unwrap();
     let bootnodes = &chain["spec"]["services"]["client"]["options"]["bootnodes"];

@@ -26,10 +26,23 @@ pub fn notes(options: &Options, version: Option<&Version>, arguments: &[String])
     for setting in &settings.0 {
         notes.extend(removed(setting, options, version));
         notes.extend(without_effect(setting, &settings, &effective));
+        notes.extend(password(setting));
     }
     notes.extend(pool::conflict(&settings));
     notes.extend(heap::notes(&options.container));
     notes
+}
+
+/// Warns about the password in `--ethstats=NAME:PASSWORD@HOST`.
+fn password(setting: &Setting) -> Option<Diagnostic> {
+    let (login, _) = setting
+        .text()
+        .split_once('@')
+        .filter(|_| setting.flag == "ethstats")?;
+    (login.contains(':') && !login.contains("$(")).then(|| {
+        let message = "the setting `ethstats` has a password, which anyone who can read the chain's ConfigMaps or pods sees";
+        warning("password", "", message).hint("set BESU_ETHSTATS in `env` with `valueFrom.secretKeyRef` instead")
+    })
 }
 
 /// Returns the note for a setting that this version no longer has. Besu exits because of an unknown flag or value, but silently
@@ -47,7 +60,7 @@ fn removed(setting: &Setting, options: &Options, version: Option<&Version>) -> O
     let (release, removal) = removal(items.first().copied())?;
     let subject = match items.as_slice() {
         [] => setting.describe(),
-        items => format!("{} of {}", items.join(" and "), setting.describe()),
+        items => format!("{} in {}", items.join(" and "), setting.describe()),
     };
     let is_ignored = setting.is_variable() && items.is_empty();
     let is_off = setting.is("false");

@@ -73,10 +73,7 @@ impl Pauses<'_> {
         if nodes.is_empty() {
             return Ok(());
         }
-        let plan = self
-            .engine
-            .plan_nodes(self.chain, self.options(), self.progress)
-            .await?;
+        let plan = self.plan().await?;
         let mut waiting: BTreeSet<String> = nodes.iter().map(|node| node.own.id.clone()).collect();
         while let Some(first) = waiting.first() {
             let next = plan.next_to_stop(&waiting, None, self.progress).await?;
@@ -152,10 +149,7 @@ impl Pauses<'_> {
         let Some((last, others)) = nodes.split_last() else {
             return Ok(());
         };
-        let plan = self
-            .engine
-            .plan_nodes(self.chain, self.options(), self.progress)
-            .await?;
+        let plan = self.plan().await?;
         copier.prepare(last).await?;
         if self.copy_paused(&plan, &[others, &[last]], copier).await? {
             plan.wait_until_working(self.progress).await?;
@@ -362,6 +356,15 @@ impl Pauses<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Plans the pauses. A missing key Secret does not prevent them, because the nodes that need it are not paused.
+    async fn plan(&self) -> Result<Plan> {
+        let options = Options {
+            only_stops: true,
+            ..self.options()
+        };
+        Box::pin(self.engine.plan_nodes(self.chain, options, self.progress)).await
     }
 
     fn options(&self) -> Options {

@@ -279,7 +279,8 @@ impl<'a> AllowedReferences<'a> {
             let is_new = |before: &Option<Vec<_>>| {
                 before.as_ref().is_some_and(|before| !before.contains(&one))
             };
-            let is_by_user = is_new(&unpatched) && matches!(one.kind, "Secret" | "ConfigMap");
+            let is_by_user =
+                is_new(&unpatched) && matches!(one.kind, "Secret" | "ConfigMap" | "ServiceAccount");
             let is_by_host = is_new(&unmounted) && !is_new(&unpatched);
             let is_given = |plugin: &&str| self.layout.is_given(plugin, one.kind, one.name);
             // The fragments of a subject's pod were checked one by one.

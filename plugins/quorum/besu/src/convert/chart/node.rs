@@ -3,9 +3,11 @@
 use chain_plugin_sdk::container::Variable;
 use chain_plugin_sdk::{Diagnostics, error};
 use quorum_formats::besu_releases::{self, Feature};
+use quorum_formats::enode::NodeId;
 use quorum_formats::live_objects::{Container, LiveObjects, below, items, template_labels, text};
 use quorum_formats::node_key::NodeKey;
 use quorum_formats::yaml::Node;
+use quorum_service::external_key::DRIVER;
 use serde_json::{Map, Value, json};
 
 use super::EXPORT_HINT;
@@ -33,7 +35,9 @@ pub struct OldNode {
     pub workload: String,
     pub namespace: String,
     pub image: String,
-    pub key: NodeKey,
+    pub id: NodeId,
+    /// The options that give the new node its key.
+    pub key_options: Map<String, Value>,
     pub genesis: String,
     /// The name of the PVC.
     pub claim: String,
@@ -144,11 +148,13 @@ impl OldNode {
         own.retain(|setting| !["config-file", "bootnodes"].contains(&setting.flag.as_str()));
         let mut translation = Translation::of(&own);
         faults.extend(unsupported(&translation).map(|problem| fault(problem, JOIN_HINT)));
-        if container.volume_kind(path("node-private-key-file")) == Some("csi") {
-            faults.push(fault(
-                "reads its key from a secret store".to_owned(),
-                "copy the key into a Secret, and set `cluster.cloudNativeServices: false`",
-            ));
+        let store = container.csi_file(path("node-private-key-file"));
+        if store.as_ref().is_some_and(|(csi, _)| {
+            text(csi, &["driver"]) != Some(DRIVER) || csi.get("nodePublishSecretRef").is_some()
+        }) {
+            let problem =
+                "reads its key through another CSI driver, or with `nodePublishSecretRef`";
+            faults.push(fault(problem.to_owned(), JOIN_HINT));
         }
         let place = container
             .place(path("data-path"))
@@ -162,11 +168,6 @@ impl OldNode {
         let Some((claim, _)) = place.filter(|_| faults.is_empty()) else {
             return Err(faults);
         };
-        let key = container
-            .file(path("node-private-key-file"))
-            .ok_or_else(|| lacks("the Secret with its node key"))?;
-        let key = NodeKey::parse(key.trim())
-            .map_err(|_| vec![fault("has an invalid node key".to_owned(), EXPORT_HINT)])?;
         let genesis = container
             .file(path("genesis-file"))
             .ok_or_else(|| lacks("its genesis file"))?;
@@ -187,6 +188,31 @@ impl OldNode {
                 .map(str::to_owned)
         };
         peers.extend(listed("bootnodes"));
+        let (id, key_options) = if let Some((csi, file)) = &store {
+            let id = listed_id(&peers, workload).ok_or_else(|| {
+                let problem = "reads its key from a secret store, and its public key is not in its node list";
+                vec![fault(problem.to_owned(), "add the node's enode URL to the ConfigMap besu-peers, and export the objects again")]
+            })?;
+            let class = text(csi, &["volumeAttributes", "secretProviderClass"]).map(Value::from);
+            (
+                id,
+                present([
+                    ("publicKey", Some(id.to_string().into())),
+                    ("secretProviderClass", class),
+                    ("keyFileName", Some(json!(file))),
+                ]),
+            )
+        } else {
+            let key = container
+                .file(path("node-private-key-file"))
+                .ok_or_else(|| lacks("the Secret with its node key"))?;
+            let key = NodeKey::parse(key.trim())
+                .map_err(|_| vec![fault("has an invalid node key".to_owned(), EXPORT_HINT)])?;
+            (
+                key.id(),
+                present([("nodeKey", Some(key.key_file().trim().into()))]),
+            )
+        };
         let image = container.image().to_owned();
         add_defaults(&mut translation.options, &image);
         let client = [
@@ -222,9 +248,10 @@ impl OldNode {
             container: present(client),
             storage: present([("size", size.map(Value::from))]),
             placement: present(placement),
-            template: template(set, pod),
+            template: template(set, pod, store.is_some()),
             image,
-            key,
+            id,
+            key_options,
             genesis,
             claim,
             peers,
@@ -247,6 +274,16 @@ impl OldNode {
             },
         })
     }
+}
+
+/// Returns the public key of the listed node whose host is the pod or the Service of a workload.
+fn listed_id(peers: &[String], workload: &str) -> Option<NodeId> {
+    peers.iter().find_map(|url| {
+        let (id, address) = url.strip_prefix("enode://")?.split_once('@')?;
+        let name = address.split(['.', ':']).next()?;
+        let is_own = name == workload || name.strip_suffix("-0") == Some(workload);
+        id.trim_start_matches("0x").parse().ok().filter(|_| is_own)
+    })
 }
 
 fn present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Map<String, Value> {
@@ -330,7 +367,7 @@ fn add_defaults(options: &mut Map<String, Value>, image: &str) {
 }
 
 /// Builds the pod template patch. Its labels keep the old Service working, and its annotations keep Prometheus scraping.
-fn template(set: &Node, pod: &Node) -> Value {
+fn template(set: &Node, pod: &Node, has_store: bool) -> Value {
     let is_own = |key: &str| {
         key.strip_prefix("app.kubernetes.io/")
             .is_some_and(|name| OWN_LABELS.contains(&name))
@@ -343,7 +380,14 @@ fn template(set: &Node, pod: &Node) -> Value {
         annotations.retain(|key, _| !key.starts_with("kubectl.kubernetes.io/"));
     }
     let metadata = present([("labels", Some(labels)), ("annotations", annotations)]);
-    let spec =
-        json_of(pod, &["securityContext"]).map(|context| json!({"securityContext": context}));
+    let spec = present([
+        ("securityContext", json_of(pod, &["securityContext"])),
+        // The secret store trusts this account.
+        (
+            "serviceAccountName",
+            json_of(pod, &["serviceAccountName"]).filter(|_| has_store),
+        ),
+    ]);
+    let spec = (!spec.is_empty()).then(|| spec.into());
     present([("metadata", Some(metadata.into())), ("spec", spec)]).into()
 }

@@ -1,0 +1,101 @@
+//! Checks that the restored nodes can reach the keys that no backup contains.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use chain_cluster::volume_pod::check_keys;
+use chain_model::finding::Code;
+use chain_model::state::external_keys::{self, ExternalKey};
+use chain_process::text::{HINT, LINE, compose};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+
+use crate::backup::volumes;
+use crate::change::ChangeEvent;
+use crate::stored::ChainContext;
+use crate::{Engine, Progress, Result};
+
+/// The most temporary pods that run at once. Each has the resource requests of its node.
+const MAX_CONCURRENT: usize = 4;
+
+/// Nodes cannot reach their keys.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the restored nodes cannot reach these keys:{}{HINT}no data was restored yet; give the namespace access to the keys, and run the command \
+     again{HINT}to restore the chain with these nodes stopped, add -y",
+    LINE.before_each("  ", .0)
+)]
+#[doc(hidden)]
+pub struct UnreachableKeys(Vec<String>);
+
+/// Warns about the keys of a chain that its backups lack.
+pub(crate) fn report_unsaved(chain: &ChainContext, progress: &Progress) {
+    let mut keys = external_keys::list(&chain.public);
+    keys.retain(|key| {
+        chain
+            .head
+            .only_external_keys(&key.subject)
+            .contains(&key.name)
+    });
+    if !keys.is_empty() {
+        let message = compose!(
+            "the backup lacks these external keys:{}",
+            LINE.before_each("  ", &keys)
+        );
+        let hint =
+            "back them up with the tools of their store; a restored node needs access to its key"
+                .to_owned();
+        progress.emit(ChangeEvent::PreflightWarning(
+            &Code::ExternalKeys.warning(message, hint),
+        ));
+    }
+}
+
+/// Returns the IDs of the nodes that cannot reach their keys. Fails if there are any, unless the user has confirmed that.
+pub(super) async fn check(
+    engine: &Engine,
+    chain: &ChainContext,
+    timeout: Duration,
+    progress: &Progress,
+) -> Result<BTreeSet<String>> {
+    report_unsaved(chain, progress);
+    let problem = async |key: ExternalKey| -> Result<Option<(ExternalKey, String)>> {
+        let node = chain.nodes().find(|node| node.id == key.subject);
+        let Some((node, service)) = node.zip(
+            chain
+                .services
+                .iter()
+                .find(|service| service.key() == key.service),
+        ) else {
+            return Ok(None);
+        };
+        let (connection, workload) = volumes::workload(chain, node).await?;
+        let problem = Box::pin(check_keys(
+            &connection,
+            (&workload, &chain.head.uid),
+            &service.plugin.descriptor.container,
+            timeout,
+        ))
+        .await?;
+        Ok(problem.map(|problem| (key, problem)))
+    };
+    let checks = stream::iter(external_keys::list(&chain.public)).map(problem);
+    let found: Vec<_> = checks.buffered(MAX_CONCURRENT).try_collect().await?;
+    let (ids, lines): (BTreeSet<String>, Vec<String>) = found
+        .into_iter()
+        .flatten()
+        .map(|(key, problem)| (key.subject.clone(), format!("{key}: {problem}")))
+        .unzip();
+    if !lines.is_empty() {
+        if !engine.intent.yes {
+            return Err(UnreachableKeys(lines).into());
+        }
+        let message = compose!(
+            "these nodes stay stopped:{}",
+            LINE.before_each("  ", &lines)
+        );
+        progress.emit(ChangeEvent::PreflightWarning(
+            &Code::ExternalKeys.warning(message, None),
+        ));
+    }
+    Ok(ids)
+}

@@ -1,0 +1,64 @@
+//! Keeps a node from returning to a key that no key Secret has.
+
+use chain_model::state::Head;
+use chain_model::state::external_keys::list;
+use chain_process::suggestion::suggest;
+
+use super::ChainUpdateError;
+use crate::run::replace::ACTIVATE;
+use crate::run::{Outcome, Renewal};
+
+/// Records the external keys that have no stored copy, and fails if such a key is no longer external.
+pub(super) fn check(
+    head: &mut Head,
+    outcome: &Outcome,
+    renew: &Renewal,
+) -> Result<(), ChainUpdateError> {
+    let keys = list(&outcome.public);
+    for key in &keys {
+        let service = outcome
+            .services
+            .iter()
+            .find(|service| service.key() == key.service);
+        let declared =
+            service.and_then(|service| service.plugin.descriptor.keys().remove(&key.name));
+        let sealed = outcome
+            .public
+            .sealed
+            .get(&key.subject)
+            .and_then(|services| services.get(&key.service));
+        let is_stored = declared.zip(sealed).is_some_and(|(declared, sealed)| {
+            declared.items.iter().any(|item| sealed.contains_key(item))
+        });
+        // After a rotation, the stored key is the retired one.
+        let is_replaced = renew
+            .get(&key.subject)
+            .is_some_and(|entries| entries.contains(&format!("{ACTIVATE}{}", key.name)));
+        if !is_stored || is_replaced {
+            head.mark_only_external(key);
+        }
+    }
+    for subject in &outcome.subjects {
+        let is_external = |name: &String| {
+            keys.iter()
+                .any(|key| key.subject == subject.id && key.name == *name)
+        };
+        if let Some(name) = head
+            .only_external_keys(&subject.id)
+            .iter()
+            .find(|name| !is_external(name))
+        {
+            return Err(ChainUpdateError::Fixed {
+                message: format!(
+                    "the chain does not store key `{name}` of {}, and this configuration does not say where the key is",
+                    subject.name
+                ),
+                hint: format!(
+                    "keep the options that name the node's key; to see them, run: {}",
+                    suggest!("get", head.chain, "-o", "yaml")
+                ),
+            });
+        }
+    }
+    Ok(())
+}
