@@ -27,6 +27,7 @@ ifneq ($(wildcard /sys/kernel/mm/transparent_hugepage),)
 export MALLOC_CONF ?= thp:always,metadata_thp:always,dirty_decay_ms:-1
 endif
 
+COMMA := ,
 # $(call if_installed,PROGRAM,COMMAND): runs the command. A missing program skips the command, or fails if CI is set.
 if_installed = @if command -v $(1) >/dev/null; then set -x; $(2); \
 	else echo '$(1) is not installed$(if $(CI),,: skipped)' >&2; exit $(if $(CI),1,0); fi
@@ -106,16 +107,16 @@ test-real-programs: plugins
 test-js: plugins
 	cargo test --test offline -- --ignored the_plugin_in_javascript_works
 
-## lint                Check formatting, and run cargo-deny, clippy, go vet, oxlint, ruff, ty and shellcheck; warnings are errors
+## lint                Check formatting, and run cargo-deny, clippy, go vet, oxlint, ruff, ty, shellcheck and actionlint; warnings are errors
 # In the workspace, the plugins enable SDK features that the release binary lacks, so the SDK is also checked alone.
 # filter.js predates oxlint, and any edit of it restarts the nodes of existing chains.
 .PHONY: lint
 lint: setup-quietly
 	cargo fmt --all --check
 	rustfmt --edition 2024 --check testing/fuzz/libfuzzer/*/*.rs
-	@if [[ ! -x "$(TOOLS)/bin/oxlint" ]] && conda=$$(command -v micromamba || command -v conda); then \
+	@if [[ ! -x "$(TOOLS)/bin/actionlint" ]] && conda=$$(command -v micromamba || command -v conda); then \
 		rm -rf "$(TOOLS)"; "$$conda" create -y -q -p "$(TOOLS)" --override-channels -c conda-forge \
-			cargo-deny=$(DENY_VERSION) oxlint ruff shellcheck ty; fi
+			actionlint cargo-deny=$(DENY_VERSION) oxlint ruff shellcheck ty; fi
 	@command -v cargo-deny >/dev/null || cargo install --locked --debug --root "$(TOOLS)" cargo-deny@$(DENY_VERSION)
 	cargo deny --locked check licenses bans sources
 	cargo clippy --workspace --all-targets -- -D warnings
@@ -128,9 +129,11 @@ lint: setup-quietly
 	$(call if_installed,oxlint,oxlint --deny-warnings --ignore-pattern filter.js crates plugins sample-plugins src tests/real)
 	@for script in $(SCRIPTS); do bash -n "$$script"; done
 	$(call if_installed,ruff,ruff check --no-cache packaging)
-	$(call if_installed,ty,ty check --python-version 3.10 --error-on-warning packaging/image.py packaging/notices.py)
+	$(call if_installed,ty,ty check --python-version 3.10 --error-on-warning packaging/action.py packaging/image.py packaging/notices.py)
 	$(call if_installed,shellcheck,shellcheck --severity=warning $(SCRIPTS) \
 		$$(find crates plugins tests/real/contracts -name "*.sh" -not -path "*/node_modules/*"))
+	$(call if_installed,actionlint,actionlint .github/workflows/*.yml && \
+		sed -n '/^name: test$$/$(COMMA)/^```/p' docs/guides/ci.md | sed '$$d; s|OWNER/REPOSITORY@.*|./|' | actionlint -stdin-filename .github/workflows/ci.yml -)
 	@echo 'make lint: clean'
 
 ## vet                 Run go vet on all Go modules; slower than in `make lint`, because it compiles Kubernetes

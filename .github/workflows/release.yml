@@ -56,7 +56,9 @@ jobs:
       - uses: actions/upload-artifact@v7
         with:
           name: archives-linux
-          path: dist/*.tar.gz
+          path: |
+            dist/*.tar.gz
+            dist/*.wasm
           if-no-files-found: error
           compression-level: 0
 

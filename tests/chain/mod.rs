@@ -1,5 +1,6 @@
 //! End-to-end tests of the command line on a real control plane, from `create` to `delete --purge`.
 
+mod action;
 mod addon_features;
 mod addons;
 mod completion;

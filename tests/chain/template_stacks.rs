@@ -1,7 +1,9 @@
-//! The hooks of a template stack, with simulated `CometBFT` nodes.
+//! The hooks of a template stack, with simulated `CometBFT` and Litecoin nodes.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
 
@@ -38,6 +40,21 @@ impl Network {
     }
 }
 
+/// Connects a port of each node to its server, until the task is aborted.
+fn route(user: &Operator, servers: Vec<Server>, port: u16) -> tokio::task::JoinHandle<()> {
+    // The folder of a pod is deleted with the pod.
+    let pods = plane().kubeconfig.with_file_name("pods");
+    let pods = pods.join(&user.admin.namespace);
+    tokio::spawn(async move {
+        loop {
+            for (node, server) in servers.iter().enumerate() {
+                front::route(&pods.join(format!("demo-node{node}-0")), port, server.port);
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+        }
+    })
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_declared_requests_feed_every_check() {
     let user = Operator::new(plane(), "template-stack").await;
@@ -51,19 +68,7 @@ async fn the_declared_requests_feed_every_check() {
         });
         servers.push(server.await);
     }
-    // The folder of a pod is deleted with the pod.
-    let pods = plane()
-        .kubeconfig
-        .with_file_name("pods")
-        .join(&user.admin.namespace);
-    let routing = tokio::spawn(async move {
-        loop {
-            for (node, server) in servers.iter().enumerate() {
-                front::route(&pods.join(format!("demo-node{node}-0")), 26657, server.port);
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
-        }
-    });
+    let routing = route(&user, servers, 26657);
     // A halt is reported after this time.
     let plugin = user.home.path().join("cometbft");
     let mut files = BTreeMap::new();
@@ -85,6 +90,10 @@ async fn the_declared_requests_feed_every_check() {
     user.fails("stop node0 node1")
         .assert_contains("of 4 validators, 3 must run");
     user.run("restart node0");
+    user.run("stop node3");
+    user.kubectl(&["delete", "pvc", "--wait=false"], "data-demo-node3-0");
+    user.fails("repair node3").assert_contains("double signing");
+    user.run("repair node3 -y");
     let refusal = user.fails("export demo");
     refusal.assert_contains("publishes only its client ports");
     refusal.assert_lacks("NodePort");
@@ -116,5 +125,114 @@ async fn the_declared_requests_feed_every_check() {
     };
     let report: Value = serde_json::from_str(&user.output("doctor demo -o json").1).unwrap();
     assert_eq!(report["commits"]["state"], "no", "{report:#}");
+    routing.abort();
+}
+
+/// The state of simulated Litecoin nodes.
+#[derive(Default)]
+struct Ledger {
+    height: u64,
+    has_wallet: bool,
+    /// A method that fails with an error that quotes the request.
+    failing: &'static str,
+    credentials: BTreeSet<String>,
+    imported: String,
+}
+
+impl Ledger {
+    fn answer(&mut self, authorization: &str, call: &Value) -> Value {
+        self.credentials.insert(authorization.to_owned());
+        let method = call["method"].as_str().unwrap();
+        if method == self.failing {
+            return json!({"error": format!("{authorization} {}", call["params"])});
+        }
+        let result = match method {
+            "getblockcount" => json!(self.height),
+            "getconnectioncount" => json!(2),
+            "generatetoaddress" => {
+                self.height += call["params"][0].as_u64().unwrap();
+                json!([])
+            }
+            "createwallet" if std::mem::replace(&mut self.has_wallet, true) => {
+                return json!({"error": "Database already exists."});
+            }
+            "importprivkey" => {
+                call["params"][0]
+                    .as_str()
+                    .unwrap()
+                    .clone_into(&mut self.imported);
+                Value::Null
+            }
+            "sendtoaddress" => json!("5c50"),
+            "gettransaction" if call["params"][0] == "5c50" => json!({"blockheight": self.height}),
+            _ => json!({}),
+        };
+        json!({"result": result})
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requests_authenticate_and_never_show_their_keys() {
+    let user = Operator::new(plane(), "template-keys").await;
+    let ledger = Arc::new(Mutex::new(Ledger {
+        failing: "generatetoaddress",
+        ..Ledger::default()
+    }));
+    let mut servers = Vec::new();
+    for _ in 0..3 {
+        let ledger = Arc::clone(&ledger);
+        let server = Server::start(false, move |request| {
+            let authorization = request.headers()["authorization"].to_str().unwrap();
+            let call = serde_json::from_slice(request.body()).unwrap();
+            Some(
+                ledger
+                    .lock()
+                    .unwrap()
+                    .answer(authorization, &call)
+                    .to_string()
+                    .into(),
+            )
+        });
+        servers.push(server.await);
+    }
+    let routing = route(&user, servers, 19443);
+    user.run(&format!("plugin install {SAMPLE}/../litecoin -y"));
+    let mut shown = user.fails("create demo --stack litecoin --wait -v=9");
+    shown.assert_contains("generatetoaddress failed: \"Basic ***");
+    ledger.lock().unwrap().failing = "";
+    user.run("apply demo --wait");
+    assert_eq!(ledger.lock().unwrap().height, 101);
+    ledger.lock().unwrap().height = 7;
+    for line in [
+        "run setup",
+        "restart node0",
+        "status demo --probe",
+        "doctor demo",
+    ] {
+        user.run(line);
+    }
+    assert_eq!(ledger.lock().unwrap().height, 7, "the setup runs once");
+    for _ in 0..2 {
+        user.run("test demo").assert_contains("5c50");
+    }
+    ledger.lock().unwrap().failing = "importprivkey";
+    let failure = user.fails("test demo -v=9");
+    failure.assert_contains("importprivkey failed");
+    shown.push_str(&failure);
+    shown.push_str(&json!(user.of_chain("", "ConfigMap").await).to_string());
+
+    let settings: Value = serde_json::from_str(&user.run("connect demo -o json")).unwrap();
+    let variable = |name: &str| settings["variables"][name].as_str().unwrap();
+    let basic = BASE64_STANDARD.encode(format!("chain:{}", variable("RPC_PASSWORD")));
+    let ledger = ledger.lock().unwrap();
+    assert_eq!(ledger.credentials, [format!("Basic {basic}")].into());
+    for secret in [
+        variable("RPC_PASSWORD"),
+        variable("MINER_KEY"),
+        &basic,
+        &ledger.imported,
+    ] {
+        shown.assert_lacks(secret);
+    }
     routing.abort();
 }

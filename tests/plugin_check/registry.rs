@@ -115,6 +115,19 @@ fn what_is_missing_cut_or_changed_is_not_installed() {
 }
 
 #[test]
+fn a_pinned_plugin_stays_and_its_later_version_is_reported() {
+    let (user, _registry, artifact) = pushed();
+    let pinned = user.run(&format!("plugin push good.wasm {artifact}"));
+    user.run(&format!("plugin install {}", pinned.trim()));
+    user.fails("plugin update", 0).assert_lacks("pinned");
+    let later = format!("{}2", artifact.strip_suffix('1').unwrap());
+    user.run(&format!("plugin push good.wasm {later}"));
+    let output = user.fails("plugin update", 0);
+    output.assert_contains("plugin hostile is pinned to a digest, but version 2 exists");
+    output.assert_contains(&format!("plugin install {later}"));
+}
+
+#[test]
 fn a_login_is_that_of_docker() {
     let (user, registry, artifact) = pushed();
     registry.set(|state| state.is_closed = true);

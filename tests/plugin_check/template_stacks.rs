@@ -41,7 +41,7 @@ fn output(user: &User, path: &str) -> String {
 #[test]
 fn the_samples_have_the_length_in_the_readme_and_pass_their_checks() {
     let readme = std::fs::read_to_string("README.md").unwrap();
-    for (name, limit) in [("anvil", 50), ("cometbft", 130)] {
+    for (name, limit) in [("anvil", 50), ("cometbft", 130), ("litecoin", 120)] {
         let text: String = sample(name).into_values().collect();
         let lines = text.lines().count();
         assert!(lines <= limit && text.lines().all(|line| line.len() <= 120));
@@ -153,6 +153,16 @@ fn byte_filters_match_published_vectors() {
         // The selector of ERC-20's `transfer`.
         ("('transfer(address,uint256)' | keccak256)[:8]", "a9059cbb"),
         ("'00ff' | hexdecode | list", "[0,255]"),
+        // RFC 4231, test case 2.
+        (
+            "('what do ya want for nothing?' | hmac_sha256('Jefe'))[:16]",
+            "5bdcc146bf60754e",
+        ),
+        // The authors' test vector for RIPEMD-160.
+        (
+            "'abc' | ripemd160",
+            "8eb208f7e05d987a9b044a8e98c6b087f15a0bfc",
+        ),
     ];
     let template = vectors.map(|(expression, _)| format!("{{{{ {expression} }}}}"));
     user.write("mine/once/vectors", template.join(" ").as_bytes());
@@ -270,4 +280,48 @@ fn a_volume_that_nothing_mounts_is_reported() {
     report.assert_lacks("volume `data`");
     let create = "create demo --stack ./mine --dry-run=client";
     user.fails(create, 0).assert_contains(warning);
+}
+
+#[test]
+fn a_probe_needs_a_declared_port() {
+    let user = User::new();
+    copy(
+        &user,
+        "cometbft",
+        &[("/health, port: rpc", "/health, port: web")],
+    );
+    user.fails("plugin check ./mine", 1)
+        .assert_contains("readinessProbe of container cometbft uses the undeclared port `web`");
+}
+
+#[test]
+fn mistakes_in_authenticated_requests_are_reported() {
+    for (old, new, expected) in [
+        (
+            "~ secrets.password",
+            "~ secrets.other",
+            "`secrets.other` must name an entry of `keys`",
+        ),
+        (
+            "password, kinds: [chain]",
+            "password",
+            "with `kinds: [chain]`",
+        ),
+        (
+            "ignoreError:",
+            "ignoreErorr:",
+            "did you mean `ignoreError`?",
+        ),
+        (
+            "{method: getconnectioncount",
+            "{name: a, method: getconnectioncount",
+            "only the calls of `send` and `setup`",
+        ),
+        ("[1, \"{{ facts(", "[1, \"{{ fact(", "plugin.yaml:"),
+    ] {
+        let user = User::new();
+        copy(&user, "litecoin", &[(old, new)]);
+        user.fails("create demo --stack ./mine --dry-run=client", 1)
+            .assert_contains(expected);
+    }
 }

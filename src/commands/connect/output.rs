@@ -44,6 +44,7 @@ impl Settings<'_> {
         let variables = answer.variables.iter();
         let variables =
             variables.map(|variable| (variable.name.clone(), variable.value.as_str().into()));
+        let private = answer.variables.iter().filter(|variable| variable.private);
         let files = answer.files.iter();
         let files = files
             .map(|file| json!({"path": file.path, "text": file.text, "private": file.private}));
@@ -53,6 +54,7 @@ impl Settings<'_> {
             "addresses": self.arguments.location,
             "endpoints": endpoints.collect::<Value>(),
             "variables": variables.collect::<Map<_, _>>(),
+            "privateVariables": private.map(|variable| variable.name.as_str()).collect::<Value>(),
             "files": files.collect::<Value>(),
             "snippets": answer.snippets,
             "users": answer.users,

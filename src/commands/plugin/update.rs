@@ -87,8 +87,20 @@ impl Update {
         let mut location = plugin.source.clone();
         let http = HttpClient::new(self.plain_http)?;
         if let Source::Oci(reference) = Source::parse(&location)? {
-            match tags::newest(&http, &reference).await {
-                Ok(newest) => location = newest.to_string(),
+            // A digest stays pinned, but the user learns about later versions.
+            let mut tagged = reference.clone();
+            let is_pinned = tagged.digest.take().is_some();
+            tagged
+                .tag
+                .get_or_insert_with(|| plugin.descriptor.version.clone());
+            match tags::newest(&http, &tagged).await {
+                Ok(newest) if !is_pinned => location = newest.to_string(),
+                Ok(newest) if newest == tagged => {}
+                Ok(newest) => context.printer.warning(&compose!(
+                    "plugin {name} is pinned to a digest, but version {} exists{HINT}to install it, run: {}",
+                    newest.version(),
+                    suggest!("plugin", "install", newest).with(signer_flags(&plugin.signed_by))
+                )),
                 Err(error) => context.printer.warning(&compose!(
                     "cannot look for a newer version of {name}: {error}"
                 )),

@@ -170,6 +170,10 @@ pub enum Language {
     /// Go, packed with the modules around the package.
     #[serde(rename = "go-project")]
     GoProject,
+    /// Java with `pom.xml`.
+    Maven,
+    /// Java with `build.gradle` or `build.gradle.kts`.
+    Gradle,
 }
 
 /// A private data collection. The keys match the file that `peer` reads with `--collections-config`.

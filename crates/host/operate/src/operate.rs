@@ -25,7 +25,7 @@ use self::step::run_step;
 use self::step_log::StepLog;
 use super::restore_state::{operation_states, restore_facts, restore_public_data};
 use super::run_state::{RunState, ServiceView};
-use super::secrets::{Consents, Secrets, WHOLE_CHAIN};
+use super::secrets::{Consents, Secrets, SecretsUser, WHOLE_CHAIN};
 use crate::inheritance::is_overridden;
 use crate::service::ResolvedService;
 use crate::view::{hide_in_arguments, topology_for};
@@ -169,6 +169,16 @@ pub trait StepExecutor {
         std::future::ready(Err(unknown_act(kind)))
     }
 
+    /// Loads the secrets of an operation that authenticates its requests. Returns None if the executor has no store.
+    #[doc(hidden)]
+    fn credentials(
+        &self,
+        _scope: &OperationScope<'_>,
+        _user: &SecretsUser<'_>,
+    ) -> impl Future<Output = Option<Secrets>> {
+        std::future::ready(None)
+    }
+
     /// Lets time pass.
     fn sleep(&self, duration: Duration) -> impl Future<Output = ()> {
         tokio::time::sleep(duration)
@@ -238,7 +248,17 @@ async fn run_in_sandbox<A: StepExecutor>(
     let service = start.service;
     let plugin = service.plugin.name().to_owned();
     let operation = start.operation;
-    let view = operation_view(service, operation, scope, start.secrets);
+    let mut secrets = start.secrets;
+    if authenticates(operation) && secrets.values().next().is_none() {
+        let user = SecretsUser {
+            service,
+            operation,
+            subject: start.subject,
+            consents: scope.consents,
+        };
+        secrets = executor.credentials(scope, &user).await.unwrap_or(secrets);
+    }
+    let view = operation_view(service, operation, scope, secrets);
     let topology = topology_for(service, scope.topology, None);
     let scope = &OperationScope {
         topology: &topology,
@@ -314,6 +334,12 @@ async fn run_in_sandbox<A: StepExecutor>(
         operation: operation.name.clone(),
         plugin,
     })
+}
+
+/// Whether an operation needs its secrets to reach the nodes. It then gets them also as a hook that otherwise has none.
+#[doc(hidden)]
+pub fn authenticates(operation: &Operation) -> bool {
+    operation.args.get(chain_runtime::AUTHENTICATES) == Some(&Value::Bool(true))
 }
 
 /// Builds the view that the plugin reads during an operation: the chain's records and the permitted secrets.

@@ -320,9 +320,10 @@ impl ServiceView {
                     || self.run_state.is_ancestor(&from.subject, &current)
                     || self.run_state.is_ancestor(&current, &from.subject)
             }
-            // The pods of an add-on share its keys.
+            // All pods share the plugin's keys of the chain, and the pods of an add-on share its keys.
             _ => {
                 from.subject == current
+                    || (own && self.phase == Phase::Render && from.subject == "chain")
                     || (own
                         && chain_model::addon::owner_of_id(&from.subject) == Some(&self.instance))
             }

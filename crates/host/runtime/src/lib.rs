@@ -22,6 +22,10 @@ pub mod recorded;
 pub mod sandbox;
 pub mod template;
 
+/// The keyword in an operation's `args` that says that its requests need its secrets.
+#[doc(hidden)]
+pub const AUTHENTICATES: &str = "x-chain-authenticates";
+
 pub use catalog::{
     Catalog, DEFAULT_NODES, default_nodes, fits_release, is_file_name, is_made_for, nearest,
 };

@@ -4,6 +4,7 @@ mod connect;
 mod files;
 mod keys;
 mod manifest;
+mod requests;
 mod stack;
 
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! Builds chaincode from source in an init container of its server, with the official image of its language.
 //!
 //! Ordinary chaincode calls `Start` of Fabric's shim, which dials a peer. The build replaces that function in its own copy of
-//! the shim with one that starts a server, so the user's code needs no change.
+//! the shim with one that starts a server, so the user's code needs no change. Java chaincode gets another main class instead.
 
 use chain_plugin_sdk::descriptor::Image;
 use chain_plugin_sdk::{CallContext, Change, Delivery, RenderedBuilder};
@@ -26,7 +26,7 @@ struct Toolchain {
     default_image: &'static str,
     /// The name and content of the script that builds the chaincode.
     script: (&'static str, &'static str),
-    /// The name and content of the replacement for the shim's `Start`.
+    /// The name and content of the code that starts the server.
     start: (&'static str, &'static str),
     command: &'static [&'static str],
 }
@@ -61,11 +61,34 @@ const NODE: Toolchain = Toolchain {
     ],
 };
 
+const MAVEN: Toolchain = Toolchain {
+    image: "maven",
+    default_image: "maven:3.9.11-eclipse-temurin-21",
+    script: ("java.sh", include_str!("source/java.sh")),
+    start: ("StartServer.java", include_str!("source/StartServer.java")),
+    command: &[
+        "java",
+        "-XX:+UseSerialGC",
+        "-cp",
+        "/build/launcher:/build/lib/chaincode.jar:/build/lib/*",
+        "StartServer",
+        "/build/lib/chaincode.jar",
+    ],
+};
+
+const GRADLE: Toolchain = Toolchain {
+    image: "gradle",
+    default_image: "gradle:9.1.0-jdk21",
+    ..MAVEN
+};
+
 const fn toolchain(language: Language) -> &'static Toolchain {
     match language {
         Language::Go => &GO,
         Language::GoProject => &GO_PROJECT,
         Language::Node => &NODE,
+        Language::Maven => &MAVEN,
+        Language::Gradle => &GRADLE,
     }
 }
 
@@ -75,7 +98,7 @@ pub fn images() -> Vec<Image> {
         name: toolchain.image.to_owned(),
         default: toolchain.default_image.to_owned(),
     };
-    vec![declare(&GO), declare(&NODE)]
+    [&GO, &NODE, &MAVEN, &GRADLE].map(declare).into()
 }
 
 /// The image that builds and runs `source`.
@@ -91,7 +114,7 @@ pub fn tls_variables(source: &Source) -> Vec<(&str, String)> {
             ("CORE_TLS_CLIENT_CERT_FILE", TLS_CERTIFICATE.to_owned()),
             ("CORE_TLS_CLIENT_KEY_FILE", TLS_KEY.to_owned()),
         ],
-        Language::Node => Vec::new(),
+        Language::Node | Language::Maven | Language::Gradle => Vec::new(),
     }
 }
 

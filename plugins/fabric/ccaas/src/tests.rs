@@ -321,12 +321,19 @@ fn a_server_knows_the_msp_id_of_its_organization() {
 fn source_is_built_and_run_with_the_image_of_its_language() {
     use fabric_service::extra::{Language, Source};
 
-    let images = [("go", "mirror/go:1"), ("node", "mirror/node:1")];
+    let images = [
+        ("go", "mirror/go:1"),
+        ("node", "mirror/node:1"),
+        ("maven", "mirror/maven:1"),
+        ("gradle", "mirror/gradle:1"),
+    ];
     let call = TestHost::call(SERVER, role::CHAINCODE, &json!({}), &images);
     for (language, image, program) in [
         (Language::Go, "mirror/go:1", "/build/chaincode"),
         (Language::GoProject, "mirror/go:1", "/build/chaincode"),
         (Language::Node, "mirror/node:1", "npm"),
+        (Language::Maven, "mirror/maven:1", "java"),
+        (Language::Gradle, "mirror/gradle:1", "java"),
     ] {
         let topology = network(|server| {
             let digest = "ab".repeat(32);

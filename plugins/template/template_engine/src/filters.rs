@@ -3,9 +3,11 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use chain_plugin_sdk::bindings::chain::plugin::host;
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use minijinja::value::{Rest, ValueKind};
 use minijinja::{Environment, Error, ErrorKind, State, Value};
 use plugin_ethereum::address::Address;
+use ripemd::Ripemd160;
 use sha2::{Digest as _, Sha256};
 
 use crate::convert::{invalid, parse, to_json, to_text};
@@ -18,6 +20,8 @@ pub fn add_to(environment: &mut Environment<'_>) {
     environment.add_filter("hexencode", hexencode);
     environment.add_filter("hexdecode", hexdecode);
     environment.add_filter("sha256", sha256);
+    environment.add_filter("hmac_sha256", hmac_sha256);
+    environment.add_filter("ripemd160", ripemd160);
     environment.add_filter("list", list);
     environment.add_filter("keccak256", keccak256);
     environment.add_filter("ethaddress", ethaddress);
@@ -117,6 +121,17 @@ fn keccak256(value: Value) -> Result<String, Error> {
 
 fn sha256(value: Value) -> Result<String, Error> {
     Ok(hex::encode(Sha256::digest(exact_bytes(&value)?)))
+}
+
+fn hmac_sha256(message: Value, key: Value) -> Result<String, Error> {
+    let mac = Hmac::<Sha256>::new_from_slice(&exact_bytes(&key)?)
+        .map_err(|_| invalid("hmac_sha256: invalid key"))?;
+    let code = mac.chain_update(exact_bytes(&message)?).finalize();
+    Ok(hex::encode(code.into_bytes()))
+}
+
+fn ripemd160(value: Value) -> Result<String, Error> {
+    Ok(hex::encode(Ripemd160::digest(exact_bytes(&value)?)))
 }
 
 /// Returns the Ethereum address of an uncompressed secp256k1 public key, with or without its prefix `04`.

@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use chain_plugin_sdk::{CallContext, Item};
 use k256::elliptic_curve::sec1::ToSec1Point as _;
+use minijinja::Value;
 use plugin_entropy::{EntropyError, draw};
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -200,4 +201,13 @@ pub fn public_keys(
             Some((name.clone(), public))
         })
         .collect()
+}
+
+/// Reads a private key as text, or as bytes if it is not UTF-8. Returns None if the host has not loaded the key.
+pub fn secret(context: &CallContext<'_>, owner: &str, name: &str) -> Option<Value> {
+    let bytes = context.host.kept(&context.own_of(owner, name))?;
+    Some(match String::from_utf8(bytes) {
+        Ok(text) => Value::from(text),
+        Err(binary) => Value::from_bytes(binary.into_bytes()),
+    })
 }

@@ -13,7 +13,7 @@ use serde_json::Value as Json;
 
 use crate::documents::Documents;
 use crate::variables::Scope;
-use crate::{Failure, TemplatePlugin, stack};
+use crate::{Failure, TemplatePlugin, keys, stack};
 
 /// An entry of a container's `mounts`.
 #[derive(Deserialize)]
@@ -286,23 +286,19 @@ impl Output<'_> {
         Ok(())
     }
 
-    /// Returns the private keys that `render` may read: the subject's keys, and for an add-on also the keys of its own subjects.
+    /// Returns the private keys that `render` may read: those of the subject and the chain, and for an add-on also those of its
+    /// other subjects.
     fn secrets(&self) -> Value {
         let (call, variables) = (self.context.call, &self.plugin.variables);
         Value::from_pairs(self.plugin.bundle.keys.iter().filter_map(|(name, key)| {
             let is_shared = |owner: &str| {
-                call.role == "addon" && variables.kind(owner).split('.').next() == Some("addon")
+                let is_addon = variables.kind(owner).split('.').next() == Some("addon");
+                owner == stack::CHAIN || (call.role == "addon" && is_addon)
             };
             let owner = variables
                 .owner(key, &call.subject)
                 .filter(|owner| *owner == call.subject || is_shared(owner))?;
-            let value =
-                match String::from_utf8(self.context.host.kept(&self.context.own_of(owner, name))?)
-                {
-                    Ok(text) => Value::from(text),
-                    Err(binary) => Value::from_bytes(binary.into_bytes()),
-                };
-            Some((name, value))
+            Some((name, keys::secret(self.context, owner, name)?))
         }))
     }
 }

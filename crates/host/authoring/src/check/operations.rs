@@ -7,7 +7,7 @@ use super::options::check_schema;
 use super::{Check, CheckedPlugin, first_duplicate, is_word};
 use chain_render::operate::{
     AFTER_START, BACKUP, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, CONNECT, GATE, HOOKS,
-    METRICS, OBSERVE, QUORUM, READY, STATUS,
+    METRICS, OBSERVE, QUORUM, READY, STATUS, authenticates,
 };
 use chain_render::run_state::covers;
 use chain_runtime::Runtime;
@@ -202,7 +202,10 @@ fn check_operation(
             check.fault(format!("{path}/secrets"), message, None);
         }
     }
-    if !operation.secrets.is_empty() && HOOKS_WITHOUT_SECRETS.contains(&operation.hook.as_str()) {
+    if !operation.secrets.is_empty()
+        && !authenticates(operation)
+        && HOOKS_WITHOUT_SECRETS.contains(&operation.hook.as_str())
+    {
         let message = format!("the hook `{}` cannot read secrets", operation.hook);
         check.fault(format!("{path}/secrets"), message, None);
     }

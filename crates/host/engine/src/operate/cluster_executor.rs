@@ -16,7 +16,8 @@ use chain_cluster::logs::{LogTarget, collect};
 use chain_cluster::wait::{parse_wait, ready_pod, wait};
 use chain_cluster::{Clusters, Connection};
 use chain_model::state::Store;
-use chain_operate::operate::{StepExecutor, done, failure, streams, unknown_act};
+use chain_operate::operate::{OperationScope, StepExecutor, done, failure, streams, unknown_act};
+use chain_operate::secrets::{Secrets, SecretsUser};
 use chain_render::run::Renewal;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::{Failure, Http, Response};
@@ -122,6 +123,17 @@ async fn fence() -> Result<(), Failure> {
 }
 
 impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
+    async fn credentials(
+        &self,
+        scope: &OperationScope<'_>,
+        user: &SecretsUser<'_>,
+    ) -> Option<Secrets> {
+        let (head, subjects) = (scope.head?, &scope.topology.subjects);
+        let loading = Secrets::of_operation(self.store, head, scope.public, subjects, user);
+        // The plugin reports a missing key with each request that needs it.
+        Box::pin(loading).await.ok()
+    }
+
     async fn exec(
         &self,
         on: &Subject,

@@ -22,9 +22,9 @@ use chain_cluster::forward::TlsSettings;
 use chain_cluster::status::{ChainStatus, ExtraColumns};
 use chain_model::finding::Finding;
 use chain_operate::operate::{
-    OperateError, OperationCall, STATUS, StepExecutor, about, hooks, run_operation,
+    OperateError, OperationCall, OperationScope, STATUS, StepExecutor, about, hooks, run_operation,
 };
-use chain_operate::secrets::Secrets;
+use chain_operate::secrets::{Secrets, SecretsUser};
 use chain_render::addons::view::kind_for;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::{Failure, Http, Report, Response};
@@ -122,7 +122,6 @@ pub(crate) async fn own_nodes(
                     args: serde_json::json!({}),
                     files: Vec::new(),
                     seed: chain_operate::chain_hook::random_seed(),
-                    // The `status` hook needs no keys.
                     secrets: Secrets::default(),
                 };
                 let reply = ask(stored, network, start, subject).await;
@@ -254,6 +253,14 @@ impl<A> ProbeExecutor<'_, A> {
 }
 
 impl<A: StepExecutor> StepExecutor for ProbeExecutor<'_, A> {
+    async fn credentials(
+        &self,
+        scope: &OperationScope<'_>,
+        user: &SecretsUser<'_>,
+    ) -> Option<Secrets> {
+        self.executor.credentials(scope, user).await
+    }
+
     async fn exec(
         &self,
         on: &Subject,

@@ -67,7 +67,12 @@ impl IgnoreRules {
             return Err(PackError::reading(IGNORE_FILE)(error));
         };
         let lines = DEFAULTS.into_iter();
-        let lines = lines.chain(of_plugin.iter().map(String::as_str));
+        let lines = lines.chain(of_plugin.iter().filter_map(
+            |line| match line.split_once(" if ") {
+                Some((pattern, file)) => root.is_file(file).then_some(pattern),
+                None => Some(line.as_str()),
+            },
+        ));
         let lines = lines.chain(text.lines()).map(str::trim);
         let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
         let rules = lines.map(|line| {

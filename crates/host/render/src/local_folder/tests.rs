@@ -186,3 +186,18 @@ fn patterns_match_files_behind_links_to_directories() {
     let (packed, _) = pack(root.path(), &PathKey::default().read(&["conf/db/**"])).unwrap();
     assert_eq!(packed.files.keys().collect::<Vec<_>>(), ["conf/db/a"]);
 }
+
+#[test]
+fn a_conditional_pattern_needs_its_file() {
+    let declared = PathKey::folder("source").ignore(&["/target/ if pom.xml", "!/.mvn if pom.xml"]);
+    let files = [
+        ("target/a.jar", ""),
+        (".mvn/jvm.config", ""),
+        ("pom.xml", ""),
+    ];
+    assert_eq!(
+        listing(&folder(&files), &declared),
+        [".mvn/jvm.config", "pom.xml"]
+    );
+    assert_eq!(listing(&folder(&files[..2]), &declared), ["target/a.jar"]);
+}

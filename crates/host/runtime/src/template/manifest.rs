@@ -8,7 +8,7 @@ use chain_plugin_sdk::descriptor::{
 use chain_plugin_sdk::quorum::Rule;
 use chain_process::text::{HINT, compose};
 use plugin_yaml::json_pointer::escape;
-use plugin_yaml::{Fault, Kind, Node};
+use plugin_yaml::{DeserializeError, Fault, Kind, Node};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
@@ -16,6 +16,7 @@ use super::MANIFEST;
 use super::connect::Connect;
 use super::files::{Templates, has_file, is_valid_name, names_in};
 use super::keys::Key;
+use super::requests::Requests;
 use super::stack;
 
 /// A validated `plugin.yaml`.
@@ -73,7 +74,7 @@ struct Fields {
     quorum: Option<Rule>,
     #[serde(rename = "blockTimeout")]
     block_timeout: Option<Value>,
-    requests: Option<stack::Requests>,
+    requests: Option<Requests>,
 }
 
 #[derive(Deserialize)]
@@ -116,13 +117,7 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
             fault => fault.to_string(),
         },
     })?;
-    let mut fields: Fields = root.read().map_err(|error| ManifestError {
-        line: error.mark.line,
-        message: match &error.near {
-            Some(near) => compose!("{error}{HINT}did you mean `{near}`?"),
-            None => error.to_string(),
-        },
-    })?;
+    let mut fields: Fields = root.read().map_err(|error| invalid(&error, ""))?;
     let is_stack = fields.role == stack::ROLE;
     if is_stack && fields.stack.is_empty() {
         fields.stack.clone_from(&fields.name);
@@ -215,6 +210,7 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
             nodes: fields.nodes.unwrap_or_default(),
             quorum: fields.quorum,
             requests: fields.requests.unwrap_or_default(),
+            keys: &fields.keys,
         };
         settings = declared.complete(&root, &mut descriptor, &mut inline_templates)?;
     }
@@ -233,6 +229,17 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
         exports: fields.exports,
         stack: settings,
     })
+}
+
+/// Describes a value of the wrong shape. `prefix` is the path of the node that was read.
+pub(super) fn invalid(error: &DeserializeError, prefix: &str) -> ManifestError {
+    ManifestError {
+        line: error.mark.line,
+        message: match &error.near {
+            Some(near) => compose!("{prefix}{error}{HINT}did you mean `{near}`?"),
+            None => format!("{prefix}{error}"),
+        },
+    }
 }
 
 pub(super) fn add_kind(on: &mut BTreeMap<Phase, Vec<String>>, phase: Phase, kind: &str) {

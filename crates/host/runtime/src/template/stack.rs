@@ -1,13 +1,17 @@
 //! The fields of `plugin.yaml` that only a stack has, and the releases and hooks that follow from them.
 
+use std::collections::BTreeMap;
+
 use chain_plugin_sdk::descriptor::{Descriptor, Operation, Phase, Release, Rollout};
 use chain_plugin_sdk::quorum::Rule;
 use plugin_yaml::Node;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::files::Templates;
-use super::manifest::{ManifestError, add_kind, error_at, extract_templates};
+use super::keys::Key;
+use super::manifest::{ManifestError, add_kind, extract_templates};
+use super::requests::{Requests, UsedKeys};
 use crate::DEFAULT_NODES;
 use chain_model::object::set;
 use chain_model::spec::chain_spec::MAX_NODES;
@@ -24,38 +28,15 @@ pub struct Nodes {
     max: Option<u64>,
 }
 
-/// The section `requests`.
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
-pub struct Requests {
-    height: Option<Request>,
-    peers: Option<Request>,
-    caught_up: Option<Request>,
-    send: Option<Request>,
-    receipt: Option<Request>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Request {
-    port: Option<String>,
-    path: Option<String>,
-    method: Option<String>,
-    params: Option<Value>,
-    body: Option<Value>,
-    pointer: Option<String>,
-    equals: Option<Value>,
-    id: Option<String>,
-}
-
 /// What `plugin.yaml` declares about a stack.
-pub struct Declared {
+pub struct Declared<'a> {
     pub nodes: Nodes,
     pub quorum: Option<Rule>,
     pub requests: Requests,
+    pub keys: &'a BTreeMap<String, Key>,
 }
 
-impl Declared {
+impl Declared<'_> {
     /// Turns `descriptor` into a stack's descriptor, and returns the engine's settings.
     pub fn complete(
         &self,
@@ -81,15 +62,9 @@ impl Declared {
                 message: format!("quorum: a number must be from 1 to `nodes.min`, which is {min}"),
             });
         }
-        let mut requests = Map::new();
-        for (name, request) in self.requests.all() {
-            let port = self.requests.check(name, request, descriptor);
-            let port = port.map_err(|message| error_at(root, "requests", name, &message))?;
-            let node = root.get("requests").and_then(|all| all.get(name));
-            let mut value = node.map_or(Value::Null, |node| extract_templates(node, templates));
-            set(&mut value, &[], "port", json!(port));
-            requests.insert(name.to_owned(), value);
-        }
+        let (requests, used) = self
+            .requests
+            .settings(root, descriptor, self.keys, templates)?;
         let block_timeout = root.get("blockTimeout");
         let settings = json!({
             "minNodes": min,
@@ -121,16 +96,22 @@ impl Declared {
                 json!({"type": "object", "additionalProperties": false, "properties": {}});
         }
         set(&mut descriptor.options, &[], DEFAULT_NODES, json!(default));
-        descriptor.operations.extend(self.hooks());
+        descriptor.operations.extend(self.hooks(&used));
         Ok(settings)
     }
 
-    fn hooks(&self) -> Vec<Operation> {
+    fn hooks(&self, used: &UsedKeys) -> Vec<Operation> {
         let hook = |name: &str, kind: &str, summary: &str| Operation {
             name: name.to_owned(),
             hook: name.to_owned(),
             kind: kind.to_owned(),
             summary: summary.to_owned(),
+            secrets: used.of_hook(name),
+            args: if used.of_hook(name).is_empty() {
+                Value::Null
+            } else {
+                json!({"type": "object", crate::AUTHENTICATES: true})
+            },
             ..Operation::default()
         };
         let of_nodes = |name: &str, summary: &str| Operation {
@@ -164,61 +145,23 @@ impl Declared {
         if requests.send.is_some() {
             hooks.push(hook("test", "chain", "commit a test transaction"));
         }
+        if requests.setup.is_some() {
+            hooks.push(Operation {
+                hook: "after-ready".to_owned(),
+                ..hook("setup", "chain", "set up a new chain")
+            });
+        }
+        if self.quorum.is_some() {
+            hooks.push(Operation {
+                secrets: Vec::new(),
+                args: json!({"type": "object", "properties": {"lostVolumes": {"type": "array"}}}),
+                ..hook(
+                    "repair",
+                    "node",
+                    "warn before a validator starts without its data",
+                )
+            });
+        }
         hooks
-    }
-}
-
-impl Requests {
-    fn all(&self) -> impl Iterator<Item = (&'static str, &Request)> {
-        let all = [
-            ("height", &self.height),
-            ("peers", &self.peers),
-            ("caughtUp", &self.caught_up),
-            ("send", &self.send),
-            ("receipt", &self.receipt),
-        ];
-        all.into_iter()
-            .filter_map(|(name, request)| Some((name, request.as_ref()?)))
-    }
-
-    /// Validates one request, and returns the name of its port.
-    fn check(&self, name: &str, request: &Request, stack: &Descriptor) -> Result<String, String> {
-        let is_rpc = request.method.is_some();
-        let is_absolute = |text: &Option<String>| {
-            (text.as_ref()).is_none_or(|text| text.is_empty() || text.starts_with('/'))
-        };
-        let is_verb = |method: &String| ["GET", "POST"].contains(&method.as_str());
-        let message = if self.height.is_none() {
-            "the request `height` is required too"
-        } else if ["send", "receipt"].contains(&name)
-            && self.send.is_some() != self.receipt.is_some()
-        {
-            "a test transaction needs both `send` and `receipt`"
-        } else if request.method.as_ref().is_some_and(is_verb) {
-            "`method` is a JSON-RPC method; for plain HTTP, set `path`, and `body` for a POST"
-        } else if !is_rpc && request.path.is_none() {
-            "a request needs a JSON-RPC `method`, or an HTTP `path`"
-        } else if (is_rpc && request.body.is_some()) || (!is_rpc && request.params.is_some()) {
-            "use `params` with `method`, and `body` without it"
-        } else if ![&request.path, &request.pointer, &request.id]
-            .into_iter()
-            .all(is_absolute)
-        {
-            "`path`, `pointer` and `id` must start with `/`"
-        } else if request.equals.is_some() && name != "caughtUp" {
-            "only `caughtUp` has `equals`"
-        } else if request.id.is_some() && name != "peers" {
-            "only `peers` has `id`"
-        } else {
-            let found = stack.ports.iter().find(|port| match &request.port {
-                Some(name) => port.name == *name,
-                None => port.reach == "clients",
-            });
-            return found.map(|port| port.name.clone()).ok_or_else(|| {
-                "`port` must name an entry of `ports`, unless a port has `reach: clients`"
-                    .to_owned()
-            });
-        };
-        Err(message.to_owned())
     }
 }

@@ -18,6 +18,9 @@ const COLLECTIONS_FILE: &str = "collectionsFile";
 
 const GO_MANIFEST: &str = "go.mod";
 const NODE_MANIFEST: &str = "package.json";
+const MAVEN_MANIFEST: &str = "pom.xml";
+const GRADLE_MANIFEST: &str = "build.gradle";
+const GRADLE_KOTLIN_MANIFEST: &str = "build.gradle.kts";
 const COLLECTIONS_CONFIG: &str = "collections_config.json";
 
 /// The keys of an entry whose values are local paths.
@@ -27,10 +30,20 @@ pub fn paths() -> KindPaths {
             .read(&[
                 GO_MANIFEST,
                 NODE_MANIFEST,
+                MAVEN_MANIFEST,
+                GRADLE_MANIFEST,
+                GRADLE_KOTLIN_MANIFEST,
                 COLLECTIONS_CONFIG,
                 "META-INF/statedb/**",
             ])
-            .ignore(&["npm-cache/_logs", "npm-cache/_update-notifier-last-checked"]),
+            .ignore(&[
+                "npm-cache/_logs",
+                "npm-cache/_update-notifier-last-checked",
+                "!/.mvn if pom.xml",
+                "/target/ if pom.xml",
+                "/build/ if build.gradle",
+                "/build/ if build.gradle.kts",
+            ]),
         PathKey::folder(META_INF).read(&["statedb/**"]),
         PathKey::file(COLLECTIONS_FILE),
     ];
@@ -124,7 +137,7 @@ fn source(entry: &input::Chaincode, folder: &Folder, path: &str) -> Result<Sourc
     let (name, path) = (&entry.name, format!("{path}/{SOURCE}"));
     if entry.image.is_some() {
         let message = format!("chaincode {name} has both `source` and `image`");
-        let hint = "remove one of them; to build with another image, set `go` or `node` in `services.chaincode.images`";
+        let hint = "remove one of them; to build with another image, set `go`, `node`, `maven` or `gradle` in `services.chaincode.images`";
         return Err(refuse_with(SOURCE, &path, message, hint));
     }
     // Go chaincode may have a package.json for its tools.
@@ -134,11 +147,17 @@ fn source(entry: &input::Chaincode, folder: &Folder, path: &str) -> Result<Sourc
         Language::Go
     } else if folder.files.contains_key(NODE_MANIFEST) {
         Language::Node
+    } else if folder.files.contains_key(GRADLE_MANIFEST)
+        || folder.files.contains_key(GRADLE_KOTLIN_MANIFEST)
+    {
+        Language::Gradle
+    } else if folder.files.contains_key(MAVEN_MANIFEST) {
+        Language::Maven
     } else {
         let message = format!(
-            "chaincode {name}: the source folder has neither {GO_MANIFEST} nor {NODE_MANIFEST}"
+            "chaincode {name}: the source folder has no {GO_MANIFEST}, {NODE_MANIFEST}, {MAVEN_MANIFEST}, {GRADLE_MANIFEST} or {GRADLE_KOTLIN_MANIFEST}"
         );
-        let hint = "name a Go module, a main package in a Go module, or an npm package; for other languages, build an image";
+        let hint = "name a Go module or main package, an npm package, or a Maven or Gradle project; for other languages, build an image";
         return Err(refuse_with(SOURCE, &path, message, hint));
     };
     Ok(Source {

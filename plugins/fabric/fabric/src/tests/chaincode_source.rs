@@ -48,6 +48,9 @@ fn the_manifest_decides_the_language() {
     for (files, language) in [
         (json!({"go.mod": ""}), Language::Go),
         (json!({"package.json": "{}"}), Language::Node),
+        (json!({"pom.xml": ""}), Language::Maven),
+        (json!({"build.gradle": "", "pom.xml": ""}), Language::Gradle),
+        (json!({"build.gradle.kts": ""}), Language::Gradle),
         (json!({"go.mod": "", "package.json": "{}"}), Language::Go),
     ] {
         let source = chaincode(&json!({"source": folder(&files)})).source;
@@ -117,7 +120,7 @@ fn an_error_names_the_key_and_the_file() {
         (
             json!({"source": folder(&json!({}))}),
             "source",
-            "neither go.mod nor package.json",
+            "no go.mod, package.json, pom.xml, build.gradle or",
         ),
         (
             json!({"source": folder(&json!({"go.mod": ""})), "image": "basic:1"}),

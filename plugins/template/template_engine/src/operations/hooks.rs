@@ -14,6 +14,8 @@ use serde_json::{Value as Json, json};
 
 use super::members::{States, highest, judge, judge_all};
 use super::requests::{Client, NodeState};
+use super::secrets::Secrets;
+use super::sequence::is_set_up;
 use crate::convert::{from_json, to_text};
 use crate::stack::{self, Settings};
 use crate::variables::Scope;
@@ -33,6 +35,8 @@ pub struct Network {
     plugin: TemplatePlugin,
     settings: Settings,
     scope: Scope,
+    secrets: Secrets,
+    is_set_up: bool,
     validators: Vec<String>,
     /// The subject IDs of the nodes, by their fact `nodeId`.
     peer_ids: BTreeMap<String, String>,
@@ -59,6 +63,9 @@ impl Network {
             let seconds = seconds.ok_or("plugin.yaml: `blockTimeout` must be whole seconds")?;
             block_timeout_ms = (seconds > 0).then(|| seconds.saturating_mul(1000));
         }
+        let secrets = Secrets::read(&plugin, context, &request.operation);
+        scope.insert("secrets", secrets.variable.clone());
+        let state = context.host.state(stack::CHAIN);
         let observed = plugin.variables.nodes();
         let peer_ids = observed
             .filter(|_| request.operation == "observe")
@@ -72,6 +79,8 @@ impl Network {
             plugin,
             settings,
             scope,
+            secrets,
+            is_set_up: state.is_some_and(|state| is_set_up(&state)),
             block_timeout_ms,
         })
     }
@@ -93,6 +102,10 @@ impl Network {
                 let waits = nodes.iter().map(|node| self.follow(runner, node, 0, false));
                 first_ok(waits).await
             }
+            "setup" => self
+                .set_up(runner, &nodes)
+                .await
+                .map_err(|error| vec![error]),
             "test" => {
                 let given: test_transaction::Arguments =
                     serde_json::from_value(arguments.clone()).unwrap_or_default();
@@ -116,6 +129,7 @@ impl Network {
             runner,
             node,
             scope,
+            secrets: &self.secrets,
         }
     }
 
@@ -319,6 +333,36 @@ impl Network {
         }
     }
 
+    /// Sends the calls of `setup` to the first node that responds.
+    async fn set_up(&self, runner: &StepRunner, nodes: &[&str]) -> Result<Report, Diagnostic> {
+        if self.is_set_up {
+            return Ok(Report::from_text("the chain is already set up"));
+        }
+        let fail = |node: &str, message: &str| {
+            let name = self.name(node);
+            error("setup", "", format!("{name}: {message}")).hint(see_logs(name))
+        };
+        let mut retry = Retry::new(runner, PAUSE_MS, STALL_MS).report_every(10_000);
+        let asked = nodes.get(..COMPARED_NODES).unwrap_or(nodes);
+        let node = loop {
+            let states = self.states(runner, asked).await;
+            if let Some((node, _)) = states.iter().find(|(_, state)| state.is_ok()) {
+                break node.clone();
+            }
+            let first = states
+                .iter()
+                .find_map(|(id, state)| Some((id, state.as_ref().err()?)));
+            let (node, reason) = first.ok_or_else(|| error("setup", "", "no node runs"))?;
+            if !retry.wait(node, &format!("waiting: {reason}")).await {
+                return Err(fail(node, reason));
+            }
+        };
+        let mut client = self.client(runner, &node);
+        let done = client.set_up(&self.settings.requests.setup).await;
+        done.map_err(|message| fail(&node, &message))?;
+        Ok(Report::from_text("the chain is set up"))
+    }
+
     async fn test(&self, runner: &StepRunner, ready: &[&str], timeout_ms: u64) -> Report {
         let members = self.members(runner, self.states(runner, ready).await).await;
         let responding = members
@@ -349,12 +393,14 @@ impl Network {
         timeout_ms: u64,
     ) -> Result<Commit, Failure> {
         let requests = &self.settings.requests;
-        let (send, receipt) = (requests.send.as_ref(), requests.receipt.as_ref());
-        let (send, receipt) = send.zip(receipt).ok_or("`requests.send` is missing")?;
+        let receipt = requests
+            .receipt
+            .as_ref()
+            .ok_or("`requests.receipt` is missing")?;
         let mut retry = Retry::new(runner, PAUSE_MS / 2, timeout_ms);
         let mut client = self.client(runner, node);
         let limit = u32::try_from(timeout_ms).unwrap_or(u32::MAX);
-        let id = client.value(send, limit).await?;
+        let id = client.send_transaction(&requests.send, limit).await?;
         client.scope.insert("transaction", from_json(&id));
         let transaction = to_text(&id)?;
         loop {

@@ -1,11 +1,15 @@
 //! Sends the requests that `plugin.yaml` declares, and reads their responses.
 
+use std::collections::BTreeMap;
+
 use chain_plugin_sdk::async_operation::{StepRunner, join};
 use chain_plugin_sdk::{Act, CallContext, Http, Step};
 use minijinja::Value;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
+use super::secrets::Secrets;
+use crate::convert::to_text;
 use crate::variables::Scope;
 use crate::{Failure, TemplatePlugin};
 
@@ -18,12 +22,14 @@ pub struct Requests {
     pub height: Option<Json>,
     pub peers: Option<Json>,
     pub caught_up: Option<Json>,
-    pub send: Option<Json>,
+    pub send: Vec<Json>,
     pub receipt: Option<Json>,
+    pub setup: Vec<Json>,
 }
 
 impl Requests {
-    /// Evaluates each request for the first node, so that a mistake appears before the chain exists.
+    /// Evaluates each request for the first node, so that a mistake appears before the chain exists. A request that reads
+    /// keys or earlier results can be evaluated only when it is sent.
     pub fn check(&self, plugin: &TemplatePlugin, context: &CallContext<'_>) -> Result<(), Failure> {
         let mut scope = plugin.scope(context)?;
         let node = plugin.variables.nodes().next();
@@ -31,11 +37,18 @@ impl Requests {
         scope.extend(node.map(|(_, value)| ("subject", value.clone())));
         scope.insert("nonce", Value::from("0".repeat(16)));
         let evaluate = |declared: &Json, scope: &Scope| {
-            plugin.evaluate(declared, &Value::from_pairs(scope.clone()))
+            let mut declared = declared.clone();
+            if let Some(fields) = declared.as_object_mut() {
+                fields.retain(|_, value| !needs_running_chain(value));
+            }
+            plugin.evaluate(&declared, &Value::from_pairs(scope.clone()))
         };
-        for declared in [&self.height, &self.peers, &self.caught_up, &self.send]
+        let single = [&self.height, &self.peers, &self.caught_up];
+        for declared in single
             .into_iter()
             .flatten()
+            .chain(&self.send)
+            .chain(&self.setup)
         {
             evaluate(declared, &scope)?;
         }
@@ -46,15 +59,33 @@ impl Requests {
     }
 }
 
+/// Whether a template in `declared` reads `secrets` or `results`. The host has marked those templates.
+fn needs_running_chain(declared: &Json) -> bool {
+    match declared {
+        Json::Array(items) => items.iter().any(needs_running_chain),
+        Json::Object(entries) => entries.iter().any(|(key, value)| {
+            ["$secret", "$result"].contains(&key.as_str()) || needs_running_chain(value)
+        }),
+        _ => false,
+    }
+}
+
 /// A request after its templates are evaluated.
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Request {
     port: String,
+    /// The `path` as declared. Messages use it, because the evaluated path can contain a key.
+    label: String,
     path: Option<String>,
     /// The JSON-RPC method.
     method: Option<String>,
     params: Option<Json>,
     body: Option<Json>,
+    #[serde(default)]
+    headers: BTreeMap<String, Json>,
+    /// Text in an error response that counts as success.
+    ignore_error: Option<String>,
     pointer: Option<String>,
     equals: Option<Json>,
     /// The JSON pointer to the ID of a peer, in each entry of a list of peers.
@@ -76,18 +107,21 @@ pub struct Client<'a> {
     pub runner: &'a StepRunner,
     pub node: &'a str,
     pub scope: Scope,
+    pub secrets: &'a Secrets,
 }
 
 impl Client<'_> {
-    /// Sends a request, and returns the value at its pointer.
+    /// Sends a request, and returns the value at its pointer. A response without a result is an error only if `pointer` is set.
     pub async fn value(&self, declared: &Json, timeout_ms: u32) -> Result<Json, Failure> {
         let request = self.request(declared)?;
-        request
-            .select(&self.send(&request, timeout_ms).await?)
-            .cloned()
+        let response = self.send(&request, timeout_ms).await?;
+        match request.select(&response) {
+            Err(_) if request.pointer.is_none() || response.is_null() => Ok(Json::Null),
+            selected => selected.cloned(),
+        }
     }
 
-    /// Like [`Self::value`], for a number.
+    /// Sends a request, and returns the number at its pointer.
     pub async fn number(&self, declared: &Json) -> Result<u64, Failure> {
         let request = self.request(declared)?;
         request.number(&self.send(&request, TIMEOUT_MS).await?)
@@ -133,40 +167,54 @@ impl Client<'_> {
     }
 
     fn request(&self, declared: &Json) -> Result<Request, Failure> {
+        self.secrets.check()?;
         let variables = Value::from_pairs(self.scope.clone());
-        Request::deserialize(self.plugin.evaluate(declared, &variables)?)
-            .map_err(|error| format!("plugin.yaml: invalid request: {error}"))
+        let evaluated = self.plugin.evaluate(declared, &variables);
+        let evaluated = evaluated.map_err(|message| self.secrets.mask(&message))?;
+        self.secrets.record(declared, &evaluated);
+        Request::deserialize(evaluated).map_err(|error| {
+            self.secrets
+                .mask(&format!("plugin.yaml: invalid request: {error}"))
+        })
     }
 
-    /// Returns the body of the response. A body that is not JSON becomes a string.
+    /// Returns the body of the response. A body that is not JSON becomes a string, and an ignored error becomes null.
     async fn send(&self, request: &Request, timeout_ms: u32) -> Result<Json, Failure> {
         let (port, path, body) = request.target();
-        let json = ("content-type".to_owned(), "application/json".to_owned());
+        let mut headers = BTreeMap::new();
+        if body.is_some() {
+            headers.insert("content-type".to_owned(), "application/json".to_owned());
+        }
+        for (name, value) in &request.headers {
+            headers.insert(name.to_lowercase(), to_text(value)?);
+        }
         let http = Http {
             port: port.to_owned(),
             h2: false,
             tls: None,
             method: if body.is_some() { "POST" } else { "GET" }.to_owned(),
             path: path.to_owned(),
-            headers: body.is_some().then_some(json).into_iter().collect(),
+            headers: headers.into_iter().collect(),
             body: body.map(|body| body.to_string()).unwrap_or_default().into(),
         };
         let step = Step {
             on: self.node.to_owned(),
             says: String::new(),
-            sensitive: false,
+            sensitive: self.secrets.are_used(),
             timeout_ms,
             act: Act::Http(http),
         };
         let answer = self.runner.act(step).await.answer;
-        let response = answer.map_err(|failure| failure.message)?;
-        let body: Json = serde_json::from_slice(&response.body)
-            .unwrap_or_else(|_| String::from_utf8_lossy(&response.body).trim().into());
+        let response = answer.map_err(|failure| self.secrets.mask(&failure.message))?;
+        let text = self.secrets.mask(&String::from_utf8_lossy(&response.body));
+        let body: Json = serde_json::from_str(&text).unwrap_or_else(|_| text.trim().into());
         let rpc_error = body
             .get("error")
             .filter(|error| request.method.is_some() && !error.is_null());
         let (name, code) = (request.name(), response.code);
+        let is_ignored = (request.ignore_error.as_ref()).is_some_and(|part| text.contains(part));
         match rpc_error {
+            _ if is_ignored => Ok(Json::Null),
             Some(error) => Err(format!("{name} failed: {:.200}", error.to_string())),
             // A health endpoint may answer "not caught up" with an error status.
             None if (200..300).contains(&code) || request.equals.is_some() => Ok(body),
@@ -180,7 +228,7 @@ impl Client<'_> {
 
 impl Request {
     fn name(&self) -> &str {
-        self.method.as_deref().unwrap_or(self.target().1)
+        self.method.as_deref().unwrap_or(&self.label)
     }
 
     /// Returns the port, the path and the body.

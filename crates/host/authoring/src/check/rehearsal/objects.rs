@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::report_with_hint;
 use crate::check::{Check, CheckedPlugin};
-use chain_model::object::{display, text};
+use chain_model::object::{Object, display, list, pod_spec_pointer, text};
 use chain_render::manifest::Finished;
 use chain_render::manifest::schema::{self, Extent, SchemaError};
 use chain_render::run::{Outcome, RenderedPart};
@@ -75,8 +75,16 @@ pub fn check_parts(subject: &CheckedPlugin<'_>, outcome: &Outcome, check: &mut C
 
 /// Checks the merged objects. Missing fields can be detected only after merging.
 pub fn check_merged(seen: &SeenParts, objects: &[Finished], check: &mut Check) {
-    let mut told = BTreeSet::new();
+    let (mut told, mut ports) = (BTreeSet::new(), BTreeSet::new());
     for object in objects.iter().map(Finished::object) {
+        for (port, message) in undeclared_probe_ports(&object) {
+            let name = object.display();
+            if seen.own.contains(&name) && ports.insert((object.kind().to_owned(), port.to_owned()))
+            {
+                let hint = "declare the port in the container's `ports`, or use its number";
+                check.fault("", format!("{name}: {message}"), Some(hint));
+            }
+        }
         let errors = schema::check(&object.value, Extent::Whole).unwrap_or_default();
         // Unknown fields were already reported for the parts, unless a permission allows them.
         let is_unknown = |error: &SchemaError| matches!(error, SchemaError::Unknown { .. });
@@ -93,6 +101,41 @@ pub fn check_merged(seen: &SeenParts, objects: &[Finished], check: &mut Check) {
             }
         }
     }
+}
+
+/// Finds the port names in probes and lifecycle hooks that their container does not declare. The API server accepts them, but the
+/// probe can never succeed. Returns each name with a message.
+fn undeclared_probe_ports(object: &Object) -> Vec<(&str, String)> {
+    let pod = pod_spec_pointer(object.kind()).and_then(|pointer| object.value.pointer(pointer));
+    let containers = pod.into_iter().flat_map(|pod| {
+        let lists = ["initContainers", "containers"].map(|key| list(pod, &[key]));
+        lists.into_iter().flatten()
+    });
+    let handlers = [
+        "startupProbe",
+        "readinessProbe",
+        "livenessProbe",
+        "lifecycle/postStart",
+        "lifecycle/preStop",
+    ];
+    let mut found = Vec::new();
+    for container in containers {
+        let (name, declared) = (text(container, &["name"]), list(container, &["ports"]));
+        for handler in handlers {
+            let port = ["httpGet", "tcpSocket"].into_iter().find_map(|action| {
+                let port = container.pointer(&format!("/{handler}/{action}/port"))?;
+                port.as_str().filter(|port| port.parse::<u16>().is_err())
+            });
+            let is_declared =
+                |port: &str| declared.iter().any(|entry| text(entry, &["name"]) == port);
+            if let Some(port) = port.filter(|port| !is_declared(port)) {
+                let message =
+                    format!("{handler} of container {name} uses the undeclared port `{port}`");
+                found.push((port, message));
+            }
+        }
+    }
+    found
 }
 
 /// Returns whether the plugin has a `field:` permission for an unknown field, as it does for fields that are newer than this host.

@@ -15,7 +15,13 @@ use crate::input::Chaincode;
 /// The port that Fablo dials. Images that are built for Fablo often ignore `CHAINCODE_SERVER_ADDRESS`.
 const SERVER_PORT: u16 = 7052;
 /// Images that have a toolchain but no chaincode. Fablo runs the code from `chaincodeMountPath` in them.
-const TOOLCHAINS: [&str; 4] = ["fabric-nodeenv", "fabric-ccenv", "node", "golang"];
+const TOOLCHAINS: [&str; 5] = [
+    "fabric-nodeenv",
+    "fabric-javaenv",
+    "fabric-ccenv",
+    "node",
+    "golang",
+];
 
 /// Reads the chaincodes as entries of the chain.
 pub fn read(
@@ -31,15 +37,6 @@ pub fn read(
         else {
             return Err(notes.refuse(&entry, "`lang` is required", ""));
         };
-        if language == "java" {
-            let hint = "build an image that runs the chaincode as a server, and add it to `chaincodes` with `image`";
-            notes.ignore(
-                &entry,
-                "skipped: Java chaincode cannot be built from source",
-                hint,
-            );
-            continue;
-        }
         let mut chaincode = definition(&entry, global, channels, notes)?;
         let (directory, unused): (_, &[&str]) = if language == "ccaas" {
             let (image, place) = required(&entry, "image", notes)?;

@@ -141,7 +141,6 @@ fn each_key_without_effect_has_one_warning() {
             "/orgs/2/ca/db",
         ),
         ("[peer0, peer1]", "[peer0]", "/channels/0/orgs/0/peers"),
-        ("lang: node", "lang: java", "/chaincodes/0"),
         ("lang: node", "lang: node, init: '{}'", "/chaincodes/0/init"),
         (
             "channels:",
@@ -153,6 +152,13 @@ fn each_key_without_effect_has_one_warning() {
         assert_eq!(read.notes.len(), 1, "{new}: {:?}", read.notes);
         read.must_say(&[&format!(": {pointer}: ")]);
     }
+}
+
+#[test]
+fn java_chaincode_is_built_from_its_directory() {
+    let java = convert(&[("lang: node", "lang: java")]).unwrap();
+    assert!(java.notes.is_empty(), "{:?}", java.notes);
+    assert_eq!(java.spec, convert(&[]).unwrap().spec);
 }
 
 #[test]

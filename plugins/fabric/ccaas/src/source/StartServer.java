@@ -1,0 +1,51 @@
+import java.net.InetSocketAddress;
+import java.util.jar.JarFile;
+import java.util.jar.Manifest;
+import org.hyperledger.fabric.contract.ContractRouter;
+import org.hyperledger.fabric.metrics.Metrics;
+import org.hyperledger.fabric.shim.ChaincodeBase;
+import org.hyperledger.fabric.shim.ChaincodeServerProperties;
+import org.hyperledger.fabric.shim.NettyChaincodeServer;
+import org.hyperledger.fabric.traces.Traces;
+
+/** Serves the chaincode in a JAR at the address that peers dial. The usual main classes dial a peer, or need client certificates. */
+public final class StartServer {
+    public static void main(String[] arguments) throws Exception {
+        Class<?> main = mainClass(arguments[0]);
+        if (main == ContractRouter.class) {
+            ContractRouter router = new ContractRouter(new String[0]);
+            router.startRouterWithChaincodeServer(new NettyChaincodeServer(router, settings()));
+        } else if (ChaincodeBase.class.isAssignableFrom(main)) {
+            ChaincodeBase chaincode = (ChaincodeBase) main.getDeclaredConstructor().newInstance();
+            chaincode.processEnvironmentOptions();
+            Metrics.initialize(chaincode.getChaincodeConfig());
+            Traces.initialize(chaincode.getChaincodeConfig());
+            new NettyChaincodeServer(chaincode, settings()).start();
+        } else {
+            // The chaincode starts its own server.
+            main.getMethod("main", String[].class).invoke(null, (Object) new String[0]);
+        }
+    }
+
+    private static Class<?> mainClass(String path) throws Exception {
+        try (JarFile jar = new JarFile(path)) {
+            Manifest manifest = jar.getManifest();
+            String name = manifest == null ? null : manifest.getMainAttributes().getValue("Main-Class");
+            return name == null ? ContractRouter.class : Class.forName(name);
+        }
+    }
+
+    private static ChaincodeServerProperties settings() {
+        String address = System.getenv("CHAINCODE_SERVER_ADDRESS");
+        int port = Integer.parseInt(address.substring(address.lastIndexOf(':') + 1));
+        ChaincodeServerProperties settings = new ChaincodeServerProperties();
+        settings.setServerAddress(new InetSocketAddress(port));
+        String key = System.getenv("CHAINCODE_TLS_KEY");
+        if (key != null) {
+            settings.setTlsEnabled(true);
+            settings.setKeyFile(key);
+            settings.setKeyCertChainFile(System.getenv("CHAINCODE_TLS_CERT"));
+        }
+        return settings;
+    }
+}

@@ -1,0 +1,99 @@
+//! The chain's keys that requests use, and their removal from responses.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::CallContext;
+use minijinja::Value;
+use serde_json::Value as Json;
+
+use crate::{Failure, TemplatePlugin, keys, stack};
+
+/// Shorter words are fixed text, such as `Basic`. No generated key is shorter.
+const MIN_WORD_BYTES: usize = 8;
+
+/// The variable `secrets`, and all text that templates have derived from it.
+pub struct Secrets {
+    pub variable: Value,
+    texts: RefCell<BTreeSet<String>>,
+    /// A key that the host could not load.
+    missing: Option<String>,
+}
+
+impl Secrets {
+    /// Reads the chain's keys that the operation declares.
+    pub fn read(plugin: &TemplatePlugin, context: &CallContext<'_>, operation: &str) -> Self {
+        let operations = plugin.bundle.descriptor.operations.iter();
+        let names = operations
+            .filter(|declared| declared.name == operation)
+            .flat_map(|declared| &declared.secrets);
+        let (mut values, mut missing) = (Vec::new(), None);
+        for name in names {
+            match keys::secret(context, stack::CHAIN, name) {
+                Some(value) => values.push((name, value)),
+                None => missing = Some(name.clone()),
+            }
+        }
+        let texts = values.iter().filter_map(|(_, value)| value.as_str());
+        Self {
+            texts: RefCell::new(texts.map(str::to_owned).collect()),
+            variable: Value::from_pairs(values),
+            missing,
+        }
+    }
+
+    /// Fails if the host could not load a key. Only requests fail, so that `quorum` still lists the validators.
+    pub fn check(&self) -> Result<(), Failure> {
+        self.missing.as_ref().map_or(Ok(()), |name| {
+            Err(format!(
+                "requests need the key `{name}`, but its Secret is missing or you lack permission to read it"
+            ))
+        })
+    }
+
+    /// Records the results of the templates that read `secrets`. `evaluated` has the structure of `declared`.
+    pub fn record(&self, declared: &Json, evaluated: &Json) {
+        let is_secret = declared.get("$secret").is_some();
+        let inner = |child| if is_secret { declared } else { child };
+        match evaluated {
+            Json::String(text) if is_secret => {
+                let words = text.split_whitespace();
+                let words = words.filter(|word| word.len() >= MIN_WORD_BYTES);
+                self.texts.borrow_mut().extend(words.map(str::to_owned));
+            }
+            Json::Array(items) => {
+                for (index, item) in items.iter().enumerate() {
+                    self.record(inner(declared.get(index).unwrap_or(&Json::Null)), item);
+                }
+            }
+            Json::Object(entries) => {
+                for (key, item) in entries {
+                    self.record(inner(declared.get(key).unwrap_or(&Json::Null)), item);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether the requests use any key.
+    pub fn are_used(&self) -> bool {
+        self.variable.is_true()
+    }
+
+    /// Masks the secrets in text from a node, which may quote the request.
+    pub fn mask(&self, text: &str) -> String {
+        let texts = self.texts.borrow();
+        let secrets = texts.iter().filter(|secret| !secret.is_empty());
+        let mut secrets: Vec<&String> = secrets.collect();
+        // A derived text can contain a key.
+        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+        secrets.into_iter().fold(text.to_owned(), |text, secret| {
+            let escaped = Json::from(secret.as_str()).to_string();
+            let text = text.replace(secret, "***");
+            let inner = escaped
+                .strip_prefix('"')
+                .and_then(|rest| rest.strip_suffix('"'));
+            text.replace(inner.unwrap_or(secret), "***")
+        })
+    }
+}
