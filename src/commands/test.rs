@@ -58,7 +58,7 @@ impl Test {
         let (printer, document) = (&context.printer, document(name, namespace, &outcome));
         match self.output {
             Some(DoctorOutput::Json) => {
-                printer.document(&serde_json::to_string_pretty(&document)?)?
+                printer.document(&serde_json::to_string_pretty(&document)?)?;
             }
             Some(DoctorOutput::Yaml) => printer.data(yaml::value(&document)?.as_bytes())?,
             None => print(name, &outcome, printer)?,

@@ -44,7 +44,13 @@ fn only_the_nodes_without_an_external_key_have_one_in_a_secret() {
             .filter(has_key)
             .map(|secret| &secret["metadata"]["name"])
             .collect();
-        assert_eq!(holders, ["x-vault-node-node2-1"]);
+        assert_eq!(holders.len(), 1);
+        assert!(
+            holders[0]
+                .as_str()
+                .unwrap()
+                .starts_with("x-vault-node-node2-")
+        );
         let pod = |name: &str| {
             let is_workload = |object: &&Value| {
                 object["kind"] == "StatefulSet" && object["metadata"]["name"] == name

@@ -118,7 +118,10 @@ fn what_is_missing_cut_or_changed_is_not_installed() {
 fn a_pinned_plugin_stays_and_its_later_version_is_reported() {
     let (user, _registry, artifact) = pushed();
     let pinned = user.run(&format!("plugin push good.wasm {artifact}"));
-    user.run(&format!("plugin install {}", pinned.trim()));
+    user.run(&format!(
+        "plugin install {}",
+        pinned.split(' ').next().unwrap()
+    ));
     user.fails("plugin update", 0).assert_lacks("pinned");
     let later = format!("{}2", artifact.strip_suffix('1').unwrap());
     user.run(&format!("plugin push good.wasm {later}"));

@@ -191,10 +191,11 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
         for object in declared_objects(resolved, service) {
             add(plugin, object, false);
         }
-        let keys = seen
-            .insert(plugin.name())
-            .then(|| path_keys(plugin))
-            .unwrap_or_default();
+        let keys = if seen.insert(plugin.name()) {
+            path_keys(plugin)
+        } else {
+            Vec::new()
+        };
         for (_, key, value) in &all {
             let source = as_path(value)
                 .filter(|text| keys.contains_key(*key) && loaded.user_input(key, text).is_some());

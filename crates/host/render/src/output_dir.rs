@@ -128,7 +128,7 @@ pub fn subject_files<'a>(
     rendered: &[(String, Vec<chain_runtime::contract::File>)],
     vaults: impl Iterator<Item = &'a Vault>,
 ) -> Vec<OutputFile> {
-    let files = files_of_subjects(prepared, rendered, &Vec::from_iter(vaults)).into_iter();
+    let files = files_of_subjects(prepared, rendered, &vaults.collect::<Vec<_>>()).into_iter();
     let files = files.map(|file| {
         let (bytes, link) = match file.content {
             Content::Bytes(bytes) => (Some(bytes.into_owned()), None),

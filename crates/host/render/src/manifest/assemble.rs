@@ -507,9 +507,9 @@ impl<'a> Assembler<'a> {
                     let template = self.template(id, pod, problems);
                     set(&mut object.value, &["spec"], "template", template);
                 }
-                let finished = finisher.finish(id, object, unmounted, problems);
-                self.budget.charge(finished.template_bytes()).ok()?;
-                Some(finished)
+                let object = finisher.finish(id, object, unmounted, problems);
+                self.budget.charge(object.template_bytes()).ok()?;
+                Some(object)
             },
         );
         problems.extend(finisher.final_problems());

@@ -227,6 +227,6 @@ mod tests {
     #[test]
     fn only_the_variable_itself_names_a_key() {
         let source = "/secrets.a {{ secrets.b ~ secrets['c-d'] ~ options.secrets.e ~ my_secrets.f }} secrets.g";
-        assert_eq!(Vec::from_iter(members(source, "secrets")), ["b", "c-d"]);
+        assert_eq!(members(source, "secrets").collect::<Vec<_>>(), ["b", "c-d"]);
     }
 }
