@@ -365,6 +365,18 @@ fn on_a_shared_pvc_nothing_is_written_into_the_folder_of_another_tool() {
 }
 
 #[test]
+fn on_a_shared_pvc_files_that_cannot_be_compared_are_kept() {
+    let pod = Pod::new();
+    pod.source(
+        "seed.sh",
+        format!("cksum() {{ return 127; }}\n{CHECKING_SCRIPT}"),
+    );
+    crate::support::guests::put(&pod.volume.join("conf/config"), b"another genesis");
+    pod.refuses("use a --seed-image that has cksum");
+    assert_eq!(pod.read("conf/config"), "another genesis");
+}
+
+#[test]
 fn on_a_shared_pvc_a_folder_stays_with_the_chain_that_first_wrote_to_it() {
     let mut pod = Pod::new();
     pod.source("seed.sh", CHECKING_SCRIPT);

@@ -151,13 +151,21 @@ async fn incomplete_input_and_the_folder_of_another_chain_are_refused() {
     user.write_file("new-log", "new");
     user.write_file("new-genesis.toml", "timestamp = 1\n");
     user.write_file("log", "old");
-    for (genesis, output, log) in [
-        ("timestamp = 2", "", "old"),
-        ("timestamp=1", "seeded\n", "new"),
+    for (prelude, genesis, output, log) in [
+        ("", "timestamp = 2", "", "old"),
+        ("PATH=/missing\n", "timestamp = 2", "", "old"),
+        ("", "timestamp=1", "seeded\n", "new"),
     ] {
         user.write_file("genesis.toml", genesis);
         let mut shell = Command::new("sh");
-        shell.args(["-c", &script, "sh", root, "echo", "seeded"]);
+        shell.args([
+            "-c",
+            &format!("{prelude}{script}"),
+            "sh",
+            root,
+            "echo",
+            "seeded",
+        ]);
         let stdout = shell.current_dir(home).output().unwrap().stdout;
         assert_eq!(stdout, output.as_bytes());
         assert_eq!(std::fs::read_to_string(home.join("log")).unwrap(), log);

@@ -23,9 +23,13 @@ check_folders() (
 			fi
 			;;
 		once | start)
-			if [ -n "$root" ] && [ -e "$c" ] && [ "$(cksum <"$b")" != "$(cksum <"$c")" ]; then
-				foreign="$foreign ${c#/chain/volumes/*/}"
+			[ -n "$root" ] && [ -e "$c" ] || continue
+			if ! new=$(cksum <"$b"); then
+				echo "chain-init: nothing was written, because cksum cannot compare the files on the shared PVC;" \
+					"use a --seed-image that has cksum" >&2
+				exit 1
 			fi
+			[ "$new" = "$(cksum <"$c")" ] || foreign="$foreign ${c#/chain/volumes/*/}"
 			;;
 		esac
 	done <"$1"

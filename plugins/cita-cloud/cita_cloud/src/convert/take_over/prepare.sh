@@ -11,6 +11,12 @@ if [ -e "$folder/kms.db" ] && ! chmod u+w "$folder" "$folder/kms.db" 2>/dev/null
   exit 1
 fi
 if [ ! -e "$folder/.chain-seed" ]; then
+  # A missing program would make all files look equal.
+  for program in cksum cut grep tr; do
+    command -v "$program" >/dev/null && continue
+    echo "chain-init: nothing was written, because the image lacks $program; use another --seed-image" >&2
+    exit 1
+  done
   files 'once|start' | while read -r new old; do
     case ${old##*/} in genesis.toml | init_sys_config.toml | node_address | key_id | cert.pem | kms.db)
       [ -e "$old" ] && [ "$(settings "$new")" != "$(settings "$old")" ] || continue
