@@ -19,6 +19,7 @@ const SERVICE: Service = Service::Executor;
 
 /// The name of the adapter's container and image.
 const ADAPTER: &str = "executor-adapter";
+const ADAPTER_SCRIPT: &str = "run-adapter.sh";
 /// The name of the executor for `run.sh`. The adapter takes the name `executor`, so that the controller waits for both.
 const PROGRAM: &str = "executor-program";
 /// The executor's port behind the adapter. The executor derives its chaincode port, 7152, from this port.
@@ -107,7 +108,18 @@ fn add_adapter(builder: RenderedBuilder, at: &CallContext<'_>) -> RenderedBuilde
         "command": Run::new(SERVICE.name(), &nginx).after(PROGRAM, INNER_PORT).command(),
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
     }));
-    let builder = run::bind_script(builder, ADAPTER);
+    // The stop signal of nginx's image is SIGQUIT. The adapter has its own script, because a change to the shared one restarts all nodes.
+    let script = run::SCRIPT.replace("' HUP INT TERM\n", "' HUP INT QUIT TERM\n");
+    let builder = builder
+        .volume(ADAPTER, run::VOLUME_PATH, run::VOLUME, "")
+        .file(ADAPTER_SCRIPT, script)
+        .bind(
+            ADAPTER,
+            run::PATH,
+            at.own(ADAPTER_SCRIPT),
+            Delivery::Mounted,
+            Change::Roll,
+        );
     FILES.iter().fold(builder, |builder, (name, text)| {
         let (path, file) = (format!("/etc/adapter/{name}"), at.own(name));
         let builder = builder.file(name, *text);
@@ -152,6 +164,18 @@ mod tests {
         let ports = executor["ports"].as_array().unwrap().iter();
         let ports: Vec<&Value> = ports.map(|port| &port["containerPort"]).collect();
         assert_eq!(ports, [50002, 7052]);
+    }
+
+    #[test]
+    fn the_adapter_handles_the_stop_signal_of_its_image() {
+        let call = TestHost::call("node/node0", "executor", &json!({}), &[]);
+        let files = Executor.render(&TestHost::new().at(&call)).unwrap().files;
+        let script = files.into_iter().find(|file| file.name == ADAPTER_SCRIPT);
+        let chain_plugin_sdk::Content::Bytes(bytes) = script.unwrap().content else {
+            panic!("expected the text of the script");
+        };
+        let text = String::from_utf8(bytes).unwrap();
+        assert!(text.contains("trap 'stopping=1; end' HUP INT QUIT TERM\n"));
     }
 
     #[test]
