@@ -14,7 +14,7 @@ env:
 
 jobs:
   build:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
@@ -36,8 +36,9 @@ jobs:
   scenarios:
     name: ${{ matrix.network }}
     needs: build
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
+    # Ubuntu 26.04 keeps /tmp in memory, and does not raise the inotify limits that kind needs.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
@@ -179,6 +180,8 @@ jobs:
           git clone --depth 1 --branch v2.5.16 https://github.com/hyperledger/fabric "$RUNNER_TEMP/fabric"
           GOTOOLCHAIN=auto go -C "$RUNNER_TEMP/fabric" install ./cmd/cryptogen ./cmd/configtxgen
       - run: make test-real-cluster RUN="^$NETWORK\z"
+        # After the job's own timeout, no logs would be uploaded.
+        timeout-minutes: 90
         env:
           # The volumes of kind have no size limit.
           GOFLAGS: -skip=TestReal/./full-volume
