@@ -63,6 +63,7 @@ impl Place {
             .env("KUBECONFIG", self.path().join("none"))
             .env_remove("XDG_CACHE_HOME")
             .env_remove("XDG_CONFIG_HOME")
+            .env_remove("XDG_DATA_HOME")
             .env_remove("CHAIN_KMS_PASSWORD");
         command
     }

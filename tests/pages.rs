@@ -80,6 +80,7 @@ fn tool(folder: &Path, words: &[String]) -> Output {
         .env("KUBECONFIG", folder.join("none"))
         .env_remove("XDG_CACHE_HOME")
         .env_remove("XDG_CONFIG_HOME")
+        .env_remove("XDG_DATA_HOME")
         .stdin(Stdio::null())
         .output()
         .unwrap()

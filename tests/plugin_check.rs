@@ -184,6 +184,7 @@ fn command(words: &[&str], home: &Path) -> Command {
         .env("KUBECONFIG", home.join("none"))
         .env_remove("XDG_CACHE_HOME")
         .env_remove("XDG_CONFIG_HOME")
+        .env_remove("XDG_DATA_HOME")
         .current_dir(home);
     command
 }

@@ -14,7 +14,8 @@ fn run(home: &TempDir, line: &str) -> Vec<u8> {
         .env("KUBECONFIG", home.path().join("none"));
     command
         .env_remove("XDG_CACHE_HOME")
-        .env_remove("XDG_CONFIG_HOME");
+        .env_remove("XDG_CONFIG_HOME")
+        .env_remove("XDG_DATA_HOME");
     command.assert().success().get_output().stdout.clone()
 }
 

@@ -39,6 +39,7 @@ impl Offline {
             .env("HOME", self.0.path())
             .env_remove("XDG_CACHE_HOME")
             .env_remove("XDG_CONFIG_HOME")
+            .env_remove("XDG_DATA_HOME")
             .timeout(Duration::from_secs(30));
         let output = command.output().unwrap();
         let stderr = text(&output.stderr);

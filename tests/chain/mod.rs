@@ -78,6 +78,7 @@ impl Tool {
             .env("HOME", self.home.path())
             .env_remove("XDG_CACHE_HOME")
             .env_remove("XDG_CONFIG_HOME")
+            .env_remove("XDG_DATA_HOME")
             .timeout(std::time::Duration::from_mins(2));
         command
     }

@@ -32,7 +32,8 @@ impl Shell {
             .env("KUBECONFIG", &self.kubeconfig)
             .env("HOME", self.tool.home.path())
             .env_remove("XDG_CACHE_HOME")
-            .env_remove("XDG_CONFIG_HOME");
+            .env_remove("XDG_CONFIG_HOME")
+            .env_remove("XDG_DATA_HOME");
         let output = command.output().unwrap();
         (output.status.success(), text(&output.stdout))
     }

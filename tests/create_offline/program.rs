@@ -19,6 +19,7 @@ fn blockchain(place: &Place, line: &str) -> Output {
         .env("KUBECONFIG", place.path().join("none"))
         .env_remove("XDG_CACHE_HOME")
         .env_remove("XDG_CONFIG_HOME")
+        .env_remove("XDG_DATA_HOME")
         .output()
         .unwrap()
 }

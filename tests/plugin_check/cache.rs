@@ -113,6 +113,7 @@ fn without_space_nothing_is_left_behind() {
         .env_remove("KUBECTL_CHAIN_CACHE")
         .env_remove("XDG_CACHE_HOME")
         .env_remove("XDG_CONFIG_HOME")
+        .env_remove("XDG_DATA_HOME")
         .current_dir(user.0.path());
     let said = note(&mut command);
     said.assert_contains("File too large");

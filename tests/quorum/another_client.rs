@@ -53,6 +53,7 @@ fn another_client_is_driven_by_the_same_consensus() {
             .env("KUBECONFIG", home.path().join("none"))
             .env_remove("XDG_CACHE_HOME")
             .env_remove("XDG_CONFIG_HOME")
+            .env_remove("XDG_DATA_HOME")
             .output()
             .unwrap();
         let said = String::from_utf8_lossy(&output.stderr);

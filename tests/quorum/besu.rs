@@ -20,6 +20,7 @@ fn create(home: &Path, line: &str) -> Output {
         .env("KUBECONFIG", home.join("none"))
         .env_remove("XDG_CACHE_HOME")
         .env_remove("XDG_CONFIG_HOME")
+        .env_remove("XDG_DATA_HOME")
         .output()
         .unwrap()
 }

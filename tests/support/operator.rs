@@ -73,6 +73,7 @@ impl Operator {
             .env("RES_OPTIONS", "attempts:0")
             .env_remove("XDG_CACHE_HOME")
             .env_remove("XDG_CONFIG_HOME")
+            .env_remove("XDG_DATA_HOME")
             .timeout(std::time::Duration::from_mins(3));
         command
     }

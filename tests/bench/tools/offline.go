@@ -117,5 +117,5 @@ func (b bench) listHundredPlugins() {
 }
 
 func size(b bench) []figure {
-	return []figure{{work: "binary size", value: float64(must(os.Stat(b.program)).Size()) / 1e6, unit: "MB", unchecked: true}}
+	return []figure{{work: "binary size", value: float64(must(os.Stat(b.program)).Size()) / 1e6, unit: "MB"}}
 }

@@ -63,9 +63,6 @@ mod tests {
 
     #[test]
     fn a_node_is_ready_when_its_raft_has_a_block_committed_and_is_level_with_the_others() {
-        if Command::new("bash").args(["-c", ":"]).status().is_err() {
-            return;
-        }
         let folder = std::env::temp_dir().join(format!("ready-{}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -164,15 +164,8 @@ mod tests {
         (listener, port)
     }
 
-    fn bash_is_there() -> bool {
-        Command::new("bash").args(["-c", ":"]).status().is_ok()
-    }
-
     #[test]
     fn the_script_wakes_a_raft_while_the_log_ends_with_the_start() {
-        if !bash_is_there() {
-            return;
-        }
         // The order of the last log lines is nondeterministic.
         for (name, start) in [
             (
@@ -313,9 +306,6 @@ mod tests {
     /// If Raft is asleep when its controller configures it, Raft keeps the default interval of 6 seconds and uses it as leader.
     #[test]
     fn a_raft_that_woke_is_given_the_interval_of_its_controller() {
-        if !bash_is_there() {
-            return;
-        }
         for (name, interval) in [("three", &[3_u8][..]), ("minutes", &[0xac, 2])] {
             let ((consensus, port), (controller, controller_port)) = (listener(), listener());
             let _running = Running::start(name, "INFO commiting proposal\n", port, controller_port);
