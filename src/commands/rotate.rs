@@ -134,22 +134,18 @@ impl Rotate {
             printer.line(&format!("the chain has no copy of key `{key}` of {owner}"))?;
         } else if !self.dry_run {
             printer.line(&format!("erased the stored key `{key}` of {owner}"))?;
-            let rotate = suggest!(
-                "rotate",
-                owner,
-                "--key",
-                key,
-                "--chain",
-                chain.head.chain,
-                "--dry-run"
-            );
-            printer.warning(&compose!(
-                "older backups and etcd snapshots still contain the key{HINT}to revoke it, rotate to a key that was created in the store: {rotate}"
-            ));
             if let Some(path) = path {
+                printer
+                    .warning("older backups, etcd snapshots and Git history still contain the key");
                 printer.note(&format!(
-                    "commit and apply {} now, and replace your other copies of its key Secrets",
+                    "commit and apply folder {} now, and replace your other copies of its key Secrets",
                     path.display()
+                ));
+            } else {
+                printer.warning(&compose!(
+                    "older backups and etcd snapshots still contain the key{HINT}to revoke it, create a new key in the store, \
+                     and rotate to it; see: {}",
+                    suggest!("rotate", "--help")
                 ));
             }
         }

@@ -126,3 +126,18 @@ fn apply_changes_where_a_key_is_but_never_the_key() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn a_private_key_in_place_of_the_public_key_is_not_printed() {
+    let (place, private) = (Place::new(), "c4".repeat(32));
+    write_spec(
+        &place,
+        "evm",
+        &[json!({"publicKey": private, "keyFileName": "a"})],
+    );
+    let error = place.refused(CREATE, 1);
+    assert!(
+        error.contains("looks like a private key") && !error.contains("c4c4"),
+        "{error}"
+    );
+}

@@ -22,6 +22,7 @@ fn an_erased_key_is_in_no_secret_and_no_rollback_selects_it() {
             .assert_contains("has no external key");
         let output = world.expect("move-key 999 node1", &[0, 0]);
         output.assert_contains("older backups");
+        world.succeed("status").unwrap();
         output.assert_contains("has no copy of key `node`");
         world
             .run("rollback 1")

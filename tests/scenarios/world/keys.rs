@@ -171,6 +171,11 @@ impl World {
             quorum_loss.is_none(),
             "only {quorum_loss:?} were running"
         );
+        require!(
+            "keys",
+            self.now.head["subjects"][&id]["pending"] != true,
+            "the state does not list the new key Secret of {node}"
+        );
         self.count("moved key");
         Ok(outcomes)
     }

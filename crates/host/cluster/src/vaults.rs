@@ -17,7 +17,7 @@ use super::live::is_terminating;
 use super::object_api::ApiKind;
 use super::request::ListQuery;
 use chain_model::state::{ClusterNamespace, Head, SubjectRecord, VaultRef};
-use chain_process::suggestion::Suggestion;
+use chain_process::suggestion::{Suggestion, suggest};
 
 /// A key Secret that is missing, or differs from the record in the chain's state.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,10 +68,18 @@ impl fmt::Display for LostVault {
 
 /// Returns the hint for lost key Secrets, as it is printed after `hint:`. It has one command for each Secret.
 pub fn restore_hint(lost: &[LostVault]) -> String {
+    restore_hint_in(lost, None)
+}
+
+/// Like [`restore_hint`], for a command that shows several chains.
+pub(crate) fn restore_hint_in(lost: &[LostVault], chain: Option<&str>) -> String {
     let commands = lost.iter().map(|vault| &vault.restore);
-    let repair = lost
-        .iter()
-        .find_map(|vault| chain_model::state::head::key_repair(&vault.subject));
+    let repair = lost.iter().find_map(|vault| {
+        let current = chain_model::state::head::key_repair(&vault.subject)?;
+        Some(chain.map_or(current, |chain| {
+            suggest!("repair", vault.subject, "--chain", chain)
+        }))
+    });
     let repair = repair.map(|repair| {
         format!("if the node's pod still runs, `{repair}` recovers them; otherwise ")
     });
@@ -129,7 +137,17 @@ pub fn lost<'a>(
         let cluster = head.clusters.get(location.cluster);
         let context = cluster.map_or("", |record| record.context.as_str());
         let listed = remembered.vaults.iter();
-        for vault in listed.filter(|vault| head.erased_vault(subject, vault).is_none()) {
+        // With GitOps, a Secret is erased before the state in the cluster records that.
+        let is_erased = |vault: &VaultRef| {
+            let found = there
+                .get(&vault.name)
+                .map(|secret| annotation(secret, DIGEST));
+            head.erased_vault(subject, vault).is_some()
+                || found.is_some_and(|digest| {
+                    digest != vault.digest && digest == head.without_items(subject, vault).digest()
+                })
+        };
+        for vault in listed.filter(|vault| !is_erased(vault)) {
             if let Some(state) = vault_state(there.get(&vault.name), vault) {
                 all.push(LostVault {
                     subject: subject.clone(),

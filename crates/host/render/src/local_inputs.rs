@@ -194,7 +194,7 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
         let keys = if seen.insert(plugin.name()) {
             path_keys(plugin)
         } else {
-            Vec::new()
+            BTreeMap::new()
         };
         for (_, key, value) in &all {
             let source = as_path(value)

@@ -36,6 +36,8 @@ pub enum Feature {
     EmptyPeriod,
     /// Writes BFT proposals and round changes in an encoding that earlier releases cannot read.
     CurrentEncoding,
+    /// Runs on Java 25, which the HSM plugin needs.
+    HsmPlugin,
     /// Rejects BFT blocks from Shanghai on.
     WithdrawalsBug,
     /// Fixes [`Self::WithdrawalsBug`].
@@ -137,6 +139,7 @@ static RELEASES: &[(Version, Change)] = &[
     (v(26, 5, 0), Adds(F::StableEmptyPeriod)),
     (v(26, 5, 0), Removes("Xewp-max-get-node-data Xpeertask-system-enabled", Harmless)),
     (v(26, 6, 0), Adds(F::BothEncodings)),
+    (v(26, 6, 0), Adds(F::HsmPlugin)),
     (v(26, 7, 0), Adds(F::Osaka)),
     (v(26, 7, 0), Adds(F::PriceWithoutSampling)),
     (v(26, 7, 1), Adds(F::FreeLayeredPool)),

@@ -28,13 +28,14 @@ const SOURCE_FOLDER: &str = "/run/node-key-source";
 const SCRIPT: &str = "key.sh";
 const SCRIPT_PATH: &str = "/opt/node-key/key.sh";
 const CODE: &str = "external-key";
+const ENODE_HINT: &str = "use the digits between `enode://` and `@` of the node's URL";
 
 /// The options that both clients have.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct FileOptions {
     /// public key of a node whose private key stays outside Kubernetes, as 128 hex digits
-    #[schemars(pattern("^(0x)?(04)?[0-9a-fA-F]{128}$"))]
+    // It has no pattern, because the host's error would quote a private key that was pasted by mistake.
     public_key: Option<String>,
     /// SecretProviderClass of the Secrets Store CSI driver that provides `keyFileName`
     #[schemars(pattern("^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$"))]
@@ -178,17 +179,26 @@ impl ExternalKey {
             }
         };
         let text = file.public_key.ok_or_else(|| lacks(given, "publicKey"))?;
-        let digits = text
-            .get(text.len().saturating_sub(128)..)
-            .unwrap_or_default();
+        let digits = text.strip_prefix("0x").unwrap_or(&text);
+        let digits = digits
+            .strip_prefix("04")
+            .filter(|rest| rest.len() == 128)
+            .unwrap_or(digits);
+        if digits.len() != 128 {
+            let hint = if digits.len() == 64 {
+                "this looks like a private key; remove it from your files and your shell history"
+            } else {
+                ENODE_HINT
+            };
+            let message = format!(
+                "`publicKey` of {node} has {} characters; expected 128 hex digits",
+                digits.len()
+            );
+            return Err(refuse_with(CODE, "/publicKey", message, hint));
+        }
         let id = digits.parse().map_err(|_| {
             let message = format!("`publicKey` of {node} is not a point on the curve secp256k1");
-            refuse_with(
-                CODE,
-                "/publicKey",
-                message,
-                "use the digits between `enode://` and `@` of the node's URL",
-            )
+            refuse_with(CODE, "/publicKey", message, ENODE_HINT)
         })?;
         Ok(Some(Self { id, source }))
     }

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use chain_plugin_sdk::descriptor::Port;
-use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, Rendered, RenderedBuilder};
+use chain_plugin_sdk::{
+    CallContext, Change, Delivery, Diagnostics, Rendered, RenderedBuilder, warning,
+};
+use quorum_formats::besu_releases::Feature;
 use quorum_formats::node_list::NodeList;
 use quorum_service::bootnodes;
 use quorum_service::external_key::{self, ExternalKey};
@@ -193,6 +196,17 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         arguments = arguments::with_external_key(&arguments, key);
     }
     let mut warnings = check::notes(&options, version.as_ref(), &arguments);
+    let has_token =
+        external.is_some() && arguments.iter().any(|word| word == "--security-module=hsm");
+    if has_token && !Feature::HsmPlugin.is_in(version.as_ref()) {
+        let first = Feature::HsmPlugin.first_release();
+        let message =
+            format!("the HSM plugin needs Java 25, which Besu's images have since {first}");
+        warnings.push(
+            warning("external-key", "/keyLabel", message)
+                .hint("upgrade Besu before you move a key into a token"),
+        );
+    }
     warnings.extend(schedule::withdrawals_bug(at, version.as_ref())?);
     let pod = warnings
         .into_iter()

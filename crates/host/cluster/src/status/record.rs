@@ -93,7 +93,7 @@ impl RecordedChain<'_> {
                 at(location.cluster, location.namespace)?.secrets()
             };
             for vault in vaults::lost(head, secrets) {
-                let hint = vaults::restore_hint(std::slice::from_ref(&vault));
+                let hint = vaults::restore_hint_in(std::slice::from_ref(&vault), Some(&head.chain));
                 chain
                     .faults
                     .push(Code::KeysMissing.error(vault.to_string(), hint));

@@ -54,10 +54,12 @@ pub struct Erasure<'a> {
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum EraseError {
     #[error(
-        "{0} has no external key, so the stored key is its only one{HINT}move the key first; see docs/guides/external-keys.md"
+        "{0} has no external key, so the stored key is its only one{HINT}move the key first, with GitOps in both the folder and the cluster; see docs/guides/external-keys.md"
     )]
     NotExternal(String),
-    #[error("{0} does not have the state of this chain")]
+    #[error(
+        "folder {0} does not have the state of this chain{HINT}set --output-dir to the folder from which the chain is applied"
+    )]
     OtherFolder(String),
     #[error("the chain's state comes from Git{HINT}add --output-dir with the chain's folder")]
     NeedsFolder,
@@ -212,7 +214,12 @@ impl<S: Store> Eraser<'_, S> {
     async fn read(&self) -> Result<Contents> {
         let (id, key) = (&self.node.id, &self.key);
         let head = self.store.load_head().await?.map(|stored| stored.head);
-        let other = || EraseError::OtherFolder("the folder".to_owned());
+        let path = self
+            .request
+            .folder
+            .as_ref()
+            .map(|folder| folder.path.display().to_string());
+        let other = || EraseError::OtherFolder(path.unwrap_or_default());
         let head = head
             .filter(|head| head.uid == self.chain.head.uid)
             .ok_or_else(other)?;
@@ -315,7 +322,7 @@ impl<S: Store> Eraser<'_, S> {
             self.request
                 .folder
                 .as_ref()
-                .map(|folder| format!("erases the key from {}", folder.path.display())),
+                .map(|folder| format!("erases the key from folder {}", folder.path.display())),
         );
         let pods = self.mounting_pods(contents).await?.into_iter();
         effects.extend(pods.map(|(pod, _)| {
@@ -389,7 +396,7 @@ impl<S: Store> Eraser<'_, S> {
         };
         let hint = match &self.request.folder {
             Some(folder) => format!(
-                "commit and apply {}; after the pod has restarted, run this command again",
+                "commit and apply folder {}; after the pod has restarted, run this command again",
                 folder.path.display()
             ),
             None => format!(

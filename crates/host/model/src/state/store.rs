@@ -448,6 +448,17 @@ pub fn check_vault(
         return Err(differs(format!("it belongs to {:?}", vault.subject)));
     }
     let digest = vault.digest();
+    if digest != listed.digest && vault.items.is_empty() {
+        return Err(StoreError::VaultUnreadable {
+            subject: subject.to_owned(),
+            name: listed.name.clone(),
+            place: place.to_owned(),
+            source: "its key was erased, but the chain's state does not record that yet".into(),
+            hint: Some(
+                "commit and apply the folder that `rotate --erase-copy` has changed".to_owned(),
+            ),
+        });
+    }
     if digest != listed.digest {
         return Err(differs(format!(
             "its digest is {digest}, expected {}",

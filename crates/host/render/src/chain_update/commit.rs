@@ -38,6 +38,7 @@ impl Prepared {
         !same
             || self.changed
             || !self.outcome.vaults.is_empty()
+            || self.head.subjects.values().any(|record| record.pending)
             || self.head.phase == Phase::Forming
     }
 

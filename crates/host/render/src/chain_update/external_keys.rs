@@ -54,7 +54,7 @@ pub(super) fn check(
                     subject.name
                 ),
                 hint: format!(
-                    "keep the options that name the node's key; to see them, run: {}",
+                    "use `apply -f` with a file that keeps the options of the node's key; to see them, run: {}",
                     suggest!("get", head.chain, "-o", "yaml")
                 ),
             });
