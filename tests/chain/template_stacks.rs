@@ -12,7 +12,24 @@ use crate::fabric::front;
 use crate::scenarios::servers::Server;
 use crate::support::operator::Operator;
 
-const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/cometbft");
+const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins");
+
+/// Installs a sample, with texts in its files replaced.
+fn install(user: &Operator, name: &str, changes: &[(&str, &str)]) {
+    let mut files = BTreeMap::new();
+    guests::collect(
+        format!("{SAMPLES}/{name}").as_ref(),
+        "".as_ref(),
+        &mut files,
+    );
+    for (path, text) in files {
+        let text = changes
+            .iter()
+            .fold(text, |text, (old, new)| text.replace(old, new));
+        guests::put(&user.home.path().join(name).join(path), text.as_bytes());
+    }
+    user.run(&format!("plugin install ./{name} -y"));
+}
 
 #[derive(Default)]
 struct Network {
@@ -70,16 +87,7 @@ async fn the_declared_requests_feed_every_check() {
     }
     let routing = route(&user, servers, 26657);
     // A halt is reported after this time.
-    let plugin = user.home.path().join("cometbft");
-    let mut files = BTreeMap::new();
-    guests::collect(SAMPLE.as_ref(), "".as_ref(), &mut files);
-    for (name, text) in files {
-        guests::put(
-            &plugin.join(name),
-            text.replace("blockTime + 20", "blockTime + 1").as_bytes(),
-        );
-    }
-    user.run("plugin install ./cometbft -y");
+    install(&user, "cometbft", &[("blockTime + 20", "blockTime + 1")]);
     user.run("create demo --stack cometbft --wait");
     let status = user.run("status demo --probe");
     status.assert_contains("HEIGHT   PEERS   SYNCED");
@@ -144,7 +152,8 @@ impl Ledger {
         self.credentials.insert(authorization.to_owned());
         let method = call["method"].as_str().unwrap();
         if method == self.failing {
-            return json!({"error": format!("{authorization} {}", call["params"])});
+            let params = call["params"].to_string().replace("key(", "");
+            return json!({"error": format!("{authorization} {params}")});
         }
         let result = match method {
             "getblockcount" => json!(self.height),
@@ -196,7 +205,12 @@ async fn requests_authenticate_and_never_show_their_keys() {
         servers.push(server.await);
     }
     let routing = route(&user, servers, 19443);
-    user.run(&format!("plugin install {SAMPLE}/../litecoin -y"));
+    // The nodes quote only the key of this parameter.
+    let wrapped = [
+        ("{{ (payload ~ (payload", "key({{ (payload ~ (payload"),
+        ("b58encode }}", "b58encode }})"),
+    ];
+    install(&user, "litecoin", &wrapped);
     let mut shown = user.fails("create demo --stack litecoin --wait -v=9");
     shown.assert_contains("generatetoaddress failed: \"Basic ***");
     ledger.lock().unwrap().failing = "";
@@ -230,7 +244,10 @@ async fn requests_authenticate_and_never_show_their_keys() {
         variable("RPC_PASSWORD"),
         variable("MINER_KEY"),
         &basic,
-        &ledger.imported,
+        ledger
+            .imported
+            .trim_start_matches("key(")
+            .trim_end_matches(')'),
     ] {
         shown.assert_lacks(secret);
     }

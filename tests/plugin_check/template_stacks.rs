@@ -308,6 +308,11 @@ fn mistakes_in_authenticated_requests_are_reported() {
             "with `kinds: [chain]`",
         ),
         (
+            "- results.height",
+            "- results.hieght",
+            "`results.hieght` must be the `name` of an earlier call",
+        ),
+        (
             "ignoreError:",
             "ignoreErorr:",
             "did you mean `ignoreError`?",

@@ -272,6 +272,11 @@ fn describe(error: Error) -> Failure {
                 "{detail}; remove this Helm filter, because values need no quoting or indenting"
             )
         }
+        (kind @ ErrorKind::UndefinedError, Some(detail)) if detail.contains("`secrets` is") => {
+            format!(
+                "{kind}: {detail}; only secrets/ and `requests` have it, and `connect` has `credentials`"
+            )
+        }
         (kind, Some(detail)) => format!("{kind}: {detail}"),
         (kind, None) => kind.to_string(),
     };

@@ -76,7 +76,12 @@ impl Requests {
             return Ok((settings, used));
         };
         let headers = section.get("headers").filter(|_| !self.headers.is_empty());
-        let headers = headers.map(|node| extract_templates(node, templates));
+        let mut headers = headers.map(|node| extract_templates(node, templates));
+        if let Some(headers) = &mut headers {
+            let read = used.0.entry("headers".to_owned()).or_default();
+            let marked = mark(headers, templates, (keys, &[]), read);
+            marked.map_err(|message| error_at(root, "requests", "headers", &message))?;
+        }
         let entries = section.entries().iter();
         for entry in entries.filter(|entry| entry.key != "headers" && !entry.value.is_null()) {
             let name = entry.key.as_str();
@@ -88,18 +93,27 @@ impl Requests {
                 }
                 _ => vec![&*entry.value],
             };
-            let mut calls = Vec::new();
+            // `receipt` can read the results of `send`.
+            let sent = self
+                .send
+                .iter()
+                .filter_map(Value::as_array)
+                .flatten()
+                .filter(|_| name == "receipt");
+            let sent = sent.filter_map(|call| Some(call.get("name")?.as_str()?.to_owned()));
+            let (mut calls, mut results) = (Vec::new(), sent.collect::<Vec<_>>());
             for node in nodes {
                 let request: Request = node
                     .read()
                     .map_err(|error| invalid(&error, &format!("requests.{name}: ")))?;
                 let port = self.check(name, &request, stack).map_err(fail)?;
                 let mut call = extract_templates(node, templates);
+                let read = used.0.entry(name.to_owned()).or_default();
+                mark(&mut call, templates, (keys, &results), read).map_err(fail)?;
+                results.extend(request.name);
                 if let Some(headers) = &headers {
                     set(&mut call, &[], "headers", headers.clone());
                 }
-                let read = used.0.entry(name.to_owned()).or_default();
-                mark(&mut call, templates, keys, read).map_err(fail)?;
                 set(&mut call, &[], "port", json!(port));
                 set(
                     &mut call,
@@ -167,11 +181,12 @@ impl Requests {
     }
 }
 
-/// Marks the templates that read `secrets` or `results`, and adds the names of their keys to `read`.
+/// Marks the templates that read `secrets` or `results`, and adds the names of their keys to `read`. Fails unless the
+/// names are among the declared keys and the earlier results.
 fn mark(
     value: &mut Value,
     templates: &Templates,
-    keys: &BTreeMap<String, Key>,
+    (keys, results): (&BTreeMap<String, Key>, &[String]),
     read: &mut BTreeSet<String>,
 ) -> Result<(), String> {
     let name = value.get("$template").and_then(Value::as_str);
@@ -182,9 +197,14 @@ fn mark(
             _ => Vec::new(),
         };
         let mut children = children.into_iter();
-        return children.try_for_each(|child| mark(child, templates, keys, read));
+        return children.try_for_each(|child| mark(child, templates, (keys, results), read));
     };
-    if members(source, "results").next().is_some() {
+    for name in members(source, "results") {
+        if results.iter().all(|earlier| earlier != name) {
+            return Err(format!(
+                "`results.{name:.80}` must be the `name` of an earlier call"
+            ));
+        }
         set(value, &[], "$result", json!(true));
     }
     for name in members(source, "secrets") {

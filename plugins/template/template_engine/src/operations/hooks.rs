@@ -222,7 +222,9 @@ impl Network {
         });
         let before: BTreeMap<String, u64> = responding.collect();
         if before.is_empty() {
-            let message = "no node responds, so block production was not checked";
+            let reason = self.secrets.check().err();
+            let reason = reason.as_deref().unwrap_or("no node responds");
+            let message = format!("{reason}, so block production was not checked");
             return Report {
                 notes: vec![warning("health", "", message)],
                 ..Report::from_table(&health::Answer::default())

@@ -218,6 +218,9 @@ impl Client<'_> {
             Some(error) => Err(format!("{name} failed: {:.200}", error.to_string())),
             // A health endpoint may answer "not caught up" with an error status.
             None if (200..300).contains(&code) || request.equals.is_some() => Ok(body),
+            None if code == 401 => Err(format!(
+                "{name} returned HTTP 401; check `requests.headers` in plugin.yaml"
+            )),
             None => Err(format!(
                 "{name} returned HTTP {code}: {:.200}",
                 body.to_string()

@@ -11,6 +11,8 @@ use crate::{Failure, TemplatePlugin, keys, stack};
 
 /// Shorter words are fixed text, such as `Basic`. No generated key is shorter.
 const MIN_WORD_BYTES: usize = 8;
+/// Shorter parts of a word are names, such as `sortedmulti`.
+const MIN_PART_BYTES: usize = 16;
 
 /// The variable `secrets`, and all text that templates have derived from it.
 pub struct Secrets {
@@ -59,6 +61,9 @@ impl Secrets {
             Json::String(text) if is_secret => {
                 let words = text.split_whitespace();
                 let words = words.filter(|word| word.len() >= MIN_WORD_BYTES);
+                // A node may quote only the key of a parameter such as `wpkh(KEY)`.
+                let parts = text.split(|character: char| !character.is_alphanumeric());
+                let words = words.chain(parts.filter(|part| part.len() >= MIN_PART_BYTES));
                 self.texts.borrow_mut().extend(words.map(str::to_owned));
             }
             Json::Array(items) => {
