@@ -105,7 +105,7 @@ pub struct PathKey {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub read: Vec<String>,
     /// Patterns in the syntax of `.gitignore` for files to leave out. The host applies `.*` and `node_modules` before them, and
-    /// the folder's `.chainignore` after them. `PATTERN if FILE` applies only to a folder that has that file.
+    /// the folder's `.chainignore` after them. `PATTERN if FILE` applies only beside that file.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ignore: Vec<String>,
 }

@@ -40,10 +40,13 @@ struct Rule {
     only_directories: bool,
     /// The pattern applies to the path from the root, not to the last name in it.
     anchored: bool,
+    /// The rule applies only to entries of a folder that has this file.
+    beside: Option<String>,
 }
 
 /// The defaults, the plugin's patterns and the user's patterns. The last matching one decides.
 pub(super) struct IgnoreRules {
+    root: Dir,
     rules: Vec<Rule>,
     /// The paths outside of which everything is ignored, with `/` after each name.
     parts: Vec<String>,
@@ -66,16 +69,18 @@ impl IgnoreRules {
             let error = std::io::Error::other("the file is not valid UTF-8");
             return Err(PackError::reading(IGNORE_FILE)(error));
         };
-        let lines = DEFAULTS.into_iter();
-        let lines = lines.chain(of_plugin.iter().filter_map(
-            |line| match line.split_once(" if ") {
-                Some((pattern, file)) => root.is_file(file).then_some(pattern),
-                None => Some(line.as_str()),
-            },
-        ));
-        let lines = lines.chain(text.lines()).map(str::trim);
-        let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
-        let rules = lines.map(|line| {
+        let of_plugin = of_plugin.iter().map(|line| match line.split_once(" if ") {
+            Some((line, file)) => (line, Some(file)),
+            None => (line.as_str(), None),
+        });
+        let lines = DEFAULTS
+            .into_iter()
+            .map(|line| (line, None))
+            .chain(of_plugin);
+        let lines = lines.chain(text.lines().map(|line| (line, None)));
+        let lines = lines.map(|(line, beside)| (line.trim(), beside));
+        let lines = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#'));
+        let rules = lines.map(|(line, beside)| {
             let body = line.strip_prefix('!').unwrap_or(line).trim_end_matches('/');
             Ok(Rule {
                 base: String::new(),
@@ -83,9 +88,11 @@ impl IgnoreRules {
                 includes: line.starts_with('!'),
                 only_directories: line.ends_with('/'),
                 anchored: body.contains('/'),
+                beside: beside.map(str::to_owned),
             })
         });
         Ok(Self {
+            root: root.try_clone()?,
             rules: rules.collect::<Result<_, PackError>>()?,
             parts: vec![String::new()],
         })
@@ -108,7 +115,11 @@ impl IgnoreRules {
                 ..rule
             }));
         }
-        Ok(Self { rules, parts })
+        Ok(Self {
+            root: root.try_clone()?,
+            rules,
+            parts,
+        })
     }
 
     /// Whether a line with `!` has exactly this path.
@@ -132,6 +143,10 @@ impl IgnoreRules {
             (is_directory || !rule.only_directories)
                 && path.strip_prefix(&rule.base).is_some_and(|path| {
                     matches(&rule.pattern, if rule.anchored { path } else { name })
+                })
+                && rule.beside.as_ref().is_none_or(|file| {
+                    self.root
+                        .is_file(std::path::Path::new(path).with_file_name(file))
                 })
         });
         decisive.is_some_and(|rule| !rule.includes)

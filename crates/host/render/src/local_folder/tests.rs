@@ -188,16 +188,19 @@ fn patterns_match_files_behind_links_to_directories() {
 }
 
 #[test]
-fn a_conditional_pattern_needs_its_file() {
-    let declared = PathKey::folder("source").ignore(&["/target/ if pom.xml", "!/.mvn if pom.xml"]);
-    let files = [
-        ("target/a.jar", ""),
-        (".mvn/jvm.config", ""),
-        ("pom.xml", ""),
+fn a_conditional_pattern_applies_only_beside_its_file() {
+    let declared = PathKey::folder("source").ignore(&["target/ if pom.xml", "!.mvn if pom.xml"]);
+    let kept = [
+        ".mvn/jvm.config",
+        "app/pom.xml",
+        "pom.xml",
+        "src/target/A.java",
     ];
-    assert_eq!(
-        listing(&folder(&files), &declared),
-        [".mvn/jvm.config", "pom.xml"]
-    );
-    assert_eq!(listing(&folder(&files[..2]), &declared), ["target/a.jar"]);
+    let omitted = ["app/target/a.jar", "src/.mvn/a", "target/a.jar"];
+    let files: Vec<_> = kept
+        .iter()
+        .chain(&omitted)
+        .map(|name| (*name, ""))
+        .collect();
+    assert_eq!(listing(&folder(&files), &declared), kept);
 }

@@ -1,3 +1,6 @@
+import io.github.classgraph.ClassGraph;
+import io.github.classgraph.ClassInfoList;
+import io.github.classgraph.ScanResult;
 import java.net.InetSocketAddress;
 import java.util.jar.JarFile;
 import java.util.jar.Manifest;
@@ -31,7 +34,25 @@ public final class StartServer {
         try (JarFile jar = new JarFile(path)) {
             Manifest manifest = jar.getManifest();
             String name = manifest == null ? null : manifest.getMainAttributes().getValue("Main-Class");
-            return name == null ? ContractRouter.class : Class.forName(name);
+            return name == null ? findMainClass() : Class.forName(name);
+        }
+    }
+
+    /** Returns the contract router if the chaincode has a contract, or else its only subclass of ChaincodeBase. */
+    private static Class<?> findMainClass() throws Exception {
+        ClassGraph graph = new ClassGraph().enableClassInfo().enableAnnotationInfo();
+        try (ScanResult classes = graph.scan()) {
+            ClassInfoList contracts = classes.getClassesWithAnnotation("org.hyperledger.fabric.contract.annotation.Contract");
+            if (!contracts.filter(found -> !found.getName().startsWith("org.hyperledger.fabric.contract.")).isEmpty()) {
+                return ContractRouter.class;
+            }
+            ClassInfoList chaincodes = classes.getSubclasses(ChaincodeBase.class.getName())
+                    .filter(found -> !found.isAbstract() && !found.getName().equals(ContractRouter.class.getName()));
+            if (chaincodes.size() != 1) {
+                System.err.println("found no @Contract and " + chaincodes.size() + " subclasses of ChaincodeBase; set the JAR's Main-Class");
+                System.exit(1);
+            }
+            return Class.forName(chaincodes.get(0).getName());
         }
     }
 

@@ -1,8 +1,10 @@
 # shellcheck shell=sh
 # Builds a Gradle or Maven project into ../lib/chaincode.jar, beside the dependencies that the JAR does not contain.
 lib=${PWD%/*}/lib
-rm -rf "$lib"
-mkdir "$lib"
+# Each module gets a folder with its JAR and its dependencies.
+export CHAIN_MODULES="$HOME/modules"
+rm -rf "$lib" "$CHAIN_MODULES"
+mkdir "$CHAIN_MODULES"
 # Java takes the home folder from /etc/passwd, which may lack the pod's user.
 export GRADLE_USER_HOME="$HOME/.gradle" MAVEN_USER_HOME="$HOME/.m2"
 export GRADLE_OPTS="-Duser.home=$HOME ${GRADLE_OPTS:-}" MAVEN_OPTS="-Duser.home=$HOME ${MAVEN_OPTS:-}"
@@ -22,43 +24,68 @@ choose_tool() {
 }
 
 has_shim() {
-	jar tf "$1" | grep -q '^org/hyperledger/fabric/shim/Chaincode\.class'
+	for archive in "$1"/fabric-chaincode-shim*.jar "$1/chaincode.jar"; do
+		jar tf "$archive" 2>/dev/null | grep -q '^org/hyperledger/fabric/shim/Chaincode\.class' && return
+	done
+	return 1
 }
 
-if [ -f build.gradle ] || [ -f build.gradle.kts ]; then
+# Copies the result of each Maven module.
+collect() {
+	find . -name pom.xml ! -path '*/target/*' | while IFS= read -r pom; do
+		target=${pom%/*}/target
+		# A shaded JAR is larger than the other JARs of the build.
+		# shellcheck disable=SC2012 # BusyBox has no `find -printf`
+		built=$(ls -S "$target"/*.jar 2>/dev/null | sed '/-sources\.jar$/d; /-javadoc\.jar$/d' | head -n 1)
+		[ -n "$built" ] || continue
+		module=$CHAIN_MODULES/$(printf %s "$pom" | tr ./ __)
+		mkdir -p "$module"
+		cp "$built" "$module/chaincode.jar"
+		has_shim "$module" || [ ! -d "$target/dependency" ] || cp "$target"/dependency/*.jar "$module" 2>/dev/null || :
+	done
+}
+
+# Prints the largest module with the shim. A module is larger than those that it depends on.
+choose_module() {
+	for module in "$CHAIN_MODULES"/*; do
+		! has_shim "$module" || echo "$(cat "$module"/*.jar | wc -c) $module"
+	done | sort -n | tail -n 1 | cut -d ' ' -f 2-
+}
+
+if [ -f build.gradle ] || [ -f build.gradle.kts ] || [ -f settings.gradle ] || [ -f settings.gradle.kts ]; then
 	choose_tool gradlew gradle
 	cat >"$HOME/libraries.gradle" <<-'END'
-		rootProject {
+		allprojects {
 		    afterEvaluate { project ->
+		        if (!project.plugins.hasPlugin('java')) return
 		        def shaded = project.tasks.findByName('shadowJar')
 		        project.tasks.register('copyChaincode', Copy) {
-		            into new File(project.rootDir.parentFile, 'lib')
-		            duplicatesStrategy = DuplicatesStrategy.FAIL
+		            into new File(System.getenv('CHAIN_MODULES'), project.path.replace(':', '_'))
 		            from(shaded ?: project.tasks.getByName('jar')) { rename '.+', 'chaincode.jar' }
 		            if (!shaded) { from project.configurations.runtimeClasspath }
 		        }
 		    }
 		}
 	END
-	"$tool" --no-daemon --quiet --warning-mode none --init-script "$HOME/libraries.gradle" :copyChaincode
+	"$tool" --no-daemon --quiet --warning-mode none --init-script "$HOME/libraries.gradle" copyChaincode
 else
 	choose_tool mvnw mvn
-	maven() { "$tool" --batch-mode --quiet -Dmaven.test.skip=true "$@"; }
-	maven package
-	# A shaded JAR is larger than the other JARs of the build.
-	# shellcheck disable=SC2012 # BusyBox has no `find -printf`
-	built=$(ls -S target/*.jar 2>/dev/null | sed '/-sources\.jar$/d; /-javadoc\.jar$/d' | head -n 1)
-	if [ -z "$built" ]; then
-		echo "Maven built no JAR in target/; set the source to the module that contains the chaincode"
-		exit 1
+	package() { "$tool" --batch-mode --quiet -Dmaven.test.skip=true package "$@"; }
+	package
+	collect
+	if [ -z "$(choose_module)" ]; then
+		package org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies -DincludeScope=runtime
+		collect
 	fi
-	cp "$built" "$lib/chaincode.jar"
-	has_shim "$built" ||
-		maven org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies -DincludeScope=runtime "-DoutputDirectory=$lib"
 fi
 
-if ! javac -nowarn -proc:none -cp "$lib/*" -d ../launcher "${0%/*}/StartServer.java" >"$HOME/javac.log" 2>&1; then
-	echo "the chaincode must depend on fabric-chaincode-shim, in a version that can run as a server, such as 2.5"
-	cat "$HOME/javac.log"
+module=$(choose_module)
+if [ -z "$module" ]; then
+	echo "the chaincode must depend on fabric-chaincode-shim at run time; the scopes provided and compileOnly are not enough"
+	exit 1
+fi
+mv "$module" "$lib"
+if ! javac -nowarn -proc:none -Xmaxerrs 1 -cp "$lib/*" -d ../launcher "${0%/*}/StartServer.java"; then
+	echo "the chaincode needs a version of fabric-chaincode-shim that can run as a server, such as 2.5"
 	exit 1
 fi

@@ -19,8 +19,12 @@ const COLLECTIONS_FILE: &str = "collectionsFile";
 const GO_MANIFEST: &str = "go.mod";
 const NODE_MANIFEST: &str = "package.json";
 const MAVEN_MANIFEST: &str = "pom.xml";
-const GRADLE_MANIFEST: &str = "build.gradle";
-const GRADLE_KOTLIN_MANIFEST: &str = "build.gradle.kts";
+const GRADLE_MANIFESTS: [&str; 4] = [
+    "build.gradle",
+    "build.gradle.kts",
+    "settings.gradle",
+    "settings.gradle.kts",
+];
 const COLLECTIONS_CONFIG: &str = "collections_config.json";
 
 /// The keys of an entry whose values are local paths.
@@ -31,18 +35,17 @@ pub fn paths() -> KindPaths {
                 GO_MANIFEST,
                 NODE_MANIFEST,
                 MAVEN_MANIFEST,
-                GRADLE_MANIFEST,
-                GRADLE_KOTLIN_MANIFEST,
                 COLLECTIONS_CONFIG,
                 "META-INF/statedb/**",
             ])
+            .read(&GRADLE_MANIFESTS)
             .ignore(&[
                 "npm-cache/_logs",
                 "npm-cache/_update-notifier-last-checked",
-                "!/.mvn if pom.xml",
-                "/target/ if pom.xml",
-                "/build/ if build.gradle",
-                "/build/ if build.gradle.kts",
+                "!.mvn if pom.xml",
+                "target/ if pom.xml",
+                "build/ if build.gradle",
+                "build/ if build.gradle.kts",
             ]),
         PathKey::folder(META_INF).read(&["statedb/**"]),
         PathKey::file(COLLECTIONS_FILE),
@@ -147,15 +150,16 @@ fn source(entry: &input::Chaincode, folder: &Folder, path: &str) -> Result<Sourc
         Language::Go
     } else if folder.files.contains_key(NODE_MANIFEST) {
         Language::Node
-    } else if folder.files.contains_key(GRADLE_MANIFEST)
-        || folder.files.contains_key(GRADLE_KOTLIN_MANIFEST)
+    } else if GRADLE_MANIFESTS
+        .iter()
+        .any(|name| folder.files.contains_key(*name))
     {
         Language::Gradle
     } else if folder.files.contains_key(MAVEN_MANIFEST) {
         Language::Maven
     } else {
         let message = format!(
-            "chaincode {name}: the source folder has no {GO_MANIFEST}, {NODE_MANIFEST}, {MAVEN_MANIFEST}, {GRADLE_MANIFEST} or {GRADLE_KOTLIN_MANIFEST}"
+            "chaincode {name}: the source folder has no {GO_MANIFEST}, {NODE_MANIFEST}, {MAVEN_MANIFEST}, build.gradle or build.gradle.kts"
         );
         let hint = "name a Go module or main package, an npm package, or a Maven or Gradle project; for other languages, build an image";
         return Err(refuse_with(SOURCE, &path, message, hint));
