@@ -142,6 +142,9 @@ def connect(program: str, chain: list[str], folder: Path) -> None:
 def main() -> None:
     folder = Path(tempfile.mkdtemp(prefix="kubectl-chain-", dir=os.environ["RUNNER_TEMP"]))
     name, file, flags = read_input("NAME"), read_input("FILE"), split("flags", read_input("FLAGS"))
+    given = {word.partition("=")[0] for word in flags}
+    if given & {"-n", "--namespace", "--context", "--kubeconfig"}:
+        raise ActionError("`flags` cannot select the namespace or the cluster; use the input `namespace` and the current context")
     if name.startswith("-"):
         raise ActionError(f"invalid name {name!r}: put flags into the input `flags`")
     program = install(folder)
@@ -150,7 +153,8 @@ def main() -> None:
             run([program, "plugin", "install", *split("plugins", line)])
     if file or flags:
         chain = [*([name] if name else []), *flag("namespace")]
-        run([program, "create", *chain, *([f"--filename={file}"] if file else []), *flags, "--wait", *flag("timeout")])
+        waiting = [word for word in ["--wait", *flag("timeout")] if word.partition("=")[0] not in given]
+        run([program, "create", *chain, *([f"--filename={file}"] if file else []), *flags, *waiting])
         connect(program, chain, folder)
 
 

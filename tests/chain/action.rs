@@ -128,7 +128,7 @@ async fn the_action_creates_a_chain_and_exports_its_masked_settings() {
         .write_file(file, "metadata: {name: demo}\nspec: {stack: anvil}\n");
     let (is_ok, log) = job.run(&[
         ("FILE", file),
-        ("FLAGS", "--storage-size\n'2Gi'"),
+        ("FLAGS", "--wait --storage-size\n'2Gi'"),
         ("PLUGINS", "'./my stack' -y\n"),
     ]);
     assert!(is_ok, "{log}");
