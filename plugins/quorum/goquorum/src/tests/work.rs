@@ -153,7 +153,11 @@ impl Chain {
         let address = || params[0].as_str().unwrap().to_lowercase();
         match method {
             "istanbul_getValidators" => json!(self.validators),
-            "txpool_status" | "admin_peers" | "istanbul_getSignersFromBlock" => Value::Null,
+            "txpool_status"
+            | "web3_clientVersion"
+            | "admin_nodeInfo"
+            | "admin_peers"
+            | "istanbul_getSignersFromBlock" => Value::Null,
             "istanbul_candidates" => json!(self.pending.get(on).cloned().unwrap_or_default()),
             "istanbul_propose" => {
                 *self.cast.entry(on.to_owned()).or_default() += 1;

@@ -88,10 +88,6 @@ fn an_identity_never_runs_twice_and_nothing_foreign_is_referred_to() {
             json!({"volumes": [{"name": "x", "persistentVolumeClaim": {"claimName": "other-data"}}]}),
             "PersistentVolumeClaim other-data",
         ),
-        (
-            json!({"serviceAccountName": "admin"}),
-            "ServiceAccount admin",
-        ),
     ] {
         let messages = spec(body);
         assert!(
@@ -101,6 +97,14 @@ fn an_identity_never_runs_twice_and_nothing_foreign_is_referred_to() {
             "{messages:?}"
         );
     }
+    // A secret store may trust an existing account, but that account's token needs a permission.
+    assert!(spec(json!({"serviceAccountName": "admin"})).is_empty());
+    let messages =
+        spec(json!({"serviceAccountName": "admin", "automountServiceAccountToken": true}));
+    assert!(
+        messages.concat().contains("requires the permission token"),
+        "{messages:?}"
+    );
 }
 
 #[test]
