@@ -90,6 +90,8 @@ pub(super) fn failure_code(args: &[OsString]) -> ExitCode {
 
 #[cfg(test)]
 mod tests {
+    use chain_process::text::{HINT, compose};
+
     use super::*;
 
     #[test]
@@ -97,7 +99,8 @@ mod tests {
         let error = chain_cluster::ClusterError::HealthGate {
             group: "validators".into(),
             member: "node1".into(),
-            source: "the chain has halted\nhint: kubectl chain run restart-validators".into(),
+            source: compose!("the chain has halted{HINT}kubectl chain run restart-validators")
+                .into(),
         };
         let text = with_hints(&error.into()).render(false);
         assert_eq!(

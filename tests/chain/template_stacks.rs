@@ -99,7 +99,7 @@ async fn the_declared_requests_feed_every_check() {
         .assert_contains("of 4 validators, 3 must run");
     user.run("restart node0");
     user.run("stop node3");
-    user.kubectl(&["delete", "pvc", "--wait=false"], "data-demo-node3-0");
+    user.kubectl(&["delete", "pvc", "--wait=false"], "demo-node3-data");
     user.fails("repair node3").assert_contains("double signing");
     user.run("repair node3 -y");
     let refusal = user.fails("export demo");

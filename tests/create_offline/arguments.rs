@@ -108,7 +108,7 @@ fn only_new_nodes_on_a_shared_pvc_get_the_checking_init_script() {
     let place = Place::new();
     let checking = || {
         let objects = std::fs::read_to_string(place.path().join("out/x.yaml")).unwrap();
-        objects.matches("nothing was written").count()
+        objects.matches("check_folders() (").count()
     };
     place.run("create x --nodes 2 --storage-claim shared --output-dir out");
     assert_eq!(checking(), 2);

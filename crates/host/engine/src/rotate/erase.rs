@@ -3,13 +3,12 @@
 //! Key Secrets are immutable, and have other items too. So those items move to a new Secret first. Then one write of the state marks
 //! the old Secrets as empty, and finally they are replaced. Each step starts from what exists, so a second run completes the first.
 
+mod other_copies;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
-use chain_cluster::labels::{CHAIN, label, meta};
-use chain_cluster::request::ListQuery;
+use chain_cluster::labels::meta;
 use chain_cluster::{Connection, mounted_keys};
 use chain_model::state::external_keys::{self, ExternalKey};
 use chain_model::state::store::NewVault;
@@ -22,7 +21,7 @@ use chain_process::text::HINT;
 use chain_render::shape::vault_name;
 use chain_runtime::contract::{Severity, Subject};
 use chain_transaction::{Transaction, WhenBusy};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::plan;
 use crate::change::{Options, Request, apply_amendment_with};
@@ -336,44 +335,14 @@ impl<S: Store> Eraser<'_, S> {
             format!("erasing the stored key `{}` of {name}", key.name),
             effects,
         );
-        for secret in self.other_secrets(&contents.keys).await? {
+        for secret in
+            other_copies::find(&self.connection()?, &self.chain.head.chain, &contents.keys).await?
+        {
             let delete = Suggestion::kubectl(["delete", "secret", &secret])
                 .in_namespace(&self.node.namespace);
             step = step.with_remedy(format!("secret/{secret} also has the key, and does not belong to the chain; if nothing needs it, run: {delete}"));
         }
         Ok(step)
-    }
-
-    /// Returns the Secrets of the node's namespace that have one of these keys, and that the chain does not own.
-    async fn other_secrets(&self, keys: &[Vec<u8>]) -> Result<Vec<String>> {
-        let normalized = |bytes: &[u8]| {
-            String::from_utf8_lossy(bytes)
-                .trim()
-                .trim_start_matches("0x")
-                .to_lowercase()
-        };
-        let keys: Vec<String> = keys.iter().map(|key| normalized(key)).collect();
-        let has_key = |secret: &&Value| {
-            let data = secret
-                .get("data")
-                .and_then(Value::as_object)
-                .into_iter()
-                .flatten();
-            let mut texts =
-                data.filter_map(|(_, text)| Some(normalized(&BASE64.decode(text.as_str()?).ok()?)));
-            label(secret, CHAIN) != self.chain.head.chain
-                && texts.any(|text| keys.iter().any(|key| text.contains(key)))
-        };
-        let connection = self.connection()?;
-        let kind = connection.kind_of("v1", "Secret").await?;
-        let secrets = connection
-            .list(&kind, &connection.namespace, ListQuery::default())
-            .await?;
-        Ok(secrets
-            .iter()
-            .filter(has_key)
-            .map(|secret| meta(secret, "name").to_owned())
-            .collect())
     }
 
     /// Returns the name of each pod that mounts a Secret with the key, and the name of that Secret.
