@@ -148,3 +148,48 @@ fn headers(growing: &str) -> io::Result<VecDeque<(u64, Vec<u8>)>> {
     }
     Ok(all)
 }
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use std::fs::{self, File};
+    use std::os::unix::fs::FileExt as _;
+    use std::process::Command;
+
+    /// Runs `save.sh` with BusyBox's programs, for a growing file that has `size` recorded bytes and ends with `end`.
+    fn save(size: u64, end: &[u8]) -> (Option<i32>, Vec<u8>) {
+        let root = tempfile::tempdir().unwrap();
+        let folder = root.path().join(".chain-checkpoint");
+        for name in ["appended", "data", "bin"] {
+            fs::create_dir_all(folder.join(name)).unwrap();
+        }
+        let file = File::create(folder.join("appended/freezer")).unwrap();
+        let last = [end, b"written later"].concat();
+        file.write_all_at(&last, size - end.len() as u64).unwrap();
+        // The checksum of 4,096 zero bytes.
+        let line = format!("{size} 0 644 0 0 620f0b67a91f7f74151bc5be745b7110 freezer\n");
+        for (name, text) in [("ready", line.as_str()), ("link", ""), ("links", "")] {
+            fs::write(folder.join(name), text).unwrap();
+        }
+        let setup = r#"busybox --install -s "$1/.chain-checkpoint/bin" || exit 9
+            PATH=$1/.chain-checkpoint/bin; save() { :; }"#;
+        let script = format!("{setup}\n{}", include_str!("checkpoint/save.sh"));
+        let output = Command::new("timeout")
+            .args(["60", "busybox", "sh", "-c", &script, "sh"])
+            .arg(root.path())
+            .output()
+            .unwrap();
+        (output.status.code(), output.stdout)
+    }
+
+    #[test]
+    #[ignore = "needs BusyBox"]
+    fn needs_tools_busybox_checks_only_the_end_of_a_growing_file() {
+        for size in [4096, 65_536, 200_000] {
+            let expected = vec![0; usize::try_from(size).unwrap()];
+            assert!(save(size, b"") == (Some(0), expected), "{size}");
+        }
+        // Reading this sparse file would take far longer than the timeout.
+        assert_eq!(save(1 << 40, b"changed"), (Some(1), Vec::new()));
+    }
+}
