@@ -156,7 +156,7 @@ mod tests {
     use std::os::unix::fs::FileExt as _;
     use std::process::Command;
 
-    /// Runs `save.sh` with BusyBox's programs, for a growing file that has `size` recorded bytes and ends with `end`.
+    /// Runs `save.sh` with the programs of `busybox`, for a growing file that has `size` recorded bytes and ends with `end`.
     fn save(size: u64, end: &[u8]) -> (Option<i32>, Vec<u8>) {
         let root = tempfile::tempdir().unwrap();
         let folder = root.path().join(".chain-checkpoint");
