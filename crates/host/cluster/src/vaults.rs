@@ -247,6 +247,7 @@ mod tests {
                 "node/b": subject("b", json!({})),
                 "node/c": subject("c", json!({})),
                 "node/d": subject("d", json!({})),
+                "node/erased": subject("erased", json!({})),
                 "node/old": subject("old", json!({"retired": true})),
                 "node/far": subject("far", json!({"namespace": "closed"})),
             }
@@ -255,7 +256,19 @@ mod tests {
         let secret = |digest: &str| json!({"metadata": {"annotations": {DIGEST: digest}}});
         let mut leaving = secret("d");
         leaving["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
+        // With GitOps, the state in the cluster still has the digest from before the erasure.
+        let listed = &head.subjects["node/erased"].vaults[0];
+        let erased = head.without_items("node/erased", listed);
+        let error = chain_model::state::store::check_vault(&erased, "node/erased", listed, "n");
+        assert!(
+            error
+                .unwrap_err()
+                .hint()
+                .unwrap()
+                .starts_with("commit and apply the folder")
+        );
         let there = BTreeMap::from([
+            (listed.name.clone(), secret(&erased.digest())),
             ("c-vault-a-1".to_owned(), secret("d")),
             ("c-vault-b-1".to_owned(), secret("other")),
             ("c-vault-d-1".to_owned(), leaving),
