@@ -1,14 +1,14 @@
-//! Recreates a lost key Secret. The private items come from a running pod or from the files that a plugin has rendered, and the public items from the stored revisions. The
-//! Secret is written only if its digest is the recorded one.
+//! Recreates a lost key Secret. The private items come from a running pod or from the files that a plugin has rendered, and the
+//! public items from the stored revisions. The Secret is written only if its digest is the recorded one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_cluster::labels::{CHAIN, NODE, label, meta};
-use chain_cluster::mounted_keys;
 use chain_cluster::request::ListQuery;
 use chain_cluster::vaults::{LostVault, VaultState};
+use chain_cluster::{Connection, mounted_keys};
 use chain_model::state::store::NewVault;
 use chain_model::state::vault::ItemKey;
 use chain_model::state::{KeptItem, PublicData, Store as _, SubjectRecord, Vault};
@@ -17,6 +17,7 @@ use chain_plugin_sdk::repair::Plan;
 use chain_plugin_sdk::rotate::STAGED;
 use chain_process::suggestion::{Suggestion, suggest};
 use chain_process::text::HINT;
+use serde_json::Value;
 
 use super::NodeRepair;
 use crate::operate::network_hooks::NetworkHooks;
@@ -184,7 +185,7 @@ async fn secret_files(chain: &ChainContext, subject: &str) -> Result<Vec<Vec<u8>
 struct Survivors {
     /// The items in the subject's earlier Secrets, which a later Secret does not repeat.
     earlier: BTreeMap<ItemKey, KeptItem>,
-    /// The items of all these Secrets, which show the usual length and media type.
+    /// The items of all these Secrets, which show the length and the media type to expect.
     examples: BTreeMap<ItemKey, KeptItem>,
 }
 
@@ -217,42 +218,45 @@ impl Survivors {
     }
 }
 
-/// Returns the vault, or the reason why it cannot be rebuilt.
-async fn rebuild(chain: &ChainContext, lost: &LostVault) -> Result<Result<Vault, String>> {
-    let (connection, pods) = key_check::holders(&chain.clusters, &chain.head, lost).await?;
-    let record = chain
-        .head
-        .subjects
-        .get(&lost.subject)
-        .cloned()
-        .unwrap_or_default();
+/// Returns the vault, or the reason why it cannot be rebuilt. `pods` are the running pods that mount its Secret.
+async fn rebuild(
+    chain: &ChainContext,
+    lost: &LostVault,
+    record: &SubjectRecord,
+    connection: &Connection,
+    pods: &[Value],
+) -> Result<Result<Vault, String>> {
     let listed = record.vaults.iter().find(|listed| listed.name == lost.name);
     let Some(listed) = listed else {
         return Ok(Err("the chain no longer lists it".to_owned()));
     };
-    let survivors = Survivors::read(chain, lost, &record).await;
-    let mut private = BTreeMap::new();
+    let survivors = Survivors::read(chain, lost, record).await;
+    let (mut private, mut embedded) = (BTreeMap::new(), None);
     for (key, _) in
         items(&chain.public.sealed, &lost.subject).filter(|(_, secret)| **secret == lost.name)
     {
         let mut contents = Vec::new();
-        for pod in &pods {
+        for pod in pods {
             if contents.is_empty() {
                 contents.extend(
-                    mounted_keys::read(&connection, pod, &lost.name, &Vault::data_key(&key)).await,
+                    mounted_keys::read(connection, pod, &lost.name, &Vault::data_key(&key)).await,
                 );
             }
         }
         if contents.is_empty() {
-            let files = secret_files(chain, &lost.subject).await?;
+            if embedded.is_none() {
+                embedded = Some(embedded_keys(&secret_files(chain, &lost.subject).await?));
+            }
             let length = survivors
                 .examples
                 .get(&key)
                 .map(|example| example.bytes.len());
             contents.extend(
-                embedded_keys(&files)
-                    .into_iter()
-                    .filter(|bytes| length.is_none_or(|length| length == bytes.len())),
+                embedded
+                    .iter()
+                    .flatten()
+                    .filter(|bytes| length.is_none_or(|length| length == bytes.len()))
+                    .cloned(),
             );
         }
         if contents.is_empty() {
@@ -315,7 +319,8 @@ impl NodeRepair<'_> {
     pub(super) async fn recover_keys(&mut self) -> Result<()> {
         let chain = self.chain.clone();
         for lost in key_check::lost(&chain).await? {
-            let (_, pods) = key_check::holders(&chain.clusters, &chain.head, &lost).await?;
+            let (connection, pods) =
+                key_check::holders(&chain.clusters, &chain.head, &lost).await?;
             if lost.subject != self.node.id
                 && pods.iter().all(|pod| label(pod, NODE) != self.node.name)
             {
@@ -327,7 +332,8 @@ impl NodeRepair<'_> {
                 .get(&lost.subject)
                 .cloned()
                 .unwrap_or_default();
-            let (reason, remedy) = match (Box::pin(rebuild(&chain, &lost)).await?, lost.state) {
+            let rebuilt = Box::pin(rebuild(&chain, &lost, &record, &connection, &pods)).await?;
+            let (reason, remedy) = match (rebuilt, lost.state) {
                 (Ok(vault), VaultState::Missing) => {
                     let actions = vec![format!(
                         "recreate secret/{} from the running pod and the stored state",
