@@ -67,7 +67,7 @@ impl Message {
     }
 
     /// Creates a message with an error and its causes on one line: `outer: inner: innermost`. Skips a cause that the preceding text
-    /// already contains. The hints are those of the outermost error that has any.
+    /// already contains. The hints come from the outermost error that has any.
     pub fn from_error(error: &(dyn Error + 'static)) -> Self {
         let mut text = Text::of(error);
         for cause in std::iter::successors(error.source(), |cause| (*cause).source()) {

@@ -167,7 +167,7 @@ pub struct Text {
     pub hints: Vec<Lines>,
 }
 
-/// The lines of a message or of one hint. `Display` keeps the line breaks of foreign text apart from those of the host.
+/// The lines of a message or of one hint. `Display` keeps the line breaks of foreign text apart from the host's line breaks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lines(Vec<String>);
 

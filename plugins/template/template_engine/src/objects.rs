@@ -286,7 +286,7 @@ impl Output<'_> {
         Ok(())
     }
 
-    /// Returns the private keys that `render` may read: those of the subject and the chain, and for an add-on also those of its
+    /// Returns the private keys that `render` may read: the keys of the subject and the chain. An add-on also gets the keys of its
     /// other subjects.
     fn secrets(&self) -> Value {
         let (call, variables) = (self.context.call, &self.plugin.variables);

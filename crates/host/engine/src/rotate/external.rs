@@ -16,7 +16,7 @@ use crate::change::{Options, Request};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
-/// Returns the external key to which a rotation switches, if any. Other options than those of an unfinished rotation restart it.
+/// Returns the external key to which a rotation switches, if any. Different options restart an unfinished rotation.
 pub(super) async fn next_key(
     engine: &Engine,
     chain: &ChainContext,
