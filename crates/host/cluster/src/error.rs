@@ -12,7 +12,7 @@ mod hint;
 use std::time::Duration;
 
 use self::conflict::field_conflicts;
-use crate::kubeconfig::SERVER_FORMAT;
+use crate::api::kubeconfig::SERVER_FORMAT;
 use chain_model::state::HomeLocation;
 use chain_model::state::lock::LockError;
 use chain_model::state::store::StoreError;

@@ -4,88 +4,40 @@
 //! concurrency and describes them in errors. The crate prints nothing. Callers observe progress through [`apply::Hooks`] and
 //! [`watch::Progress`].
 
-pub mod addresses;
-pub mod apply;
-pub mod assigned_ports;
-pub mod attach;
-pub mod capacity;
-pub mod changes;
-pub mod checkpoint;
-pub mod clock;
-pub mod clusters;
-pub mod compare;
-pub mod connect;
-pub mod copy;
-#[doc(hidden)]
-pub mod crash_logs;
-pub mod delete;
-pub mod difference;
+mod api;
+mod checks;
 pub mod error;
-pub mod events;
-pub mod exec;
-pub mod forward;
-mod git_head;
-mod head_object;
-mod heads;
-mod home_reference_object;
-mod home_references;
-mod kubeconfig;
-pub mod labels;
-pub mod live;
-pub mod live_files;
-pub mod logs;
-pub mod lost_record;
-#[doc(hidden)]
-pub mod mounted_keys;
-pub mod network_policy;
-pub mod object_api;
-pub mod outage;
-mod parts;
-pub mod platform;
-mod pod_security;
-pub mod predecessor;
-pub mod preflight;
-pub mod prune;
-mod quota;
-pub mod readiness;
-mod record_manifests;
-mod relay;
-pub mod request;
-mod request_log;
-pub mod rights;
-mod rollout;
-pub mod routes;
-pub mod scheduling;
-mod server_warnings;
-pub mod silence;
-pub mod snapshots;
-pub mod spread;
-pub mod status;
-pub mod stop_order;
-mod storage_class;
-pub mod store;
-mod tar;
-mod tar_process;
-mod token_file;
-mod transport;
-mod vault_object;
-pub mod vaults;
-pub mod volume_pod;
-pub mod volume_stream;
-pub mod volume_usage;
-pub mod wait;
-mod wakeup;
-pub mod watch;
-pub mod write_guard;
+mod monitoring;
+mod network;
+mod objects;
+mod pods;
+mod state;
+mod volumes;
 
+// The folders group the modules by subject. Other crates import a module from the root.
+pub use api::{clock, clusters, connect, object_api, request, silence, write_guard};
+pub use checks::{capacity, platform, preflight, rights, scheduling, spread};
+pub use monitoring::{changes, events, outage, readiness, status, wait, watch};
+pub use network::{addresses, assigned_ports, network_policy, routes};
+pub use objects::{
+    apply, compare, delete, difference, labels, live, live_files, predecessor, prune, stop_order,
+};
+pub use pods::{attach, copy, exec, forward, logs};
+pub use state::{lost_record, store, vaults};
+pub use volumes::{checkpoint, snapshots, volume_pod, volume_stream, volume_usage};
+#[doc(hidden)]
+pub use {pods::crash_logs, state::mounted_keys};
+
+pub use api::kubeconfig::read_kubeconfig_file;
 pub use chain_model::reasons;
 pub use clusters::Clusters;
 pub use connect::{ConnectFlags, Connection, namespace_of};
 pub use error::ClusterError;
-pub use heads::{OtherNamespace, OtherNamespaces, Records, heads, list_other_namespaces, records};
-pub use home_references::{KindsByNamespace, home_of};
-pub use kubeconfig::read_kubeconfig_file;
-pub use record_manifests::record_manifests;
+pub use state::heads::{
+    OtherNamespace, OtherNamespaces, Records, heads, list_other_namespaces, records,
+};
+pub use state::home_references::{KindsByNamespace, home_of};
+pub use state::record_manifests::record_manifests;
 pub use store::ClusterStore;
 
 /// Builds the key Secret that `create` would write, for rendering manifests without a cluster.
@@ -95,12 +47,12 @@ pub fn vault_manifest(
     name: &str,
     vault: &chain_model::state::Vault,
 ) -> Result<serde_json::Value, chain_model::state::StoreError> {
-    vault_object::to_object(chain, namespace, name, vault)
+    state::vault_object::to_object(chain, namespace, name, vault)
 }
 
 /// Parses a key Secret from its manifest, such as one in a backup.
 pub fn vault_from_manifest(
     object: &serde_json::Value,
 ) -> Result<chain_model::state::Vault, chain_model::state::StoreError> {
-    vault_object::from_object(object)
+    state::vault_object::from_object(object)
 }

@@ -26,7 +26,7 @@ use self::gate::Gate;
 use self::observe::Observe;
 use self::quorum::Consenters;
 use self::status::Status;
-use crate::operations::{ADMIN_KEYS, new_peer, secrets_of};
+use crate::operations::{ADMIN_KEYS, channels::new_peer, secrets_of};
 
 /// The hook that brings up new subjects. It does the same as the `bring-up` operation.
 pub const AFTER_READY: &str = "after-ready";

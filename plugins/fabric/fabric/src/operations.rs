@@ -3,47 +3,14 @@
 //! Every operation queries the current state before it changes anything, so it can be interrupted at any point and run again. Each
 //! organization's Admin signs its messages. The Admin's key is read only with the user's consent, and never appears in a report.
 
-pub mod addresses;
-pub mod admission;
 pub mod amend;
 pub mod bring_up;
 mod catalog;
-pub mod chaincode;
-pub mod channel;
-pub mod consenter_remove;
-pub mod current_peers;
-pub mod disable;
-pub mod endorse;
-pub mod expired_ca;
-pub mod fetch;
-pub mod imported;
-pub mod inherited;
-pub mod invoke;
-pub mod late_organizations;
-pub mod legacy;
-pub mod members;
-pub mod migrate;
-pub mod new_peer;
-pub mod new_servers;
-pub mod old_servers;
-pub mod orderer_join;
-mod orderer_remove;
-pub mod orderers;
-pub mod profile;
-pub mod register;
-pub mod removed_orgs;
-pub mod renew;
-pub mod revoke;
-pub mod rotate;
-mod shared_ordering;
-pub mod signing;
-pub mod snapshot;
+pub mod chaincodes;
+pub mod channels;
+pub mod identities;
+pub mod ordering;
 pub mod spec;
-pub mod steps;
-pub mod system_channel;
-pub mod transactions;
-pub mod undefined;
-pub mod update;
 pub mod upgrade;
 
 use std::future::Future;
@@ -57,6 +24,9 @@ use fabric_service::{Network, item, kind};
 use serde_json::Value;
 
 use self::catalog::OPERATIONS;
+use self::chaincodes::{chaincode, endorse, legacy, steps};
+use self::channels::{addresses, new_peer};
+use self::identities::{profile, register, rotate};
 use crate::client::context::OperationContext;
 use crate::client::dial;
 use crate::config::roster::Roster;

@@ -135,7 +135,7 @@ mod tests {
 
     use super::*;
     use crate::config::fixture::{channel, org3};
-    use crate::operations::update::{has_policy, set_policy};
+    use crate::operations::channels::update::{has_policy, set_policy};
 
     #[test]
     fn a_pin_keeps_the_rule_until_it_is_removed_or_replaced() {

@@ -34,7 +34,7 @@ pub struct RevokedIdentities {
     pub announced_tls_ca: String,
     /// The stage of an unfinished recovery from an expired CA.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub expired_ca: Option<crate::operations::expired_ca::Stage>,
+    pub expired_ca: Option<crate::operations::identities::expired_ca::Stage>,
     /// The host passes this field to `expand`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub for_expand: Option<PackageRoots>,

@@ -18,8 +18,8 @@ use crate::config::current::Source;
 use crate::config::{pinned, votes};
 use crate::files::update::command;
 use crate::names::comma_separated;
-use crate::operations::chaincode::spec_definition;
-use crate::operations::invoke::committed_definition;
+use crate::operations::chaincodes::chaincode::spec_definition;
+use crate::operations::chaincodes::invoke::committed_definition;
 
 /// After this time, an update that no party submitted counts as abandoned.
 const UPDATE_LIFETIME_MS: u64 = 14 * 24 * 3_600_000;

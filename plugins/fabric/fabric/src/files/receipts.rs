@@ -17,7 +17,7 @@ use crate::client::context::{Channel, OperationContext};
 use crate::config::votes;
 use crate::files::invocation::TransactionKind;
 use crate::files::proposed::{Proposed, msp_of};
-use crate::operations::endorse::peer_query;
+use crate::operations::chaincodes::endorse::peer_query;
 
 /// The prefix of a file that only scripts need.
 pub const OPTIONAL: &str = "optional/";

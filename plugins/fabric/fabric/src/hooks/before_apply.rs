@@ -25,7 +25,7 @@ use crate::client::hint;
 use crate::config::current::Source;
 use crate::config::revoked::{RevokedIdentities, remembered};
 use crate::config::{history, parties, votes};
-use crate::operations::rotate::pem;
+use crate::operations::identities::rotate::pem;
 use crate::operations::{ADMIN_KEYS, secrets_of};
 use crate::report::report;
 

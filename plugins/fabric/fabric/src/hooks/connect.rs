@@ -16,7 +16,7 @@ use serde_json::json;
 
 use self::endpoints::Route;
 use self::files::{Files, OrgFolder};
-use crate::operations::profile::{self, Addresses};
+use crate::operations::identities::profile::{self, Addresses};
 use crate::operations::secrets_of;
 use crate::report::report;
 

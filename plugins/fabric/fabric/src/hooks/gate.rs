@@ -28,7 +28,7 @@ use crate::config::revoked::remembered;
 use crate::config::votes::Votes;
 use crate::hooks::health::lag::MAX_LAG_MS;
 use crate::hooks::status::expires_at;
-use crate::operations::expired_ca;
+use crate::operations::identities::expired_ca;
 use crate::report::report;
 
 /// The name suffix of these hooks.

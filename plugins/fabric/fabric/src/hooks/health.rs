@@ -30,7 +30,7 @@ use crate::client::context::{OperationContext, fact};
 use crate::client::hint;
 use crate::config::revoked::{RevokedIdentities, remembered};
 use crate::hooks::status::expires_at;
-use crate::operations::expired_ca::{self, Stage};
+use crate::operations::identities::expired_ca::{self, Stage};
 use crate::report::report;
 
 /// The name of the hook.

@@ -11,16 +11,16 @@ use crate::config::roster::Roster;
 use crate::config::waits::{self, Until};
 use crate::config::{parties, votes};
 use crate::docker;
-use crate::operations::addresses::preflight;
-use crate::operations::admission;
-use crate::operations::chaincode::{self, Deployed};
-use crate::operations::channel;
-use crate::operations::late_organizations::{
+use crate::operations::chaincodes::chaincode::{self, Deployed};
+use crate::operations::chaincodes::legacy;
+use crate::operations::chaincodes::old_servers;
+use crate::operations::channels::addresses::preflight;
+use crate::operations::channels::admission;
+use crate::operations::channels::channel;
+use crate::operations::channels::late_organizations::{
     LateOrganizations, add_late_organizations, is_admitted, wait_for_membership,
 };
-use crate::operations::legacy;
-use crate::operations::old_servers;
-use crate::operations::orderers;
+use crate::operations::ordering::orderers;
 use crate::report::report;
 
 /// The error that a peer returns to an organization that is not a channel member.

@@ -5,9 +5,12 @@ use fabric_service::{item, kind};
 use serde_json::{Value, json};
 
 use super::{
-    ADMIN_KEYS, BRING_UP, Operation, Run, addresses, amend, channel, consenter_remove, disable,
-    fetch, invoke, legacy, members, migrate, orderer_remove, orderers, profile, register,
-    removed_orgs, renew, revoke, signing, snapshot, steps, update, upgrade,
+    ADMIN_KEYS, BRING_UP, Operation, Run, amend, chaincodes::disable, chaincodes::invoke,
+    chaincodes::legacy, chaincodes::steps, channels::addresses, channels::channel, channels::fetch,
+    channels::members, channels::removed_orgs, channels::signing, channels::snapshot,
+    channels::update, identities::profile, identities::register, identities::renew,
+    identities::revoke, ordering::consenter_remove, ordering::migrate, ordering::orderer_remove,
+    ordering::orderers, upgrade,
 };
 use crate::config::quorum;
 

@@ -27,7 +27,7 @@ use crate::config::from_legacy::{adapt, has_old_lifecycle};
 use crate::config::roster::Roster;
 use crate::first_block::channel_release;
 use crate::operations::amend::{IN_FILE, amend};
-use crate::operations::system_channel;
+use crate::operations::ordering::system_channel;
 use crate::report::report;
 
 /// The name of the operation.

@@ -7,10 +7,10 @@ use fabric_service::fault::refuse_with;
 use super::SpecChange;
 use crate::client::context::Channel;
 use crate::config::current::Source;
-use crate::operations::chaincode::definition_of;
-use crate::operations::disable;
-use crate::operations::invoke::committed_definition;
-use crate::operations::legacy::version_mismatch;
+use crate::operations::chaincodes::chaincode::definition_of;
+use crate::operations::chaincodes::disable;
+use crate::operations::chaincodes::invoke::committed_definition;
+use crate::operations::chaincodes::legacy::version_mismatch;
 
 impl SpecChange {
     /// Handles the changed and removed chaincodes of a channel. `channel` lists only the organizations that stay.

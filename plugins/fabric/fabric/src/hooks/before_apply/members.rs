@@ -18,8 +18,8 @@ use crate::config::current::Source;
 use crate::config::parties::has_foreign_orderers;
 use crate::files::missing_endorsements::Rule;
 use crate::first_block::channel_release;
-use crate::operations::chaincode::definition_of;
-use crate::operations::update::{has_policy, policies_command, set_policy};
+use crate::operations::chaincodes::chaincode::definition_of;
+use crate::operations::channels::update::{has_policy, policies_command, set_policy};
 use crate::remarks;
 
 /// A change to a channel's members and policies.

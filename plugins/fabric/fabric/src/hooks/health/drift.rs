@@ -20,11 +20,11 @@ use crate::client::hint;
 use crate::config::membership::Membership;
 use crate::config::revoked::{RevokedIdentities, remembered};
 use crate::files::missing_endorsements::Rule;
-use crate::operations::chaincode::spec_definition;
-use crate::operations::disable;
-use crate::operations::invoke::committed_definition;
-use crate::operations::legacy::version_mismatch;
-use crate::operations::update::{has_policy, policies_command};
+use crate::operations::chaincodes::chaincode::spec_definition;
+use crate::operations::chaincodes::disable;
+use crate::operations::chaincodes::invoke::committed_definition;
+use crate::operations::chaincodes::legacy::version_mismatch;
+use crate::operations::channels::update::{has_policy, policies_command};
 use crate::remarks;
 use crate::removed::{Removed, user_item};
 

@@ -13,7 +13,7 @@ use crate::client::hint;
 use crate::client::probe::{Availability, Probe};
 use crate::config::votes;
 use crate::files::missing_endorsements::Rule;
-use crate::operations::chaincode::spec_definition;
+use crate::operations::chaincodes::chaincode::spec_definition;
 use chain_plugin_sdk::async_operation::join_all;
 
 /// How many peers send blocks at the same time. This bounds the plugin's memory.

@@ -23,8 +23,8 @@ use crate::config::roster::Roster;
 use crate::config::{parties, votes};
 use crate::hooks::health::consensus::{Outage, active, needed};
 use crate::hooks::health::survey::{ChannelState, Member, Problem, Survey, greatest_height};
-use crate::operations::orderer_join::join_from;
-use crate::operations::orderers::make_consenter;
+use crate::operations::ordering::orderer_join::join_from;
+use crate::operations::ordering::orderers::make_consenter;
 use crate::report::report;
 
 /// How the orderer gets back into a channel.

@@ -17,10 +17,10 @@ use crate::config::genesis_check;
 use crate::config::{history, parties};
 use crate::hooks::health::survey::{ChannelState, Member, Problem, Survey, snapshot};
 use crate::hooks::health::view::known_height;
-use crate::operations::chaincode::install_before_joining;
-use crate::operations::channel::join_peers;
-use crate::operations::imported;
-use crate::operations::late_organizations::{LateOrganizations, wait_for_membership};
+use crate::operations::chaincodes::chaincode::install_before_joining;
+use crate::operations::channels::channel::join_peers;
+use crate::operations::channels::imported;
+use crate::operations::channels::late_organizations::{LateOrganizations, wait_for_membership};
 use crate::report::report;
 
 /// The volume of `CouchDB`.

@@ -8,9 +8,11 @@ use crate::client::context::OperationContext;
 use crate::config::consenters::{BFT, RAFT};
 use crate::config::roster::Roster;
 use crate::names::comma_separated;
-use crate::operations::channel::create_and_join;
-use crate::operations::orderers::make_consenters;
-use crate::operations::{inherited, migrate, system_channel, upgrade};
+use crate::operations::channels::channel::create_and_join;
+use crate::operations::ordering::orderers::make_consenters;
+use crate::operations::{
+    channels::inherited, ordering::migrate, ordering::system_channel, upgrade,
+};
 
 /// The instructions for moving a chaincode to the 2.0 lifecycle.
 const NEW_LIFECYCLE: &str = "give each chaincode an `image` that runs as a server, set `services: {chaincode: ccaas}`, and run `kubectl \

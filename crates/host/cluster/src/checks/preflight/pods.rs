@@ -1,0 +1,157 @@
+//! Reports pods that the API server would reject, based on the dry run of one pod per shape.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use super::{Finding, NamespaceState};
+use crate::apply::{PodSample, Samples};
+use crate::checks::pod_security;
+use crate::error::ClusterError;
+use crate::object_api::show_object;
+use crate::volume_pod::INIT as INIT_CONTAINER;
+use chain_model::finding::Code;
+use chain_model::state::ObjectId;
+
+/// The namespace label that holds the enforced Pod Security level.
+const ENFORCED: &str = "pod-security.kubernetes.io/enforce";
+
+/// Returns the findings for the sampled pods. If the user may not create pods, checks the namespace's Pod Security level locally.
+/// `objects` holds the plan's objects, and `full` the namespaces whose exceeded quota was already reported.
+pub(super) fn check_pods(
+    samples: &Samples,
+    objects: &BTreeMap<ObjectId, &Value>,
+    states: &BTreeMap<String, NamespaceState>,
+    full: &BTreeSet<&str>,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for sample in &samples.pods {
+        let Err(error) = &sample.result else { continue };
+        if !error.is_forbidden() {
+            findings.extend(refusal_finding(sample, error, full));
+            continue;
+        }
+        for id in &sample.workloads {
+            let level = match states.get(&id.namespace) {
+                Some(NamespaceState::Exists { labels, .. }) => labels.get(ENFORCED),
+                _ => None,
+            };
+            findings.extend(
+                level
+                    .zip(objects.get(id))
+                    .and_then(|(level, object)| pod_security::violations(object, level)),
+            );
+        }
+    }
+    findings
+}
+
+/// Returns the finding for a rejected pod, or `None` if the rejection does not affect the chain.
+fn refusal_finding(
+    sample: &PodSample,
+    error: &ClusterError,
+    full: &BTreeSet<&str>,
+) -> Option<Finding> {
+    let (first, more) = sample.workloads.split_first()?;
+    let text = match error {
+        ClusterError::Refused { message, .. } => message.clone(),
+        other => other.to_string(),
+    };
+    // The message has the form `pods "x-" is forbidden: REASON`.
+    let why = text
+        .split_once(" is forbidden: ")
+        .map_or(text.as_str(), |parts| parts.1);
+    let says = |words: &str| why.contains(words);
+    // The service account is created with the chain, and the quota already counts existing pods.
+    let already_reported = !sample.has_new_workload || full.contains(first.namespace.as_str());
+    if says("looking up service account") || (says("exceeded quota: ") && already_reported) {
+        return None;
+    }
+    let of_others = match more.len() {
+        0 => String::new(),
+        more => format!(" (and the pods of {more} more)"),
+    };
+    let message = format!(
+        "{}: namespace {:?} would reject its pods{of_others}: {why}",
+        show_object(first),
+        first.namespace
+    );
+    // An admission webhook might reject only pods without an owner, like the dry-run pod, so this is only a warning.
+    if says("denied the request") || says("denied request") || !is_refusal(error) {
+        return Some(Code::Admission.warning(message, None));
+    }
+    let hint = if says("violates PodSecurity") {
+        pod_security::HINT
+    } else if says("failed quota: ") && why.ends_with(&format!(" for: {INIT_CONTAINER}")) {
+        "the init container inherits the limits of its pod when you change the limits of a service (services: {ROLE: {resources: {limits: …}}}); or add defaults to the namespace with a LimitRange"
+    } else if says("failed quota: ") {
+        "set the missing resources in the chain file (services: {ROLE: {resources: {requests: …, limits: …}}}), or add \
+         defaults to the namespace with a LimitRange"
+    } else if says("quota") || says(" usage per ") {
+        "change the resources in the chain file (services: {ROLE: {resources: {requests: …, limits: …}}}), or ask an \
+         administrator to change the namespace's LimitRange"
+    } else {
+        return Some(Code::Admission.error(message, None));
+    };
+    Some(Code::Admission.error(message, hint.to_owned()))
+}
+
+/// Returns whether the API server rejected the pod. After any other error, the pod was not checked.
+fn is_refusal(error: &ClusterError) -> bool {
+    matches!(error, ClusterError::Refused { .. })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::object_api::test_id;
+    use crate::preflight::Severity;
+
+    fn found(new: bool, message: &str) -> Option<(Severity, String)> {
+        let id = |name: &str| test_id("apps", "StatefulSet", "n", name);
+        let sample = PodSample {
+            workloads: vec![id("c-0"), id("c-1")],
+            has_new_workload: new,
+            result: Err(ClusterError::Refused {
+                what: "pods".to_owned(),
+                code: 403,
+                message: format!("pods \"c-0-\" is forbidden: {message}"),
+            }),
+        };
+        let finding = refusal_finding(
+            &sample,
+            sample.result.as_ref().unwrap_err(),
+            &BTreeSet::new(),
+        )?;
+        Some((finding.severity, finding.message))
+    }
+
+    #[test]
+    fn the_servers_reason_is_told_with_the_workload() {
+        let violates = "violates PodSecurity \"baseline:latest\": hostPath volumes (volume \"v\")";
+        let (severity, message) = found(false, violates).unwrap();
+        assert_eq!(severity, Severity::Error);
+        assert_eq!(
+            message,
+            format!(
+                "statefulset.apps/c-0: namespace \"n\" would reject its pods (and the pods of 1 more): {violates}"
+            )
+        );
+    }
+
+    #[test]
+    fn what_is_no_fault_of_the_chain_does_not_stop_it() {
+        let full = "exceeded quota: q, requested: pods=1, used: pods=3, limited: pods=3";
+        assert_eq!(
+            found(false, full),
+            None,
+            "a pod that is replaced has its share"
+        );
+        assert_eq!(found(true, full).unwrap().0, Severity::Error);
+        let account =
+            "error looking up service account n/default: serviceaccount \"default\" not found";
+        assert_eq!(found(true, account), None);
+        let naked = "admission webhook \"policy\" denied the request: pods need an owner";
+        assert_eq!(found(true, naked).unwrap().0, Severity::Warning);
+    }
+}

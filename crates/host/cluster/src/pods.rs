@@ -1,0 +1,12 @@
+//! Works with running pods: commands, files, logs and ports.
+
+pub mod attach;
+pub mod copy;
+#[doc(hidden)]
+pub mod crash_logs;
+pub mod exec;
+pub mod forward;
+pub mod logs;
+pub(crate) mod relay;
+pub(crate) mod tar;
+pub(crate) mod tar_process;

@@ -1,0 +1,149 @@
+//! Binds the PVCs of a node with a placeholder pod. A zonal or local volume stays where its first pod was scheduled.
+
+use std::time::Duration;
+
+use chain_model::object::{list, override_with, push, text};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::manifest::placeholder;
+use super::{VolumePod, claims, placeholder_name};
+use crate::labels::MIN_DOMAINS;
+use crate::labels::{ZONE, annotation, meta};
+use crate::monitoring::wakeup::Wakeup;
+use crate::scheduling::{self, condition};
+use crate::wait::WaitError;
+use crate::{ClusterError, Connection, spread};
+
+/// Returns whether a volume of a workload is already placed. A missing PVC counts as placed, because no pod can bind it.
+pub async fn is_placed(connection: &Connection, workload: &Value) -> Result<bool, ClusterError> {
+    for name in claims(workload) {
+        let claim = scheduling::read(
+            connection,
+            "PersistentVolumeClaim",
+            &connection.namespace,
+            &name,
+        )
+        .await?;
+        if claim.is_none_or(|claim| {
+            !text(&claim, &["spec", "volumeName"]).is_empty()
+                || !annotation(&claim, "volume.kubernetes.io/selected-node").is_empty()
+        }) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Creates a pod that the scheduler treats exactly like the node's pod, and waits until it is scheduled. That binds the PVCs
+/// where the node can run. The pod must exist until the other nodes are placed too.
+pub async fn place(
+    connection: &Connection,
+    volumes: VolumePod<'_>,
+    timeout: Duration,
+) -> Result<(), WaitError> {
+    let what = format!("pod/{}", placeholder_name(volumes.workload));
+    match place_with(connection, volumes, None, timeout, |_| {}).await {
+        Err(ClusterError::NotReady { after, why, .. }) => Err(WaitError::Timeout {
+            what,
+            until: "scheduled",
+            after,
+            why: Some(why),
+        }),
+        result => Ok(result?),
+    }
+}
+
+/// Like [`place`], but the pod must keep its group even across the topology key `across`. `waiting` receives the reason while the
+/// pod cannot be scheduled. After the timeout, fails with [`ClusterError::NotReady`].
+pub async fn place_with(
+    connection: &Connection,
+    volumes: VolumePod<'_>,
+    across: Option<&str>,
+    timeout: Duration,
+    waiting: impl Fn(&str),
+) -> Result<(), ClusterError> {
+    let (name, namespace) = (placeholder_name(volumes.workload), &connection.namespace);
+    let (kind, start) = (connection.kind_of("v1", "Pod").await?, Instant::now());
+    let mut pod = placeholder(&name, namespace, volumes);
+    if let Some(key) = across {
+        require_spread(&mut pod, key);
+    }
+    connection.create(&kind, namespace, &pod).await?;
+    let mut wakeup = Wakeup::for_object(connection, &kind, namespace, &name);
+    loop {
+        let pod = connection
+            .get(&kind, namespace, &name)
+            .await?
+            .unwrap_or_default();
+        let mut why = "its volumes are not provisioned yet".to_owned();
+        match condition(&pod, "PodScheduled", "status") {
+            "True" => return Ok(()),
+            // A StorageClass with immediate binding ignores the scheduler.
+            "False" if is_placed(connection, volumes.workload).await? => return Ok(()),
+            "False" => {
+                why = crate::readiness::pod_reason(&pod, &[]).unwrap_or_default();
+                if let Some(key) = across
+                    .filter(|_| why.contains("topology spread") || why.contains("anti-affinity"))
+                {
+                    why = format!("{}; {}", why.trim_end_matches('.'), spread::hint(key));
+                }
+                waiting(&why);
+            }
+            _ => {}
+        }
+        if start.elapsed() >= timeout {
+            let what = meta(volumes.workload, "name").to_owned();
+            if crate::readiness::may_wait_for_volume(&pod) {
+                why = Box::pin(crate::wait::explain_pod(connection, &pod))
+                    .await
+                    .unwrap_or(why);
+            }
+            return Err(ClusterError::NotReady {
+                what,
+                after: timeout,
+                why,
+            });
+        }
+        wakeup.changed().await;
+    }
+}
+
+/// Turns the pod's preference for one topology key into a requirement. Requiring a spread across both zones and Kubernetes nodes could
+/// make the pod unschedulable if the zones differ in size.
+fn require_spread(pod: &mut Value, key: &str) {
+    const ANTI_AFFINITY: [&str; 3] = ["spec", "affinity", "podAntiAffinity"];
+    let constraints = pod
+        .pointer_mut("/spec/topologySpreadConstraints")
+        .and_then(Value::as_array_mut);
+    let mut of_key = constraints
+        .into_iter()
+        .flatten()
+        .filter(|constraint| text(constraint, &["topologyKey"]) == key);
+    // A second constraint for this key comes from a patch, which then defines the requirement.
+    let (Some(constraint), None) = (of_key.next(), of_key.next()) else {
+        return;
+    };
+    // Tainted Kubernetes nodes must not count as empty.
+    override_with(
+        constraint,
+        &json!({"minDomains": MIN_DOMAINS, "nodeTaintsPolicy": "Honor", "whenUnsatisfiable": "DoNotSchedule"}),
+    );
+    // A constraint counts only the pods of one namespace, so a group that spans namespaces has an anti-affinity too.
+    let group = constraint.get("labelSelector").cloned();
+    let rules = chain_model::object::get(pod, &ANTI_AFFINITY).unwrap_or_default();
+    let term = list(rules, &["preferredDuringSchedulingIgnoredDuringExecution"])
+        .iter()
+        .filter_map(|rule| rule.get("podAffinityTerm"))
+        .find(|term| {
+            term.get("labelSelector") == group.as_ref() && text(term, &["topologyKey"]) != ZONE
+        });
+    if let Some(term) = term.cloned() {
+        push(
+            pod,
+            &ANTI_AFFINITY,
+            "requiredDuringSchedulingIgnoredDuringExecution",
+            term,
+        );
+    }
+}

@@ -1,0 +1,165 @@
+//! Runs a shell script in a container so that it outlives its connection.
+//!
+//! The script's stream passes through numbered segments in the pod's `/dev/shm`. A segment stays on the sending side until the
+//! other side has it. So a new connection continues where the last one broke, and the volume is read or written only once.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::copy::CopyError;
+use crate::exec::{ExecError, ExecRequest, exec};
+use crate::pods::tar_process::TarProcess;
+
+/// The size of the largest segment.
+pub(super) const SEGMENT: usize = 4 << 20;
+/// The maximum number of segments in flight.
+pub(super) const WINDOW: usize = 3;
+/// The exit code of a killed process, which a session also uses for a job that no longer exists.
+const KILLED: i32 = 137;
+/// A connection without data for this time is replaced. It may have broken without a notice.
+const SILENCE: Duration = Duration::from_secs(30);
+/// How much longer than the timeout a job waits for its next session.
+const LINGER: Duration = Duration::from_mins(10);
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+const STOP: &str = r#"kill "$(cat "/dev/shm/$1/pid" "${TMPDIR:-/tmp}/$1/pid")""#;
+
+/// Joins scripts, without their comments and indentation. A command travels in the URL of its request.
+pub(crate) fn compact(parts: &[&str]) -> String {
+    let lines = parts.iter().flat_map(|part| part.lines()).map(str::trim);
+    let lines: Vec<&str> = lines.filter(|line| !line.starts_with('#')).collect();
+    lines.join("\n")
+}
+
+/// A detached script.
+pub(super) struct Job {
+    client: kube::Client,
+    request: ExecRequest,
+    script: String,
+    arguments: Vec<String>,
+    id: String,
+    /// Whether a session has answered. Until then, each session starts a new job.
+    has_answered: bool,
+    advanced_at: Instant,
+    /// The number of failed sessions since the last progress.
+    failures: u32,
+}
+
+impl Job {
+    /// `relay` connects the shell function `work` to the segments.
+    pub(super) fn new(
+        client: &kube::Client,
+        request: &ExecRequest,
+        (relay, work): (&str, &str),
+        arguments: &[&str],
+    ) -> Self {
+        let idle = (request.timeout.min(Duration::from_hours(24)) + LINGER).as_secs();
+        let start = format!("idle={idle} segment={SEGMENT}\nwork() {{\n{work}\n}}");
+        Self {
+            client: client.clone(),
+            request: request.clone(),
+            script: compact(&[&start, relay, include_str!("job.sh")]),
+            arguments: arguments.iter().map(|word| (*word).to_owned()).collect(),
+            id: String::new(),
+            has_answered: false,
+            advanced_at: Instant::now(),
+            failures: 0,
+        }
+    }
+
+    /// Returns `pod/container`.
+    pub(super) fn place(&self) -> String {
+        format!("{}/{}", self.request.pod, self.request.container)
+    }
+
+    /// Starts a session at a position of the stream.
+    pub(super) async fn connect(
+        &mut self,
+        session: &str,
+        position: u64,
+    ) -> Result<TarProcess, CopyError> {
+        let mut job = "";
+        if !self.has_answered {
+            self.id = format!("chain-copy-{:016x}", RandomState::new().hash_one(&self.id));
+            job = &self.script;
+        }
+        let window = format!("window={WINDOW}");
+        let session = compact(&[&window, include_str!("session.sh"), session]);
+        let (segment, skip) = (position / SEGMENT as u64, position % SEGMENT as u64);
+        let (segment, skip) = (segment.to_string(), skip.to_string());
+        let mut command = vec!["sh", "-c", &session, "sh", &self.id, job, &segment, &skip];
+        command.extend(self.arguments.iter().map(String::as_str));
+        let request = ExecRequest {
+            timeout: self.request.timeout.min(SILENCE),
+            ..self.request.clone()
+        };
+        let starting = TarProcess::start(&self.client, &request, &command, true);
+        let started = timeout(request.timeout, starting).await;
+        started.unwrap_or_else(|_| {
+            Err(CopyError::Disconnected {
+                at: self.place(),
+                stderr: String::new(),
+            })
+        })
+    }
+
+    /// Restarts the timeout. The time that the caller spends between two calls does not count.
+    pub(super) fn restart_timeout(&mut self) {
+        (self.advanced_at, self.failures) = (Instant::now(), 0);
+    }
+
+    /// Records that a session has reached the job.
+    pub(super) fn mark_answered(&mut self) {
+        self.has_answered = true;
+    }
+
+    /// Pauses before the next session. Returns the error instead if another session cannot help, or the timeout has passed.
+    pub(super) async fn recover(&mut self, mut error: CopyError) -> Result<(), CopyError> {
+        let is_transient = match &mut error {
+            CopyError::Disconnected { .. } => true,
+            CopyError::Stalled { after, .. } => {
+                *after = self.request.timeout;
+                true
+            }
+            CopyError::Exec(ExecError::Refused { reason, .. })
+                if self.has_answered && matches!(reason.status_code(), Some(400 | 404)) =>
+            {
+                return Err(CopyError::Failed {
+                    at: self.place(),
+                    code: KILLED,
+                    said: "the pod has ended".to_owned(),
+                });
+            }
+            // The container may be terminating, so try again.
+            CopyError::Exec(ExecError::NotStarted { .. }) => self.has_answered,
+            CopyError::Exec(error) => error.is_transient(),
+            _ => false,
+        };
+        if !is_transient || self.advanced_at.elapsed() >= self.request.timeout {
+            self.stop().await;
+            return Err(error);
+        }
+        if self.failures == 0 && !matches!(error, CopyError::Stalled { .. }) {
+            let place = self.place();
+            crate::silence::report(&format!(
+                "lost the connection to {place}; resuming the copy"
+            ));
+        }
+        sleep((Duration::from_millis(200) * self.failures).min(LONGEST_PAUSE)).await;
+        self.failures += 1;
+        Ok(())
+    }
+
+    /// Ends the job. If that fails, the job ends by itself later.
+    pub(super) async fn stop(&self) {
+        let command = ["sh", "-c", STOP, "sh", &self.id].map(str::to_owned);
+        let request = ExecRequest {
+            command: [&command, self.arguments.as_slice()].concat(),
+            timeout: STOP_TIMEOUT,
+            ..self.request.clone()
+        };
+        let _ = exec(&self.client, &request).await;
+    }
+}

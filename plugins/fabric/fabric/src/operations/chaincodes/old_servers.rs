@@ -1,0 +1,95 @@
+//! Removes the servers of earlier packages of a chaincode, once no peer of this party can call them any more.
+
+use chain_plugin_sdk::async_operation::join_all;
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
+use fabric_service::{Network, extra, kind};
+use serde_json::json;
+
+use crate::client::context::{Chaincode, Channel, OperationContext};
+use crate::client::error::NodeError;
+use crate::client::hint;
+use crate::config::revoked::remember;
+use crate::operations::amend::amend;
+use crate::operations::chaincodes::current_peers::{catching_up, channel_height, peer_heights};
+
+/// The draining servers of a chaincode.
+fn draining<'a>(context: &'a OperationContext, chaincode: &Chaincode) -> Vec<&'a Subject> {
+    let is_draining = |subject: &&Subject| {
+        let server = extra::of::<extra::Server>(subject);
+        !subject.foreign
+            && Network::replica_of(subject).is_none()
+            && server.is_ok_and(|about| about.draining && about.chaincode == chaincode.id)
+    };
+    let servers = context.network.of_kind(kind::SERVER);
+    servers.filter(is_draining).collect()
+}
+
+/// Marks the draining servers of a chaincode as drained, so that the host removes them. Call it when the definition in the
+/// spec is committed. It first waits until all peers have that commit. Returns whether there were such servers.
+pub async fn mark_drained(
+    context: &OperationContext,
+    chaincode: &Chaincode,
+) -> Result<bool, Diagnostics> {
+    let servers = draining(context, chaincode);
+    if servers.is_empty() {
+        return Ok(false);
+    }
+    let channel = context.channel(&chaincode.about.channel)?;
+    let mut target = None;
+    let check = async || check_all_peers(context, channel, &mut target).await;
+    context.retry(&channel.id, check).await?;
+    for server in servers {
+        remember(context.runner()?, &server.id, &json!({"drained": true})).await?;
+    }
+    Ok(true)
+}
+
+/// Fails unless every peer of this party has reached `target`, which is the channel's height at the first call.
+async fn check_all_peers(
+    context: &OperationContext,
+    channel: &Channel,
+    target: &mut Option<u64>,
+) -> Result<(), NodeError> {
+    let target = match *target {
+        Some(height) => height,
+        None => *target.insert(channel_height(context, channel).await?),
+    };
+    let queries = context.members(channel);
+    let queries = queries.map(|member| peer_heights(context, channel, member));
+    let heights = join_all(queries.collect::<Vec<_>>()).await.concat();
+    let peers = context.members(channel).flat_map(|(org, _)| &org.peers);
+    for (peer, height) in peers.zip(heights) {
+        let height = height?;
+        if height < target {
+            return Err(catching_up(channel, peer, height, target));
+        }
+    }
+    Ok(())
+}
+
+/// Has the host remove the drained servers. A hook must not call this: the host removes them after the hook.
+pub async fn prune(context: &OperationContext) -> Result<(), Diagnostics> {
+    amend(context, "removing old chaincode servers", &json!({})).await
+}
+
+/// Marks and removes the draining servers of a committed chaincode.
+pub async fn remove(context: &OperationContext, chaincode: &Chaincode) -> Result<(), Diagnostics> {
+    if mark_drained(context, chaincode).await? {
+        prune(context).await?;
+    }
+    Ok(())
+}
+
+/// The warning that old servers keep running, for a chaincode that is not committed yet. None if it has no old servers.
+pub fn still_running(context: &OperationContext, chaincode: &Chaincode) -> Option<Diagnostic> {
+    let servers = draining(context, chaincode);
+    let names: Vec<&str> = servers.iter().map(|server| server.name.as_str()).collect();
+    let name = chaincode.qualified_name();
+    let message = format!(
+        "chaincode {name}: the old servers keep running until the new definition is committed: {}",
+        names.join(", ")
+    );
+    let command = hint::command(&context.network, "run bring-up");
+    let hint = format!("after the other organizations have approved, run: {command}");
+    (!names.is_empty()).then(|| warning("chaincode", "", message).hint(hint))
+}

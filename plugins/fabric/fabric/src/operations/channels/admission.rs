@@ -1,0 +1,456 @@
+//! Adds a peer organization to a channel without halting its chaincodes.
+//!
+//! An organization can approve chaincode only as a member, but a majority may need its endorsement at once. So the update that
+//! adds it [pins](pinned) such policies, and a second update unpins them when its peers run the chaincodes. The first update
+//! carries the second one with this party's signatures, so the new member needs neither a file nor another operator.
+
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::async_operation::{Retry, join_all};
+use chain_plugin_sdk::quorum::Wait;
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, warning};
+use fabric_channel::block::{ConfigBlock, open_envelope};
+use fabric_channel::policy::MemberSet;
+use fabric_channel::read::{msp_of, organization_group};
+use fabric_channel::tree::APPLICATION;
+use fabric_channel::update::{compute_update, review, unsigned};
+use fabric_proto::Message as _;
+use fabric_proto::common::SignatureHeader;
+use fabric_proto::configuration::{
+    AnchorPeer, AnchorPeers, Config, ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope,
+};
+use fabric_proto::peer::{CollectionConfigKind, DefinedChaincode, QueryChaincodeDefinitionsResult};
+use fabric_proto::proposed::UpdateAttachment;
+use fabric_service::fault::at as fault_at;
+use fabric_transaction::definition::EndorsementPolicy;
+use fabric_transaction::proposal::lifecycle;
+
+use crate::client::context::{Chaincode, Channel, OperationContext};
+use crate::client::dial::{Dialled, dial};
+use crate::client::discovery::DiscoveredPeer;
+use crate::client::{blocks, hint};
+use crate::config::change::{self, ChangeOutcome, change_report};
+use crate::config::current::Source;
+use crate::config::membership::Membership;
+use crate::config::org_definition::OrgDefinition;
+use crate::config::pinned;
+use crate::config::veto;
+use crate::config::waits::{self, Until};
+use crate::files::missing_endorsements::Rule;
+use crate::files::receipts;
+use crate::names::comma_separated;
+use crate::operations::chaincodes::current_peers::highest_peer;
+
+/// How many addresses of a new member are tested.
+const MAX_ANCHORS: usize = 3;
+/// The time limit for new peers to discover the other members.
+const DISCOVERY_TIMEOUT_MS: u64 = 120_000;
+/// The time for the other peers to learn of the new endorsers. Peers publish their state every 4 seconds.
+const GOSSIP_MS: u32 = 5_000;
+
+/// The command with which a new member of another party completes its admission.
+const COMMAND: &str = "kubectl chain run bring-up -n NAMESPACE";
+
+/// A channel's committed chaincodes and running peers.
+struct Endorsers {
+    chaincodes: Vec<DefinedChaincode>,
+    peers: Vec<DiscoveredPeer>,
+}
+
+impl Endorsers {
+    /// Returns `None` if no peer of this party responds.
+    async fn discover(
+        context: &OperationContext,
+        channel: &Channel,
+        root: &ConfigGroup,
+    ) -> Option<Self> {
+        let members = pinned::members(root);
+        let own = context
+            .members(channel)
+            .filter(|(org, _)| members.contains(&org.msp_id));
+        let views = own.map(|(org, admin)| async move {
+            let (peer, _) = highest_peer(context, channel, (org, admin)).await.ok()?;
+            let defined: Option<QueryChaincodeDefinitionsResult> = context
+                .find(peer, &lifecycle::definitions(&channel.name), admin)
+                .await
+                .ok()?;
+            let peers = context.discover_peers(channel, (peer, admin)).await.ok()?;
+            Some(Self {
+                chaincodes: defined.unwrap_or_default().chaincode_definitions,
+                peers,
+            })
+        });
+        let mut views = join_all(views).await.into_iter().flatten();
+        let mut view = views.next()?;
+        // Without anchor peers, each organization discovers only itself.
+        if root
+            .groups
+            .get(APPLICATION)?
+            .groups
+            .values()
+            .all(|org| !org.values.contains_key("AnchorPeers"))
+        {
+            view.peers.extend(views.flat_map(|other| other.peers));
+        }
+        Some(view)
+    }
+
+    /// The organizations whose peers run a chaincode.
+    fn of(&self, chaincode: &DefinedChaincode) -> MemberSet {
+        let peers = self
+            .peers
+            .iter()
+            .filter(|peer| peer.chaincodes.contains(&chaincode.name));
+        peers.map(|peer| peer.msp_id.clone()).collect()
+    }
+
+    /// The chaincodes that may halt when the configuration changes.
+    fn endangered(&self, before: &ConfigGroup, after: &ConfigGroup) -> Vec<&DefinedChaincode> {
+        let running: MemberSet = self.peers.iter().map(|peer| peer.msp_id.clone()).collect();
+        let chaincodes = self.chaincodes.iter().filter(|chaincode| {
+            let orgs = self.of(chaincode);
+            // A chaincode is retired if enough peers run, but no longer have it.
+            rules(chaincode).any(|rule| {
+                !rule.is_met(after, &orgs)
+                    && (rule.is_met(before, &orgs) || !rule.is_met(before, &running))
+            })
+        });
+        chaincodes.collect()
+    }
+}
+
+/// The endorsement policies of a chaincode and its collections that refer to the channel.
+fn rules(chaincode: &DefinedChaincode) -> impl Iterator<Item = Rule> {
+    let collections = chaincode
+        .collections
+        .iter()
+        .flat_map(|package| &package.config);
+    let policies = collections.filter_map(|collection| {
+        let CollectionConfigKind::StaticCollectionConfig(collection) =
+            collection.payload.as_ref()?;
+        Some(collection.endorsement_policy.as_ref()?.encode_to_vec())
+    });
+    policies
+        .chain([chaincode.validation_parameter.clone()])
+        .map(|bytes| Rule::of_call(&EndorsementPolicy::decode(&bytes)))
+        .filter(|rule| matches!(rule, Rule::Channel(_)))
+}
+
+/// Adds an organization, and pins the policies that would otherwise need its endorsement.
+pub async fn add(
+    context: &OperationContext,
+    channel: &Channel,
+    org: &OrgDefinition,
+) -> Result<ChangeOutcome, Diagnostics> {
+    let is_member = |root: &ConfigGroup| organization_group(root, APPLICATION, &org.name).is_some();
+    let before = blocks::configuration(context, channel).await?.group;
+    if is_member(&before) {
+        return Ok(ChangeOutcome::Unchanged);
+    }
+    let mut after = before.clone();
+    org.add_to(&mut after, APPLICATION);
+    let policies = policies_to_pin(context, channel, &before, &after).await;
+    let edit = |root: &mut ConfigGroup| {
+        if !is_member(root) {
+            for name in &policies {
+                pinned::pin(root, name);
+            }
+            org.add_to(root, APPLICATION);
+        }
+        Ok(())
+    };
+    let unreachable = if policies.is_empty() {
+        None
+    } else {
+        check_route(context, channel, org).await
+    };
+    let outcome = change::apply_with(context, channel, edit, |config, update| match unreachable {
+        None => with_second_update(context, config, update),
+        Some(_) => Ok(unsigned(update)),
+    });
+    let mut outcome = outcome.await?;
+    let veto =
+        msp_of(&org.group).and_then(|msp| veto::of_new_member(context, channel, &after, &msp.name));
+    let notes = unreachable.into_iter().chain(veto);
+    match &mut outcome {
+        ChangeOutcome::Applied(summary) => summary.notes.extend(notes),
+        ChangeOutcome::Pending(pending) => pending.summary.notes.extend(notes),
+        ChangeOutcome::Unchanged => {}
+    }
+    Ok(outcome)
+}
+
+/// Returns a warning if this party's peer reaches no anchor peer of another party. That party cannot detect this, because gossip
+/// also works over the connections that its own peers open.
+async fn check_route(
+    context: &OperationContext,
+    channel: &Channel,
+    org: &OrgDefinition,
+) -> Option<Diagnostic> {
+    if context
+        .orgs
+        .iter()
+        .any(|own| own.msp_id == org.name && !own.peers.is_empty())
+    {
+        return None;
+    }
+    let anchors = AnchorPeers::decode(org.group.values.get("AnchorPeers")?.value.as_slice())
+        .ok()?
+        .anchor_peers;
+    let from = Source::peer(context, channel).await?.node;
+    for anchor in anchors.iter().take(MAX_ANCHORS) {
+        let result = dial(
+            context.runner().ok()?,
+            &from.id,
+            &anchor.host,
+            anchor.port.try_into().ok(),
+        )
+        .await;
+        if matches!(result, Dialled::Reached | Dialled::NotTried) {
+            return None;
+        }
+    }
+    let AnchorPeer { host, port } = anchors.first()?;
+    let message = format!(
+        "{} cannot connect to {host}:{port}, so {} needs your signature to complete its admission",
+        from.name, org.name
+    );
+    Some(warning("host", "", message).hint("fix the DNS name or the firewall before you sign, because transactions then need that peer"))
+}
+
+async fn policies_to_pin(
+    context: &OperationContext,
+    channel: &Channel,
+    before: &ConfigGroup,
+    after: &ConfigGroup,
+) -> BTreeSet<String> {
+    if context.network.release.system_channel() {
+        return BTreeSet::new();
+    }
+    // If no peer responds in two attempts, assume that all members run a chaincode with the default policy.
+    let assumed = || Endorsers {
+        chaincodes: vec![DefinedChaincode::default()],
+        peers: Vec::new(),
+    };
+    let discover = || Endorsers::discover(context, channel, before);
+    let endorsers = match discover().await {
+        Some(endorsers) => endorsers,
+        None => discover().await.unwrap_or_else(assumed),
+    };
+    let mut names = BTreeSet::new();
+    for chaincode in &endorsers.chaincodes {
+        for rule in rules(chaincode) {
+            let orgs = Some(endorsers.of(chaincode)).filter(|orgs| rule.is_met(before, orgs));
+            if !rule.is_met(after, &orgs.unwrap_or_else(|| pinned::members(before)))
+                && let Rule::Channel(policy) = rule
+                && policy.group == [APPLICATION]
+            {
+                names.insert(policy.name);
+            }
+        }
+    }
+    names
+}
+
+/// Attaches the signed update that unpins the policies, if the first update leaves any pinned.
+fn with_second_update(
+    context: &OperationContext,
+    config: &Config,
+    first: &ConfigUpdate,
+) -> Result<ConfigUpdateEnvelope, Diagnostics> {
+    let mut result = unsigned(first);
+    let next = review(config, first)
+        .map_err(fault_at("channel", ""))?
+        .result;
+    if let Some(root) = &next.channel_group
+        && !pinned::names(root).is_empty()
+    {
+        let second = compute_update(&first.channel_id, root, &pinned::unpinned(root))
+            .map_err(fault_at("channel", ""))?;
+        let mut envelope = unsigned(&second);
+        change::sign(context, &next, &second, &mut envelope)?;
+        result.config_update.extend(
+            UpdateAttachment {
+                next_update: Some(envelope),
+            }
+            .encode_to_vec(),
+        );
+    }
+    Ok(result)
+}
+
+/// Searches the config blocks of the admission for the attached update.
+async fn find_second_update(
+    context: &OperationContext,
+    channel: &Channel,
+    mut block: ConfigBlock,
+) -> Option<ConfigUpdateEnvelope> {
+    while !pinned::names(&block.group).is_empty() {
+        let envelope = open_envelope(block.config_envelope.last_update.as_ref()?).ok()?;
+        let envelope = ConfigUpdateEnvelope::decode(envelope.data.as_slice()).ok()?;
+        if let Some(second) = UpdateAttachment::decode(envelope.config_update.as_slice())
+            .ok()?
+            .next_update
+        {
+            return Some(second);
+        }
+        block = Source::find(context, channel)
+            .await?
+            .config_before(blocks::number_of(&block.block))
+            .await?;
+    }
+    None
+}
+
+/// Unpins a channel's policies if that halts no chaincode, and adds the outcome to the report.
+pub async fn complete(
+    context: &OperationContext,
+    channel: &Channel,
+    report: &mut Report,
+) -> Result<(), Diagnostics> {
+    let block = blocks::configuration(context, channel).await?;
+    if pinned::names(&block.group).is_empty() {
+        return Ok(());
+    }
+    if let Some(note) = wait_for_endorsers(context, channel, &block.group).await? {
+        report.notes.push(note);
+        let action = format!(
+            "approve the chaincodes of channel {}, which does not require their endorsement until then",
+            channel.name
+        );
+        let wait = Wait::new(
+            comma_separated(&pinned::newcomers(&block.group)),
+            action,
+            COMMAND,
+        );
+        return waits::set(context, channel, Until::Admitted, Some(wait)).await;
+    }
+    let membership = Membership::of(&block.group, context.now_ms());
+    let mut presigned = find_second_update(context, channel, block).await;
+    if let Some(ConfigUpdateEnvelope {
+        config_update,
+        signatures,
+    }) = &mut presigned
+    {
+        // The signer's certificate may have been revoked since.
+        signatures.retain(|signed| {
+            let (header, update) = (signed.signature_header.as_slice(), config_update.as_slice());
+            SignatureHeader::decode(header).is_ok_and(|signer| {
+                membership
+                    .verify_signer(
+                        &signer.creator,
+                        &[header, update].concat(),
+                        &signed.signature,
+                    )
+                    .is_ok()
+            })
+        });
+    }
+    let edit = |root: &mut ConfigGroup| {
+        *root = pinned::unpinned(root);
+        Ok(())
+    };
+    let outcome = change::apply_with(context, channel, edit, |_, update| {
+        // Only the signatures come from the ledger. This party signs nothing but the update that it computed.
+        let envelope = unsigned(update);
+        Ok(presigned
+            .clone()
+            .filter(|signed| signed.config_update == envelope.config_update)
+            .unwrap_or(envelope))
+    });
+    // No script of version 0.2.0 expects this update, so it has neither a receipt nor an alias.
+    let earlier = context.receipts.as_ref().map(|files| (files, files.take()));
+    let mut outcome = change_report(channel, outcome.await?);
+    if let Some((files, earlier)) = earlier {
+        files.replace(earlier);
+    }
+    outcome
+        .files
+        .retain(|file| !file.name.starts_with(receipts::OPTIONAL));
+    report.text = format!("{}\n{}", report.text, outcome.text);
+    report.notes.extend(outcome.notes);
+    report.files.extend(outcome.files);
+    Ok(())
+}
+
+/// Completes an admission that waited for this party to approve a chaincode.
+pub async fn after_approval(
+    context: &OperationContext,
+    chaincode: &Chaincode,
+    report: &mut Report,
+) -> Result<(), Diagnostics> {
+    let channel = context.channel(&chaincode.about.channel)?;
+    if context.has_other_parties(channel) {
+        Box::pin(complete(context, channel, report)).await?;
+    }
+    Ok(())
+}
+
+/// Returns a warning if the new members cannot endorse yet. Waits only for the peers of this party.
+async fn wait_for_endorsers(
+    context: &OperationContext,
+    channel: &Channel,
+    root: &ConfigGroup,
+) -> Result<Option<Diagnostic>, Diagnostics> {
+    let (after, newcomers) = (pinned::unpinned(root), pinned::newcomers(root));
+    let own = context
+        .members(channel)
+        .map(|(org, _)| org)
+        .find(|org| newcomers.contains(&org.msp_id));
+    let mut retry = Retry::new(context.runner()?, 1_000, DISCOVERY_TIMEOUT_MS);
+    let mut says = "waiting for the peers of all members to discover each other";
+    let needed = loop {
+        let endorsers = Endorsers::discover(context, channel, root).await;
+        let endangered = endorsers
+            .as_ref()
+            .map(|endorsers| endorsers.endangered(root, &after));
+        if endangered.as_ref().is_some_and(Vec::is_empty) {
+            // No intermediate policy avoids this: the Gateway stops at the first sufficient set of endorsements.
+            let says = "completing the admission; clients must resubmit a transaction that is in flight when the policy changes";
+            context.runner()?.sleep(&channel.id, says, GOSSIP_MS).await;
+            return Ok(None);
+        }
+        let endangered = endangered.unwrap_or_default();
+        let is_listed = |defined: &&DefinedChaincode| {
+            let mut listed = context.chaincodes.iter().map(|chaincode| &chaincode.about);
+            listed.any(|spec| {
+                spec.channel == channel.id
+                    && spec.name == defined.name
+                    && spec.version == defined.version
+            })
+        };
+        let can_wait = own.is_some() && (endangered.is_empty() || endangered.iter().any(is_listed));
+        if !can_wait || !retry.wait(&channel.id, std::mem::take(&mut says)).await {
+            break endangered
+                .iter()
+                .map(|chaincode| format!("{} {}", chaincode.name, chaincode.version))
+                .collect::<Vec<_>>();
+        }
+    };
+    let (who, command) = match own {
+        Some(_) => (
+            "this party".to_owned(),
+            hint::command(&context.network, "run bring-up"),
+        ),
+        None => (
+            comma_separated(&newcomers),
+            format!(
+                "{COMMAND}; if it uses version 0.2.0 or other tools, wait for its approval and run here: {}",
+                hint::command(&context.network, "run bring-up")
+            ),
+        ),
+    };
+    let needed = if needed.is_empty() {
+        "the chaincodes".to_owned()
+    } else {
+        format!("chaincode {}", needed.join(", "))
+    };
+    let message = format!(
+        "channel {} does not require endorsements from {} until reachable peers run {needed}",
+        channel.name,
+        comma_separated(&newcomers)
+    );
+    Ok(Some(warning("admission", "", message).hint(format!(
+        "{who} needs the same chaincode definitions in its spec, and runs: {command}"
+    ))))
+}
