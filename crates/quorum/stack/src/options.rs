@@ -48,13 +48,11 @@ pub struct Options {
     pub ingress_ws: bool,
     /// expose the privacy managers to other parties at <node>-tm.<host>, without TLS; requires one-to-one
     pub ingress_privacy: bool,
-    /// run a proxy next to each node that serves only `rpcApis` to Ingresses, external Services and the Service <chain>-rpc; off
-    /// for chains that were created without it
+    /// run a proxy next to each node that serves only `rpcApis` to Ingresses, external Services and the Service <chain>-rpc
     #[default = true]
     #[schemars(extend("x-chain-previous-default" = false))]
     pub rpc_proxy: bool,
-    /// let other pods call the methods that administer a node or change the validators, at <chain>-<node>:8545; on for chains that
-    /// were created without this option
+    /// let other pods call the methods that administer a node or change the validators, at <chain>-<node>:8545
     #[schemars(extend("x-chain-previous-default" = true))]
     pub rpc_admin: bool,
     /// JSON-RPC namespaces that `rpcProxy` and WebSocket serve (default: eth, net, web3, txpool)

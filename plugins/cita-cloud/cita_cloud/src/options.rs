@@ -46,7 +46,7 @@ pub struct Options {
     /// call, process, exporter, chaincode, eventhub, debug); a node's `portBlock` option takes precedence (default: assigned by the
     /// cluster)
     pub port_blocks: Option<String>,
-    /// give a node with a port block only the load balancer CHAIN-N-all; off for chains that were created without this option
+    /// give a node with a port block only the load balancer CHAIN-N-all
     #[default = true]
     #[schemars(extend("x-chain-previous-default" = false))]
     pub one_load_balancer: bool,

@@ -32,7 +32,7 @@ const FILES: [(&str, &str); 2] = [
 #[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Options {
-    /// run a proxy that corrects the executor's state root and opens its ports; off for chains that were created without it
+    /// run a proxy that corrects the executor's state root and opens its ports
     #[default = true]
     #[schemars(extend("x-chain-previous-default" = false))]
     adapter: bool,

@@ -100,8 +100,7 @@ pub struct Options {
     pub system_channel: String,
     /// allow only the chain's pods to connect to its nodes
     pub network_policy: bool,
-    /// let every pod reach the operations endpoints, chaincode servers and other ports without authentication; on for chains that
-    /// were created without this option
+    /// let every pod reach the operations endpoints, chaincode servers and other ports without authentication
     #[schemars(extend("x-chain-previous-default" = true))]
     pub open_internal_ports: bool,
     /// require the name of the organization's shared Service in the peers' TLS certificates, and use it for the `peer` CLI too

@@ -103,7 +103,7 @@ pub struct Options {
     /// enode URLs of nodes outside the chain; with `genesis`, the chain joins their network
     #[schemars(inner(pattern(quorum_service::bootnodes::PATTERN)), extend("x-chain-list-file" = quorum_service::bootnodes::ENTRY))]
     pub bootnodes: Vec<String>,
-    /// use the bootnodes of the genesis file if `bootnodes` is empty; off for chains that were created without it
+    /// use the bootnodes of the genesis file if `bootnodes` is empty
     #[default = true]
     #[schemars(extend("x-chain-previous-default" = false))]
     #[schemars(extend("x-chain-applies-to" = "a chain with the option `genesis`", "x-chain-enabled-by" = "genesis"))]

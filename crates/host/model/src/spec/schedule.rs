@@ -117,7 +117,7 @@ pub struct BackupTask {
     #[schemars(example = false)]
     pub volumes: bool,
     // The user must name the class, because a Role cannot grant the permissions to look it up.
-    /// VolumeSnapshotClass for copying volumes; by default, nodes are stopped in turn
+    /// VolumeSnapshotClass for copying volumes; by default, each node restarts for a checkpoint or stops for its copy
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(example = &"csi-snapshots")]
     pub snapshot_class: Option<String>,
