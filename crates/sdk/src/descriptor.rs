@@ -258,7 +258,7 @@ pub struct Operation {
     /// Whether the operation runs without a cluster.
     pub offline: bool,
     /// The event on which the host runs the operation, such as `after-ready` or `status`.
-    /// `docs/guides/plugin-operations.md` lists all hooks.
+    /// `docs/reference/plugin-operations.md` lists all hooks.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub hook: String,
     /// The containers in which the operation may run commands.

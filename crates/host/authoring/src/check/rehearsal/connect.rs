@@ -13,7 +13,7 @@ use chain_render::operate::OperationScope;
 use chain_render::secrets::Consents;
 use chain_runtime::Runtime;
 
-const HINT: &str = "see the hook `connect` in docs/guides/plugin-operations.md";
+const HINT: &str = "see the hook `connect` in docs/reference/plugin-operations.md";
 
 /// Checks the hook of the plugin under test, if it has one. `prepared` is the chain in `store`.
 pub async fn check(

@@ -60,7 +60,7 @@ pub async fn check(
             continue;
         };
         let (hook, path) = (operation.hook.as_str(), format!("/operations/{index}"));
-        let hint = format!("see the hook `{hook}` in docs/guides/plugin-operations.md");
+        let hint = format!("see the hook `{hook}` in docs/reference/plugin-operations.md");
         let user = SecretsUser {
             service,
             operation,
