@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::spec::ServiceSpec;
 use chain_plugin_sdk::{Host, Subject, Topology};
+use chain_verdict::has_quorum;
 use serde::Deserialize;
 
 use crate::v6::facts::ServiceFacts;
@@ -97,6 +98,16 @@ impl ChainInfo {
     #[must_use]
     pub fn quorum(&self, validators: usize) -> usize {
         (self.rule)(validators).of(validators)
+    }
+
+    /// Returns whether the chain has no quorum if `absent` of its `validators` do not run.
+    #[must_use]
+    pub fn halts_without(&self, validators: usize, absent: usize) -> bool {
+        !has_quorum(
+            (self.rule)(validators),
+            validators,
+            validators.saturating_sub(absent),
+        )
     }
 
     /// Returns the milliseconds without a block after which the chain counts as halted. This allows for one election or round change.

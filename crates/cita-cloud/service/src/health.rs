@@ -223,14 +223,16 @@ impl Check<'_> {
         };
         stopped.extend(self.other_validators(&[Liveness::Down]));
         let needed = self.chain.quorum(validators.len());
-        (validators.len() - stopped.len() < needed).then(|| {
-            let message = format!(
-                "the chain is halted: {needed} of {} validators must run; not running: {}",
-                validators.len(),
-                self.chain.names(&stopped)
-            );
-            error("no-quorum", "", message).hint(hint)
-        })
+        self.chain
+            .halts_without(validators.len(), stopped.len())
+            .then(|| {
+                let message = format!(
+                    "the chain is halted: {needed} of {} validators must run; not running: {}",
+                    validators.len(),
+                    self.chain.names(&stopped)
+                );
+                error("no-quorum", "", message).hint(hint)
+            })
     }
 
     /// Returns the IDs of the other parties' validators that are in one of these states.
@@ -288,7 +290,7 @@ impl Check<'_> {
         let Some(first) = silent.first() else {
             let unseen = self.other_validators(&[Liveness::Down, Liveness::Unknown]);
             let count = self.config.validators.len();
-            if count.saturating_sub(unseen.len()) < self.chain.quorum(count) {
+            if self.chain.halts_without(count, unseen.len()) {
                 let message = format!(
                     "{state}; validators that may be down: {}",
                     self.chain.names(&unseen)

@@ -173,6 +173,11 @@ impl ConsensusFacts {
     pub fn needed(&self, members: usize) -> usize {
         usize::try_from(self.rule().of(members as u128)).unwrap_or(usize::MAX)
     }
+
+    /// Returns whether `running` of `members` are a quorum.
+    pub fn has_quorum(&self, members: usize, running: usize) -> bool {
+        chain_verdict::has_quorum(self.rule(), members, running)
+    }
 }
 
 /// The consensus plugin's facts about a node.

@@ -1,7 +1,6 @@
 //! Parses the result of `raft_cluster`, a node's list of Raft members.
 
-use chain_plugin_sdk::quorum::{Group, Liveness};
-use chain_verdict::{Change, Outcome, View, judge};
+use chain_plugin_sdk::quorum::Needed;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -40,19 +39,8 @@ pub fn has_quorum<'a>(members: impl IntoIterator<Item = &'a Member>) -> bool {
         .into_iter()
         .filter(|member| member.votes())
         .collect();
-    let id = |member: &&Member| member.number.to_string();
-    let inactive = voters.iter().filter(|member| !member.is_active());
-    let quorum = Group {
-        voters: voters.iter().map(id).collect(),
-        away: inactive.map(id).collect(),
-        ..Group::default()
-    };
-    let view = View {
-        quorums: &[quorum],
-        requirements: &[],
-        state: &|_| Some(Liveness::Alive),
-    };
-    judge(&view, &Change::default()).outcome() == Outcome::Safe
+    let active = voters.iter().filter(|member| member.is_active());
+    chain_verdict::has_quorum(Needed::Majority, voters.len(), active.count())
 }
 
 /// Returns the members as the best-connected node lists them.

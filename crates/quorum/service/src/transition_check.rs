@@ -11,6 +11,7 @@ use chain_plugin_sdk::change::Arguments;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
+use chain_verdict::has_quorum;
 use quorum_formats::address::Address;
 use serde_json::{Value, json};
 
@@ -260,7 +261,7 @@ impl Query {
                 "deploy the contract and register this chain's nodes in it before you add the transition",
             ));
         }
-        if present < needed && !self.allow_quorum_loss {
+        if !has_quorum(Needed::TwoThirds, named.len(), present) && !self.allow_quorum_loss {
             return Err(refuse_with(
                 "transitions",
                 PATH,

@@ -335,10 +335,10 @@ impl Vote {
         let nodes = members
             .iter()
             .filter_map(|address| self.probe.node_of(address));
+        let foreign = nodes.filter(|node| node.foreign).count();
         let is_at_risk = !self.is_rotation
             && self.methods.propose.starts_with("istanbul_")
-            && nodes.filter(|node| node.foreign).count()
-                >= self.probe.consensus.needed(members.len());
+            && self.probe.consensus.has_quorum(members.len(), foreign);
         is_at_risk.then(|| {
             let message = "the other parties can commit without you; a node that has run since before the first party joined would lose its blocks in a fork";
             let hint = format!("if you have such nodes, run: {}", self.probe.nodes.command("restart --all"));

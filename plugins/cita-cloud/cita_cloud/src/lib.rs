@@ -33,12 +33,14 @@ mod volumes;
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::serde_json::json;
 use chain_plugin_sdk::spec::ExpandSpec;
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostic, Diagnostics, Plugin, Provisioned, Rendered,
     RenderedBuilder, Severity, Stack, Subject, Topology, error, export_plugin, warning,
 };
+use chain_verdict::has_quorum;
 use cita_cloud_service::facts::{self, ChainFacts};
 use cita_cloud_service::{CHAIN, Nodes, RELEASE, Release, run, v6};
 
@@ -210,13 +212,13 @@ impl CitaCloud {
         let votes = facts.validators?;
         let nodes = self.nodes.all().count();
         let gone = votes.checked_sub(nodes).filter(|gone| *gone > 0)?;
-        let needed = votes / 2 + 1;
-        let means = if nodes < needed {
+        let needed = Needed::Majority.of(votes);
+        let means = if has_quorum(Needed::Majority, votes, nodes) {
+            format!("quorum requires {needed} of the {nodes} remaining nodes")
+        } else {
             format!(
                 "quorum requires {needed} nodes and only {nodes} remain, so the chain is halted"
             )
-        } else {
-            format!("quorum requires {needed} of the {nodes} remaining nodes")
         };
         let message = format!(
             "{gone} of the {votes} validators no longer have a node, but still count because {RELEASE} cannot change its validators: {means}"

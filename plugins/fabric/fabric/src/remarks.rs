@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Severity, Subject, warning};
+use chain_verdict::has_quorum;
 use fabric_channel::policy::{
     MemberSet, parse_implicit, parse_signature, policy_members, satisfiable_signature,
 };
@@ -88,12 +90,12 @@ pub fn shared_ip_address(network: &Network) -> Option<Diagnostic> {
     let is_bft = network
         .service(role::ORDERER)
         .is_some_and(|service| service.plugin == "orderer_bft");
-    let needed = if is_bft {
-        fabric_channel::tree::bft_quorum(all)
+    let rule = if is_bft {
+        Needed::TwoThirds
     } else {
-        all / 2 + 1
+        Needed::Majority
     };
-    (count > 1 && all - count < needed).then(|| {
+    (count > 1 && !has_quorum(rule, all, all - count)).then(|| {
         let message = format!(
             "{count} of {all} orderers dial each other at {address}, so ordering halts if that address changes, as when a Kubernetes node is replaced"
         );

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::{CallContext, Diagnostics, warning};
+use chain_verdict::has_quorum;
 use quorum_formats::address::Address;
 use quorum_formats::extra_data::bft::Dialect;
 use quorum_formats::genesis::besu;
@@ -277,12 +279,12 @@ fn check_members(
         ));
     }
     let (own, all) = (consensus.members.len(), named.len());
-    let quorum = all.saturating_mul(2).div_ceil(3);
+    let quorum = Needed::TwoThirds.of(all);
     let message = format!(
         "the genesis file lists {all} validators, and this chain runs {own} of them; a block requires {quorum}"
     );
     let hint = format!("add the other validators with their keys (`nodeKeyFile`); {JOIN}");
-    if own < quorum {
+    if !has_quorum(Needed::TwoThirds, all, own) {
         return Err(refuse_with("members", PATH, message, hint));
     }
     Ok(Vec::from_iter(

@@ -11,6 +11,7 @@ use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::repair::{Arguments, Plan, start_node, stop_node};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
+use chain_verdict::has_quorum;
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
 use quorum_service::operation::{perform, report, step};
 use quorum_service::probe::ChainProbe;
@@ -93,7 +94,7 @@ impl Rejoin {
         let needed = Needed::Majority.of(voters().count());
         let available = voters().filter(|member| member.is_active() && member.node_id != self.key);
         let available = available.count();
-        if view.is_none() || available < needed {
+        if view.is_none() || !has_quorum(Needed::Majority, voters().count(), available) {
             let reason = match view {
                 Some(_) => format!(
                     "the other members have no quorum: {available} connected, {needed} needed"

@@ -12,6 +12,7 @@ use chain_plugin_sdk::quorum::Group;
 use chain_process::suggestion::{Suggestion, suggest};
 use chain_process::text::HINT;
 use chain_runtime::addon::addon_of;
+use chain_verdict::{Change, Outcome, View, judge};
 use tokio::time::Instant;
 
 use super::starting::{ALONE, Stages, Starter};
@@ -74,11 +75,20 @@ pub(super) async fn nodes_to_hold(chain: &ChainContext) -> Result<Nodes> {
 
 /// Returns whether these nodes can commit without any other node. Without a known quorum, they may.
 fn can_commit(quorums: &[Group], nodes: &Nodes) -> bool {
-    quorums.is_empty()
-        || quorums.iter().any(|quorum| {
-            quorum.weight(quorum.voters.iter().filter(|id| nodes.contains(*id)))
-                >= quorum.threshold().max(1)
-        })
+    let start = Change {
+        returning: nodes.clone(),
+        ..Change::default()
+    };
+    let commits = |quorum: &Group| {
+        let view = View {
+            quorums: std::slice::from_ref(quorum),
+            requirements: &[],
+            state: &|_| Some(Liveness::Down),
+        };
+        quorum.voters.iter().any(|id| nodes.contains(id))
+            && judge(&view, &start).outcome() == Outcome::Safe
+    };
+    quorums.is_empty() || quorums.iter().any(commits)
 }
 
 /// Compares the heights of the `restored` voters with the other parties' heights. `followed` holds the ledgers of this party's

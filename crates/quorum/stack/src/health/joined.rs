@@ -7,9 +7,10 @@ use quorum_service::probe::{CLOCK_SKEW_MS, ChainProbe, NodeState, Progress};
 /// Whether the chain joins a network, and its own validators are too few for a quorum.
 pub fn needs_network(probe: &ChainProbe, top: &NodeState) -> bool {
     let validators = top.validators.iter();
-    let own = validators.filter(|address| probe.node_of(address).is_some());
-    let quorum = probe.consensus.needed(top.validators.len());
-    probe.joins_network && own.count() < quorum.max(1)
+    let own = validators
+        .filter(|address| probe.node_of(address).is_some())
+        .count();
+    probe.joins_network && (own == 0 || !probe.consensus.has_quorum(top.validators.len(), own))
 }
 
 /// An error if no node has a peer outside the chain.

@@ -85,7 +85,8 @@ fn unfinished(
     // `None` means that the set has no quorum.
     let tolerance = |set: &[String]| {
         let running = set.iter().filter(|address| runs(address)).count();
-        running.checked_sub(probe.consensus.needed(set.len()).max(1))
+        let has_quorum = running > 0 && probe.consensus.has_quorum(set.len(), running);
+        has_quorum.then(|| running - probe.consensus.needed(set.len()).max(1))
     };
     let mut after = validators.to_vec();
     after.retain(|address| address != target);

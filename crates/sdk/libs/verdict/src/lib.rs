@@ -11,7 +11,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 pub use chain_plugin_sdk::quorum::Liveness;
-use chain_plugin_sdk::quorum::{Group, Requirement};
+use chain_plugin_sdk::quorum::{Group, Requirement, Rule};
 
 pub use self::shortage::{Need, Shortage, amount, requirement};
 use self::tally::Tally;
@@ -115,6 +115,28 @@ pub fn judge<'a>(view: &View<'a, '_>, change: &Change) -> Verdict<'a> {
     Verdict {
         shortages: quorums.chain(requirements).collect(),
     }
+}
+
+/// Returns whether `running` of a group's `voters` are a quorum. This calls [`judge`] for callers that know only the two counts.
+#[doc(hidden)]
+pub fn has_quorum(rule: impl Into<Rule>, voters: usize, running: usize) -> bool {
+    // Two weighted voters represent the group, so that a large count from a node costs no memory.
+    let running = running.min(voters);
+    let weights = [("running", running), ("absent", voters - running)];
+    let weights = weights.map(|(id, count)| (id.to_owned(), count as u64));
+    let quorum = Group {
+        voters: weights.iter().map(|(id, _)| id.clone()).collect(),
+        away: vec!["absent".to_owned()],
+        needed: rule.into(),
+        weights: weights.into(),
+        ..Group::default()
+    };
+    let view = View {
+        quorums: &[quorum],
+        requirements: &[],
+        state: &|_| None,
+    };
+    judge(&view, &Change::default()).outcome() == Outcome::Safe
 }
 
 /// Returns how many more voters may fail, whichever they are. Only voters that take part are spare.

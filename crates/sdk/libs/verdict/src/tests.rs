@@ -1,4 +1,3 @@
-use chain_plugin_sdk::quorum::Rule;
 use serde_json::json;
 
 use super::Outcome::{Halts, Pauses, Safe, Unknown};
@@ -199,4 +198,24 @@ fn a_requirement_pauses_a_chain_and_refuses_nothing() {
             assert!(verdict.refusal().is_none());
         });
     }
+}
+
+#[test]
+fn a_count_of_running_voters_is_a_quorum_if_it_meets_the_rule() {
+    for (rule, voters, needed) in [
+        (Rule::Majority, 0, 0),
+        (Rule::Majority, 4, 3),
+        (Rule::TwoThirds, 6, 4),
+        (Rule::MoreThanTwoThirds, 6, 5),
+        (Rule::Number(2), 5, 2),
+    ] {
+        for running in 0..=voters + 1 {
+            assert_eq!(
+                has_quorum(rule, voters, running),
+                running >= needed,
+                "{rule:?}: {running} of {voters}"
+            );
+        }
+    }
+    assert!(!has_quorum(Rule::Majority, usize::MAX, 1));
 }

@@ -9,8 +9,9 @@ mod listener;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{Retry, StepRunner, join, join_all};
+use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Subject, Topology, reference, warning};
-use fabric_channel::tree::bft_quorum;
+use chain_verdict::has_quorum;
 use fabric_service::facts::NodeIdentity;
 use fabric_service::fault::refuse_with;
 use fabric_service::{CHAIN, Network, Release, extra, item, kind, port, role};
@@ -433,12 +434,12 @@ impl Gate {
         };
         let expired = self.others.iter().filter(|node| node.is_orderer);
         let expired = expired.filter(|node| snapshot.expired.contains(&node.id));
-        let quorum = if orderer.bft_leader.is_some() {
-            bft_quorum(size)
+        let rule = if orderer.bft_leader.is_some() {
+            Needed::TwoThirds
         } else {
-            size / 2 + 1
+            Needed::Majority
         };
-        size.saturating_sub(expired.count()) < quorum
+        size == 0 || !has_quorum(rule, size, size.saturating_sub(expired.count()))
     }
 }
 

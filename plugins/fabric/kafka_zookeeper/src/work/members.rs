@@ -1,7 +1,9 @@
 //! Operations on the `ZooKeeper` ensemble: adding and removing members, and checking that all members serve.
 
 use chain_plugin_sdk::async_operation::StepRunner;
+use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::{Act, Diagnostics, Report};
+use chain_verdict::has_quorum;
 use fabric_service::CHAIN;
 use fabric_service::fault::refuse_with;
 use plugin_pods::operation::step;
@@ -148,8 +150,8 @@ pub async fn prepare_removal(
     if before == 2 {
         return Ok(report("one ZooKeeper server remains", &json!({})));
     }
-    let majority = before / 2 + 1;
-    if after < majority {
+    let majority = Needed::Majority.of(before);
+    if !has_quorum(Needed::Majority, before, after) {
         let message = format!(
             "{after} of {before} ZooKeeper servers are not a quorum: they may be missing data and cannot serve without the others"
         );
@@ -163,7 +165,7 @@ pub async fn prepare_removal(
     let mut retry = start_retry(runner);
     loop {
         let (silent, serve) = members_not_serving(servers, runner).await?;
-        if serve >= majority {
+        if has_quorum(Needed::Majority, before, serve) {
             break;
         }
         let why = format!(

@@ -6,6 +6,8 @@
 use std::collections::BTreeSet;
 
 use chain_plugin_sdk::async_operation::{StepRunner, join, join_all};
+use chain_plugin_sdk::quorum::Rule;
+use chain_verdict::has_quorum;
 use quorum_service::member::MILLIS_PER_SECOND;
 use quorum_service::probe::ChainProbe;
 use quorum_service::transition_check::RESTART_MS;
@@ -41,8 +43,8 @@ pub struct Survey {
     pub nodes: Vec<NodeView>,
     /// The number of validators of all parties.
     pub validators: usize,
-    /// The number of validators that a block needs.
-    pub quorum: usize,
+    /// How many validators a block needs.
+    pub rule: Rule,
     pub has_other_parties: bool,
 }
 
@@ -101,7 +103,7 @@ impl Survey {
             own: probe.own_ids().count(),
             nodes,
             validators: count,
-            quorum: probe.consensus.needed(count),
+            rule: probe.consensus.rule(),
             has_other_parties: probe.is_shared(),
         }
     }
@@ -141,7 +143,8 @@ impl Survey {
 
     /// Returns whether the chain loses its quorum without this many validators.
     fn blocks_quorum(&self, validators: usize) -> bool {
-        self.validators.saturating_sub(validators) < self.quorum
+        let remaining = self.validators.saturating_sub(validators);
+        !has_quorum(self.rule, self.validators, remaining)
     }
 
     /// Whether the chain uses the fork since this time.
@@ -163,8 +166,9 @@ impl Survey {
             return false;
         }
         let remaining = self.own.saturating_sub(self.with(fork, time, true).count());
+        let unaware = self.validators_with(fork, time, false);
         let follows_others =
-            self.has_other_parties && self.validators_with(fork, time, false) < self.quorum;
+            self.has_other_parties && !has_quorum(self.rule, self.validators, unaware);
         self.is_active(fork, time)
             || time >= self.after_restarts(remaining)
             || self.blocks_quorum(self.validators_with(fork, time, true))

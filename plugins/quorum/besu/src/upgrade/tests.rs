@@ -1,5 +1,7 @@
 //! Decisions for a Berlin chain with four validators, a block every five seconds, and height 1000.
 
+use chain_plugin_sdk::quorum::Rule;
+
 use super::survey::NodeView;
 use super::*;
 
@@ -31,7 +33,7 @@ fn chain(updated: usize, time: u64) -> Survey {
         own: 4,
         nodes: (0..4).map(node).collect(),
         validators: 4,
-        quorum: 3,
+        rule: Rule::TwoThirds,
         has_other_parties: false,
     }
 }

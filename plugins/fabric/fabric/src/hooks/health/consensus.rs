@@ -2,6 +2,7 @@
 
 use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::quorum::Liveness;
+use chain_verdict::has_quorum;
 use fabric_transaction::deliver::Seek;
 use fabric_transaction::metrics::Channel as Ledger;
 
@@ -40,6 +41,12 @@ pub enum Outage {
 /// How many orderers a channel needs to order transactions.
 pub fn needed(context: &OperationContext, state: &ChannelState<'_>) -> usize {
     quorum_rule(&context.ordering.kind).map_or(1, |rule| rule.of(state.size))
+}
+
+/// Whether this many orderers are enough for a channel to order transactions.
+pub fn is_quorum(context: &OperationContext, state: &ChannelState<'_>, orderers: usize) -> bool {
+    quorum_rule(&context.ordering.kind)
+        .map_or(orderers > 0, |rule| has_quorum(rule, state.size, orderers))
 }
 
 /// This party's orderers that take part in ordering the channel.
@@ -85,12 +92,13 @@ pub async fn outage(context: &OperationContext, state: &ChannelState<'_>) -> Opt
     if state.orderers.is_empty() && state.foreign == 0 {
         return None;
     }
-    let (active, needed) = (active(context, state), needed(context, state));
+    let active = active(context, state);
     let available = active.len() + state.others.possible_voters();
-    if available < needed && active.len() + state.foreign >= needed && state.target_height() <= 1 {
-        return Some(Outage::AwaitsOtherParties);
-    }
-    if available < needed {
+    if !is_quorum(context, state, available) {
+        if is_quorum(context, state, active.len() + state.foreign) && state.target_height() <= 1 {
+            return Some(Outage::AwaitsOtherParties);
+        }
+        let needed = needed(context, state);
         return Some(Outage::NoQuorum { available, needed });
     }
     let ledgers: Vec<&Ledger> = active.iter().flat_map(|own| &own.ledger).collect();
@@ -108,7 +116,8 @@ pub async fn outage(context: &OperationContext, state: &ChannelState<'_>) -> Opt
         return refusal(context, state, &active).await.map(Outage::Refused);
     }
     // A Raft leader without a quorum steps down only after an election timeout. A count of 0 means that it has not counted yet.
-    let is_enough = |count: u64| usize::try_from(count).is_ok_and(|count| count >= needed);
+    let is_enough =
+        |count: u64| usize::try_from(count).is_ok_and(|count| is_quorum(context, state, count));
     let leader = ledgers.iter().find(|ledger| ledger.is_leader == Some(true));
     let has_leader = match leader {
         Some(leader) => leader
@@ -122,7 +131,7 @@ pub async fn outage(context: &OperationContext, state: &ChannelState<'_>) -> Opt
     };
     if has_leader {
         None
-    } else if active.len() < needed && state.target_height() <= 1 {
+    } else if !is_quorum(context, state, active.len()) && state.target_height() <= 1 {
         Some(Outage::AwaitsOtherParties)
     } else {
         Some(Outage::NoLeader)

@@ -14,7 +14,7 @@ use fabric_transaction::deliver::Seek;
 use fabric_transaction::failure::Verdict;
 use fabric_transaction::proposal::{Call, prepare, system};
 
-use super::consensus::{active, needed};
+use super::consensus::{active, is_quorum};
 use super::survey::{ChannelState, Member, Problem};
 use super::view::Remote;
 use crate::client::blocks::{BlockSelector, from_peer, reader_identity};
@@ -60,7 +60,7 @@ async fn between_parties(
         .filter_map(|orderer| Some((orderer, orderer.tip.clone()?)))
         .collect();
     let (mut references, mut problems) = (active(context, state), Vec::new());
-    if references.is_empty() || tips.len() >= needed(context, state) {
+    if references.is_empty() || is_quorum(context, state, tips.len()) {
         let newest = std::mem::take(&mut tips)
             .into_iter()
             .max_by_key(|(_, tip)| tip.0);

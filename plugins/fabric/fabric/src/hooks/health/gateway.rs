@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use chain_plugin_sdk::health::PERMANENT;
 use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::{Diagnostic, error, warning};
+use chain_verdict::has_quorum;
 use fabric_channel::read::orderer_endpoints;
 use fabric_channel::tree::bft_quorum;
 
@@ -73,7 +74,7 @@ fn lacks_quorum(known: &[Listed], current: &[Listed]) -> bool {
             |entry: &Listed| entry.address() == former.address() || entry.has_key_of(&certificate);
         current.iter().any(is_same)
     });
-    remaining.count() < bft_quorum(known.len())
+    known.is_empty() || !has_quorum(Needed::TwoThirds, known.len(), remaining.count())
 }
 
 /// The number of config blocks that the peer's current process has committed.

@@ -9,7 +9,7 @@ use chain_plugin_sdk::async_operation::{Retry, join_all};
 use fabric_service::CHAIN;
 use fabric_transaction::metrics::Channel as Ledger;
 
-use super::consensus::{Outage, needed, with_known_height};
+use super::consensus::{Outage, is_quorum, with_known_height};
 use super::survey::{ChannelState, Member, Problem};
 use super::view::known_height;
 use crate::client::context::{Node, OperationContext};
@@ -116,12 +116,13 @@ fn judge(
         .map(height_now)
         .fold(known_height(&state.others.orderers), u64::max);
     // A quorum of consenters has every block. Orderers that use Kafka receive their blocks independently.
-    let required = if context.ordering.consenters {
-        needed(context, state)
-    } else {
-        state.size
-    };
-    let has_all_blocks = with_known_height(context, state) >= required.max(1);
+    let known = with_known_height(context, state);
+    let has_all_blocks = known > 0
+        && if context.ordering.consenters {
+            is_quorum(context, state, known)
+        } else {
+            known >= state.size
+        };
     let problem = |member: &Member<'_>| {
         let now = height_now(member);
         let target = if member.node.is_peer() || has_all_blocks {

@@ -5,7 +5,7 @@ use chain_plugin_sdk::quorum::Liveness;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, error, warning};
 
 use super::NAME;
-use super::consensus::{active, needed};
+use super::consensus::{active, is_quorum};
 use super::survey::{ChannelState, Member, Problem};
 use super::view::Remote;
 use crate::client::context::OperationContext;
@@ -51,7 +51,7 @@ fn fork(channel: &str, node: &Remote) -> Option<Diagnostic> {
 fn unchecked_ordering(context: &OperationContext, state: &ChannelState<'_>) -> Option<Diagnostic> {
     let unknown = state.others.orderers_in(Liveness::Unknown).next()?;
     let observed = active(context, state).len() + state.others.orderers_in(Liveness::Alive).count();
-    if state.outage.is_some() || observed >= needed(context, state) {
+    if state.outage.is_some() || is_quorum(context, state, observed) {
         return None;
     }
     let message = format!(

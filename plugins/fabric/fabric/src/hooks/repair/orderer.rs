@@ -21,7 +21,7 @@ use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::consenters::{RAFT, remove_consenter};
 use crate::config::roster::Roster;
 use crate::config::{parties, votes};
-use crate::hooks::health::consensus::{Outage, active, needed};
+use crate::hooks::health::consensus::{Outage, active, is_quorum, needed};
 use crate::hooks::health::survey::{ChannelState, Member, Problem, Survey, greatest_height};
 use crate::operations::ordering::orderer_join::join_from;
 use crate::operations::ordering::orderers::make_consenter;
@@ -130,6 +130,7 @@ impl OrdererRepair {
             return Err(refuse_with("repair", "", message, hint));
         }
         others.require_running(context, state)?;
+        let has_quorum = is_quorum(context, state, others.available);
         let has_source = others.newest.is_some() || state.foreign > 0;
         let method = match kind {
             "kafka" => Method::Kafka,
@@ -143,7 +144,7 @@ impl OrdererRepair {
             _ if context.network.release.system_channel() => {
                 return Err(needs_election(context, name, orderer));
             }
-            RAFT if others.available >= others.needed => Method::NewConsenter,
+            RAFT if has_quorum => Method::NewConsenter,
             _ => Method::SameConsenter,
         };
         let height = others
@@ -166,18 +167,18 @@ impl OrdererRepair {
                 "add the orderer to the consenters of channel {name} with a new Raft ID"
             ));
         }
-        if method == Method::SameConsenter && others.available < others.needed {
+        if method == Method::SameConsenter && !has_quorum {
             self.plan.losses.push(format!(
                 "channel {name} has lost its quorum and continues from the {height} blocks that the remaining orderers have; later blocks are lost unless you restore a backup that has them (the peers have {})",
                 greatest_height(&state.peers)
             ));
         }
-        let has_quorum = others.available + 1 >= others.needed;
+        let can_order = is_quorum(context, state, others.available + 1);
         self.channels.push(Rejoin {
             channel: state.channel.id.clone(),
             method,
             source: others.newest.map(|orderer| orderer.node.clone()),
-            target: if has_quorum { height } else { 0 },
+            target: if can_order { height } else { 0 },
         });
         Ok(())
     }
@@ -311,8 +312,6 @@ struct Others<'a> {
     newest: Option<&'a Member<'a>>,
     /// How many take part in the consensus. An unobserved orderer counts, because it may be a leader that remembers the lost log.
     available: usize,
-    /// How many the channel needs.
-    needed: usize,
     /// An orderer of this party that may have its data, but does not run.
     down: Option<&'a Node>,
 }
@@ -338,7 +337,6 @@ impl<'a> Others<'a> {
         });
         Self {
             available: intact.len() + state.others.possible_voters(),
-            needed: needed(context, state),
             newest: intact.into_iter().max_by_key(|other| other.height()),
             down: down.map(|other| other.node),
         }
@@ -350,12 +348,10 @@ impl<'a> Others<'a> {
         context: &OperationContext,
         state: &ChannelState<'_>,
     ) -> Result<(), Diagnostics> {
-        if let Some(other) = state
-            .others
-            .orderers_in(Liveness::Down)
-            .next()
-            .filter(|_| self.available < self.needed)
-        {
+        if is_quorum(context, state, self.available) {
+            return Ok(());
+        }
+        if let Some(other) = state.others.orderers_in(Liveness::Down).next() {
             let message = format!(
                 "channel {} has no quorum during the repair, because {} of another party is down",
                 state.channel.name, other.name
@@ -367,12 +363,15 @@ impl<'a> Others<'a> {
                 "ask that party to start its orderer, then repeat the repair",
             ));
         }
-        let Some(down) = self.down.filter(|_| self.available < self.needed) else {
+        let Some(down) = self.down else {
             return Ok(());
         };
         let message = format!(
             "channel {} needs {} other orderers during the repair, but has {} (not running: {})",
-            state.channel.name, self.needed, self.available, down.name
+            state.channel.name,
+            needed(context, state),
+            self.available,
+            down.name
         );
         let hint = hint::command(&context.network, &format!("start {}", down.name));
         Err(refuse_with("repair", "", message, hint))
