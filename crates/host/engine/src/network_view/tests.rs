@@ -85,6 +85,22 @@ fn a_ready_node_that_takes_no_part_is_not_spare() {
 }
 
 #[test]
+fn a_lost_quorum_is_reported_if_a_broken_node_causes_it() {
+    let view = own_view(
+        json!({"id": "a", "state": "alive"}),
+        json!({"id": "b", "state": "down", "reason": "no peers"}),
+    )
+    .with_pods(|id| id != "c");
+    assert!(view.quorum_errors(|_| false, None).is_empty());
+    let errors = view.quorum_errors(|id| id == "b", Some("run doctor"));
+    let message = "no quorum: 2 of 3 voters must run; b is down (no peers)";
+    assert_eq!(
+        errors,
+        [Code::NoQuorum.error(message.to_owned(), "run doctor".to_owned())]
+    );
+}
+
+#[test]
 fn the_pods_decide_only_if_no_node_answers() {
     let silent = |id| json!({"id": id, "state": "unknown"});
     let view = own_view(silent("a"), silent("b"));
@@ -119,8 +135,9 @@ fn absent_voters_reduce_the_tolerance_and_are_reported() {
         let view = view(beta, gamma);
         assert_eq!(view.read(chain_verdict::spare_voters), spare);
         let found: Vec<Code> = view
-            .party_findings()
+            .quorum_errors(|_| false, None)
             .into_iter()
+            .chain(view.party_findings())
             .map(|finding| finding.code)
             .collect();
         assert_eq!(found, codes, "{beta} {gamma}");

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use chain_cluster::reasons::list;
 use chain_cluster::status::ChainStatus;
 use chain_model::finding::{Code, Finding, Remedy};
-use chain_model::state::head::name_of_id;
-use chain_verdict::{Change, Need, Outcome, requirement};
+use chain_verdict::Change;
 
 use crate::network_graph::id_of;
 use crate::network_view::NetworkView;
@@ -74,25 +72,14 @@ pub(crate) async fn stopped_quorum_faults(
         ..Change::stop(stored.stopped().unwrap_or_default())
     };
     let mut faults = Vec::new();
-    for shortage in view.judge(&change).shortages {
-        let stopped = shortage
-            .members
-            .iter()
-            .filter(|id| change.stopping.contains(*id));
-        let names: Vec<&str> = stopped.map(|id| name_of_id(id)).collect();
-        if let Need::Quorum(quorum) = shortage.need
-            && shortage.outcome == Outcome::Halts
-            && !names.is_empty()
-        {
-            let message = format!(
-                "no quorum: {} must run; stopped: {}{}",
-                requirement(quorum, &quorum.voters),
-                list(&names),
-                view.absences(&shortage.absent)
+    for group in view.lost_quorums(&change) {
+        if !group.stopped.is_empty() {
+            let nodes = group.stopped.clone();
+            faults.push(
+                group
+                    .error(None)
+                    .resolved_by(Remedy::Start { nodes }, chain, home),
             );
-            let nodes = names.iter().map(|name| (*name).to_owned()).collect();
-            let fault = Code::NoQuorum.error(message, None);
-            faults.push(fault.resolved_by(Remedy::Start { nodes }, chain, home));
         }
     }
     if faults.is_empty()

@@ -7,7 +7,7 @@ use chain_cluster::status::{ChainStatus, FaultTolerance};
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 use chain_model::state::head::name_of_id;
 use chain_process::suggestion::suggest;
-use chain_verdict::{Change, Need, Outcome, requirement};
+use chain_verdict::{Change, Outcome};
 use serde::Serialize;
 
 use super::{Examination, Probe, certificates, network};
@@ -19,7 +19,7 @@ use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
 /// Without a probe, a chain with more ready nodes than this is judged by its pods, which takes no request per node.
-const MAX_QUICKLY_ASKED: usize = 25;
+pub(crate) const MAX_QUICKLY_ASKED: usize = 25;
 
 const NO_READY_NODE: &str = "no node is ready";
 
@@ -206,35 +206,18 @@ impl Survey {
         view: &NetworkView,
         examined: Option<&Examination>,
     ) -> Vec<Finding> {
-        let mut findings = network::stopped_quorum_faults(chain, view).await;
-        let is_stopped = !findings.is_empty();
-        let others = view.party_findings().into_iter();
-        findings.extend(others.filter(|finding| !is_stopped || finding.code != Code::NoQuorum));
         let doctor = suggest!("doctor", chain.head.chain).in_namespace(&chain.resolved.namespace);
         let hint = examined
             .is_none()
             .then(|| format!("for the remedy, run: {doctor}"));
-        let is_reported = findings
-            .iter()
-            .any(|finding| finding.code == Code::NoQuorum)
-            || examined.is_some_and(|examined| !examined.outages.is_empty());
-        for shortage in view.judge(&Change::default()).shortages {
-            if let Need::Quorum(quorum) = shortage.need
-                && shortage.outcome == Outcome::Halts
-                && shortage
-                    .absent
-                    .iter()
-                    .any(|id| self.broken.contains_key(id))
-                && !is_reported
-            {
-                let (required, absent) = (
-                    requirement(quorum, &quorum.voters),
-                    view.absences(&shortage.absent),
-                );
-                let message = format!("no quorum: {required} must run{absent}");
-                findings.push(Code::NoQuorum.error(message, hint.clone()));
-            }
+        let mut findings = network::stopped_quorum_faults(chain, view).await;
+        if findings.is_empty() {
+            // An outage from the health check already explains the broken nodes.
+            let has_outage = examined.is_some_and(|examined| !examined.outages.is_empty());
+            let is_broken = |id: &str| !has_outage && self.broken.contains_key(id);
+            findings = view.quorum_errors(is_broken, hint.as_deref());
         }
+        findings.extend(view.party_findings());
         let unreached: BTreeSet<String> = chain.unreached_nodes().collect();
         for (id, description) in &self.broken {
             let warning = Code::VoterAbsent.warning(description.clone(), hint.clone());
