@@ -18,7 +18,7 @@ use fabric_proto::configuration::{ConfigUpdate, ConfigUpdateEnvelope};
 use crate::block::BlockError;
 use crate::tree::TreeError;
 
-pub use create::{channel_creation, first_anchor_update};
+pub use create::channel_creation;
 pub use diff::compute_update;
 pub use review::{Change, Review, UnsatisfiedPolicy, missing, missing_organizations, review};
 pub use sign::{merge, sign_update, signers, submission_envelope};

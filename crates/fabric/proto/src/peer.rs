@@ -38,12 +38,11 @@ pub use legacy::{ChaincodeData, ChaincodeDeploymentSpec, ChaincodeInfo, Chaincod
 pub use lifecycle::{
     ApproveChaincodeDefinitionForMyOrgArgs, ChaincodeSource, ChaincodeSourceKind,
     CheckCommitReadinessArgs, CheckCommitReadinessResult, CommitChaincodeDefinitionArgs,
-    DefinedChaincode, GetInstalledChaincodePackageArgs, GetInstalledChaincodePackageResult,
-    InstallChaincodeArgs, InstallChaincodeResult, InstalledChaincode, InstalledReference,
+    DefinedChaincode, InstallChaincodeArgs, InstalledChaincode, InstalledReference,
     InstalledReferences, LocalPackage, Mismatches, QueryApprovedChaincodeDefinitionArgs,
     QueryApprovedChaincodeDefinitionResult, QueryChaincodeDefinitionArgs,
-    QueryChaincodeDefinitionResult, QueryChaincodeDefinitionsResult, QueryInstalledChaincodeArgs,
-    QueryInstalledChaincodesArgs, QueryInstalledChaincodesResult,
+    QueryChaincodeDefinitionResult, QueryChaincodeDefinitionsResult, QueryInstalledChaincodesArgs,
+    QueryInstalledChaincodesResult,
 };
 pub use proposals::{
     ChaincodeHeaderExtension, ChaincodeId, ChaincodeInput, ChaincodeInvocationSpec,

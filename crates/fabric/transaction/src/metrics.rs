@@ -66,16 +66,6 @@ pub struct Channel {
 }
 
 impl Channel {
-    /// Returns whether this orderer is an active consenter and sees all Raft nodes as active.
-    ///
-    /// This is the health check between restarts. Check every remaining orderer, because each reports only its own view.
-    pub fn all_raft_nodes_active(&self) -> bool {
-        self.takes_part()
-            && self
-                .cluster_size
-                .is_some_and(|size| size > 0 && self.raft_active_nodes == Some(size))
-    }
-
     /// Returns whether the orderer is an active consenter of the channel. If an expected consenter is a follower instead, its TLS key
     /// is missing from the channel config.
     pub fn takes_part(&self) -> bool {
@@ -273,12 +263,13 @@ grpc_comm_conn_opened 7 1395066363000
         let metrics = read(RAFT).unwrap();
         assert_eq!(metrics.channels.len(), 2);
         let mine = &metrics.channels["mychannel"];
-        assert!(mine.all_raft_nodes_active());
+        assert!(mine.takes_part() && mine.cluster_size > Some(0));
+        assert_eq!(mine.raft_active_nodes, mine.cluster_size);
         assert_eq!(mine.committed_block, Some(12));
         assert_eq!(mine.height, Some(13));
         assert_eq!(mine.is_leader, Some(true));
         let other = &metrics.channels["other"];
-        assert!(!other.all_raft_nodes_active());
+        assert!(!other.takes_part());
         assert_eq!(other.relation, Some(Relation::Follower));
         assert_eq!(other.height, None);
     }

@@ -15,8 +15,6 @@ use crate::tessera_key::TesseraPublicKey;
 pub const INITIAL_VALUE: u64 = 42;
 /// The gas limit of the deployment transaction.
 pub const GAS: u64 = 0x0047_b760;
-/// The selector of `storedData()`.
-pub const STORED_DATA: [u8; 4] = [0x2a, 0x1a, 0xfc, 0xd9];
 /// The selector of `set(uint256)`.
 pub const SET: [u8; 4] = [0x60, 0xfe, 0x47, 0xb1];
 /// The selector of `get()`.
@@ -136,6 +134,9 @@ pub fn console_script(initial: Quantity, private_for: &[TesseraPublicKey]) -> St
 mod tests {
     use super::*;
     use crate::keccak::keccak256;
+
+    /// The selector of `storedData()`.
+    const STORED_DATA: [u8; 4] = [0x2a, 0x1a, 0xfc, 0xd9];
 
     type Word = [u8; 32];
 

@@ -20,7 +20,7 @@ fn takes_part(network: &Network, orderer: &str, of: u64) {
             let channel = network.wire.channel(orderer, CHANNEL).unwrap();
             let metrics = network.wire.metrics(orderer);
             let metrics = &metrics.channels[CHANNEL];
-            let whole = metrics.all_raft_nodes_active() && metrics.cluster_size == Some(of);
+            let whole = metrics.raft_active_nodes == Some(of) && metrics.cluster_size == Some(of);
             if channel.is_active_consenter() && metrics.takes_part() && whole {
                 Ok(())
             } else {

@@ -16,7 +16,7 @@ use fabric_proto::common::{Block, BlockHeader};
 use fabric_proto::peer::{
     BlockchainInfo, ChannelQueryResponse, CheckCommitReadinessResult, CollectionConfig,
     CollectionConfigKind, CollectionConfigPackage, CollectionPolicyConfig, CollectionPolicyKind,
-    InstallChaincodeResult, QueryApprovedChaincodeDefinitionResult, QueryChaincodeDefinitionResult,
+    InstalledChaincode, QueryApprovedChaincodeDefinitionResult, QueryChaincodeDefinitionResult,
     QueryInstalledChaincodesResult, StaticCollectionConfig,
 };
 use fabric_transaction::broadcast::BroadcastError;
@@ -174,8 +174,7 @@ fn deploy(network: &Network, package: &Package, wish: &Definition) {
                 assert_eq!(all.len(), 2);
                 for (_, peer, admin) in &network.orgs {
                     let install = lifecycle::install(&package.bytes);
-                    let made: InstallChaincodeResult =
-                        wire.query(&peer.name, &install, admin).unwrap();
+                    let made: InstalledChaincode = wire.query(&peer.name, &install, admin).unwrap();
                     assert_eq!(
                         (made.package_id, made.label),
                         (package.id.clone(), package.label.clone())
@@ -319,7 +318,6 @@ fn refusals(network: &Network) {
             system::transaction(CHANNEL, &"0".repeat(64)),
             Verdict::Absent,
         ),
-        (lifecycle::installed_package("x:0"), Verdict::Absent),
         (lifecycle::committed(CHANNEL, "nothing"), Verdict::Absent),
         (lifecycle::approved(CHANNEL, "nothing", 0), Verdict::Absent),
         (
@@ -413,7 +411,8 @@ fn healthy(network: &Network, ordering: Ordering, height: u64) {
         let channel = &metrics.channels[CHANNEL];
         assert!(channel.takes_part(), "{channel:?}");
         if ordering == Ordering::Raft {
-            assert!(channel.all_raft_nodes_active(), "{channel:?}");
+            assert!(channel.cluster_size > Some(0), "{channel:?}");
+            assert_eq!(channel.raft_active_nodes, channel.cluster_size);
         }
         assert_eq!(channel.relation, Some(Relation::Consenter));
     }

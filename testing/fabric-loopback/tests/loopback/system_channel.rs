@@ -17,8 +17,7 @@ use fabric_channel::model::{
 };
 use fabric_channel::policy;
 use fabric_channel::update::{
-    channel_creation, compute_update, first_anchor_update, sign_update, submission_envelope,
-    unsigned,
+    channel_creation, compute_update, sign_update, submission_envelope, unsigned,
 };
 use fabric_loopback::{Kind, Process, Programs};
 use fabric_proto::Message;
@@ -167,13 +166,15 @@ fn whole_life(orderers: usize, consensus: fn(&Plan) -> Consensus) {
         assert_eq!(all.channels.len(), 1);
     }
 
-    // Set the anchor peers. The first update assumes the versions of a new channel. The second is computed as a diff.
-    submit(
-        &network,
-        0,
-        &first_anchor_update(&description, "org1").unwrap(),
-    )
-    .unwrap();
+    // Each organization sets its anchor peers, and cannot set those of another organization.
+    let mut group = opened.group.clone();
+    let anchors = [AnchorPeer {
+        host: network.peer(0).to_owned(),
+        port: 7051,
+    }];
+    edit::set_anchor_peers(&mut group, "org1", &anchors).unwrap();
+    let update = compute_update(CHANNEL, &opened.group, &group).unwrap();
+    submit(&network, 0, &update).unwrap();
     let at = |number| {
         let block = wire.block(
             network.orderer(0),

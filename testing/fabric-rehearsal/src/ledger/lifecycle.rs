@@ -11,10 +11,9 @@ use fabric_proto::Message;
 use fabric_proto::peer::{
     ApproveChaincodeDefinitionForMyOrgArgs as Approval, ChaincodeInput, ChaincodeSourceKind,
     CheckCommitReadinessResult, CommitChaincodeDefinitionArgs as Definition, DefinedChaincode,
-    GetInstalledChaincodePackageArgs, GetInstalledChaincodePackageResult, InstallChaincodeArgs,
-    InstallChaincodeResult, InstalledChaincode, QueryApprovedChaincodeDefinitionArgs,
+    InstallChaincodeArgs, InstalledChaincode, QueryApprovedChaincodeDefinitionArgs,
     QueryApprovedChaincodeDefinitionResult, QueryChaincodeDefinitionArgs,
-    QueryChaincodeDefinitionResult, QueryChaincodeDefinitionsResult, QueryInstalledChaincodeArgs,
+    QueryChaincodeDefinitionResult, QueryChaincodeDefinitionsResult,
     QueryInstalledChaincodesResult,
 };
 use fabric_transaction::package::{self, Limits};
@@ -65,11 +64,7 @@ pub fn invoke_without_channel(peer: &mut Peer, function: &str, argument: &[u8]) 
             }
             peer.installed
                 .insert(contents.id.clone(), args.chaincode_install_package);
-            Ok(InstallChaincodeResult {
-                package_id: contents.id,
-                label: contents.label,
-            }
-            .encode_to_vec())
+            Ok(installed(&contents.id, &contents.label).encode_to_vec())
         }
         "QueryInstalledChaincodes" => Ok(QueryInstalledChaincodesResult {
             installed_chaincodes: peer
@@ -79,27 +74,6 @@ pub fn invoke_without_channel(peer: &mut Peer, function: &str, argument: &[u8]) 
                 .collect(),
         }
         .encode_to_vec()),
-        "QueryInstalledChaincode" => {
-            let args: QueryInstalledChaincodeArgs = decode(argument)?;
-            let id = args.package_id;
-            if peer.installed.contains_key(&id) {
-                return Ok(installed(&id, &label(&id)).encode_to_vec());
-            }
-            let text = format!("could not find chaincode with package id '{id}'");
-            backing(function, text)
-        }
-        "GetInstalledChaincodePackage" => {
-            let args: GetInstalledChaincodePackageArgs = decode(argument)?;
-            let id = args.package_id;
-            let Some(bytes) = peer.installed.get(&id) else {
-                let text = format!("chaincode install package '{id}' not found");
-                return backing(function, text);
-            };
-            Ok(GetInstalledChaincodePackageResult {
-                chaincode_install_package: bytes.clone(),
-            }
-            .encode_to_vec())
-        }
         other => fault(format!("Requested function {other} not found.")),
     }
 }

@@ -24,11 +24,6 @@ pub enum DeviceIdError {
     Check(String),
 }
 
-/// The error for a certificate that is not a single PEM block.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("invalid certificate: expected PEM")]
-pub struct CertificateError;
-
 /// A device ID in canonical form: 63 characters, including the hyphens.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DeviceId(String);
@@ -57,16 +52,6 @@ impl DeviceId {
         Self::from_hash(&Sha256::digest(der).into())
     }
 
-    /// Derives the ID from a PEM certificate, such as `cert.pem`.
-    ///
-    /// Fails unless the text is a single `CERTIFICATE` block. The content of the block is not validated.
-    pub fn of_certificate_pem(pem: &str) -> Result<Self, CertificateError> {
-        match pem_rfc7468::decode_vec(pem.as_bytes()) {
-            Ok(("CERTIFICATE", der)) => Ok(Self::of_certificate(&der)),
-            _ => Err(CertificateError),
-        }
-    }
-
     /// Returns the ID in canonical form.
     #[must_use]
     pub fn as_str(&self) -> &str {
@@ -78,11 +63,6 @@ impl DeviceId {
     pub(super) fn stub(id: &str) -> Self {
         Self(id.to_owned())
     }
-}
-
-/// Checks that a device ID is in canonical form and has correct check characters, as [`DeviceId::from_str`] does.
-pub fn validate_device_id(id: &str) -> Result<(), DeviceIdError> {
-    id.parse::<DeviceId>().map(drop)
 }
 
 impl FromStr for DeviceId {
@@ -177,7 +157,6 @@ mod tests {
     fn vector_known_good_ids() {
         for id in list("known_good_ids") {
             let id = id.as_str().unwrap();
-            assert_eq!(validate_device_id(id), Ok(()));
             assert_eq!(id.parse::<DeviceId>().unwrap().to_string(), id);
         }
     }
@@ -187,7 +166,7 @@ mod tests {
         for id in list("invalid_ids") {
             let id = id.as_str().unwrap();
             assert_eq!(
-                validate_device_id(id),
+                id.parse::<DeviceId>(),
                 Err(DeviceIdError::Check(id.to_owned()))
             );
         }
@@ -198,7 +177,7 @@ mod tests {
         for case in list("from_hash") {
             let id = DeviceId::from_hash(&bytes(&case, "sha256"));
             assert_eq!(id.as_str(), text(&case, "device_id"));
-            assert_eq!(validate_device_id(id.as_str()), Ok(()));
+            assert_eq!(id.as_str().parse::<DeviceId>().unwrap(), id);
         }
     }
 
@@ -206,7 +185,8 @@ mod tests {
     fn vector_certs() {
         for case in list("certs") {
             let pem = text(&case, "cert_pem");
-            let id = DeviceId::of_certificate_pem(pem).unwrap();
+            let (_, der) = pem_rfc7468::decode_vec(pem.as_bytes()).unwrap();
+            let id = DeviceId::of_certificate(&der);
             assert_eq!(id.as_str(), text(&case, "device_id"));
             let hash = bytes(&case, "sha256_of_der");
             assert_eq!(DeviceId::from_hash(&hash), id);
@@ -225,16 +205,8 @@ mod tests {
             format!("{id}\n"),
             id.replace('4', "1"),
         ] {
-            let error = validate_device_id(&wrong).unwrap_err();
+            let error = wrong.parse::<DeviceId>().unwrap_err();
             assert_eq!(error, DeviceIdError::Shape(wrong));
-        }
-    }
-
-    #[test]
-    fn only_certificates_have_an_id() {
-        let key = "-----BEGIN EC PRIVATE KEY-----\nAAAA\n-----END EC PRIVATE KEY-----\n";
-        for wrong in ["", "hello", key] {
-            assert_eq!(DeviceId::of_certificate_pem(wrong), Err(CertificateError));
         }
     }
 }

@@ -99,7 +99,6 @@ impl fmt::Debug for Identity {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::syncthing::device_id::validate_device_id;
     use x509_parser::prelude::*;
 
     /// 2026-01-01 13:00:00 UTC.
@@ -198,9 +197,8 @@ mod tests {
     #[test]
     fn device_id_follows_from_the_certificate() {
         let identity = identity(BORN_MS, 0x22);
-        let id = DeviceId::of_certificate_pem(&identity.certificate_pem).unwrap();
+        let id = DeviceId::of_certificate(&decoded(&identity.certificate_pem));
         assert_eq!(id, identity.device_id);
-        assert_eq!(validate_device_id(id.as_str()), Ok(()));
     }
 
     #[test]

@@ -72,16 +72,6 @@ fn channel_tx_of_1_4_is_reproduced() {
     assert_eq!(file.encode_to_vec().len(), vectors::CHANNEL_TX.len());
 }
 
-#[test]
-fn the_anchor_update_of_1_4_is_reproduced() {
-    let update = first_anchor_update(&vectors::created_channel(), "Org1MSP").unwrap();
-    let file = update_file("mychannel", &unsigned(&update), None);
-    let expected = vectors::json(vectors::fixture!("14-Org1MSPanchors.json"));
-    assert_eq!(envelope_json(&file).unwrap(), expected);
-    assert_eq!(file.encode_to_vec().len(), vectors::ANCHORS_TX.len());
-    assert!(first_anchor_update(&vectors::created_channel(), "Org9MSP").is_err());
-}
-
 /// Rebuilds the config of the channel that a Fabric 1.4 orderer created for the fixture, including its versions.
 fn created() -> Config {
     let mut channel = vectors::created_channel();

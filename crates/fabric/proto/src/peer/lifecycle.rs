@@ -15,26 +15,7 @@ pub struct InstallChaincodeArgs {
     pub chaincode_install_package: Vec<u8>,
 }
 
-/// Result of `InstallChaincode`.
-#[derive(Clone, PartialEq, Eq, ::prost::Message)]
-pub struct InstallChaincodeResult {
-    /// The package ID.
-    #[prost(string, tag = "1")]
-    pub package_id: String,
-    /// The package label.
-    #[prost(string, tag = "2")]
-    pub label: String,
-}
-
-/// Argument of `QueryInstalledChaincode`.
-#[derive(Clone, PartialEq, Eq, ::prost::Message)]
-pub struct QueryInstalledChaincodeArgs {
-    /// The package ID.
-    #[prost(string, tag = "1")]
-    pub package_id: String,
-}
-
-/// A package installed on a peer. `QueryInstalledChaincode` returns one, and `QueryInstalledChaincodes` returns a list.
+/// A package installed on a peer. `QueryInstalledChaincodes` returns a list, and `InstallChaincode` returns the first two fields.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct InstalledChaincode {
     /// The package ID.
@@ -65,22 +46,6 @@ pub struct InstalledReference {
     /// The version in the definition.
     #[prost(string, tag = "2")]
     pub version: String,
-}
-
-/// Argument of `GetInstalledChaincodePackage`.
-#[derive(Clone, PartialEq, Eq, ::prost::Message)]
-pub struct GetInstalledChaincodePackageArgs {
-    /// The package ID.
-    #[prost(string, tag = "1")]
-    pub package_id: String,
-}
-
-/// Result of `GetInstalledChaincodePackage`.
-#[derive(Clone, PartialEq, Eq, ::prost::Message)]
-pub struct GetInstalledChaincodePackageResult {
-    /// The package, as it was installed.
-    #[prost(bytes = "vec", tag = "1")]
-    pub chaincode_install_package: Vec<u8>,
 }
 
 /// The empty argument of `QueryInstalledChaincodes`.

@@ -10,7 +10,7 @@ use fabric_proto::Message;
 use fabric_proto::peer::{
     ApproveChaincodeDefinitionForMyOrgArgs, ChaincodeType, CheckCommitReadinessArgs,
     CommitChaincodeDefinitionArgs, InstallChaincodeArgs, QueryApprovedChaincodeDefinitionArgs,
-    QueryChaincodeDefinitionArgs, QueryInstalledChaincodeArgs, QueryInstalledChaincodesArgs,
+    QueryChaincodeDefinitionArgs, QueryInstalledChaincodesArgs,
 };
 
 use super::Call;
@@ -26,8 +26,8 @@ fn call(channel: &str, function: &str, argument: &impl Message) -> Call {
     }
 }
 
-/// Builds a call that installs a package on a peer. The result is an
-/// [`InstallChaincodeResult`](fabric_proto::peer::InstallChaincodeResult).
+/// Builds a call that installs a package on a peer. The result has the ID and label of an
+/// [`InstalledChaincode`](fabric_proto::peer::InstalledChaincode).
 pub fn install(package: &[u8]) -> Call {
     let argument = InstallChaincodeArgs {
         chaincode_install_package: package.to_vec(),
@@ -43,16 +43,6 @@ pub fn installed() -> Call {
         "QueryInstalledChaincodes",
         &QueryInstalledChaincodesArgs {},
     )
-}
-
-/// Builds a query for one installed package. The result is an [`InstalledChaincode`](fabric_proto::peer::InstalledChaincode).
-///
-/// If the package is not installed, the peer returns a 500 error that [`failure`](crate::failure) classifies as `Absent`.
-pub fn installed_package(package_id: &str) -> Call {
-    let argument = QueryInstalledChaincodeArgs {
-        package_id: package_id.to_owned(),
-    };
-    call("", "QueryInstalledChaincode", &argument)
 }
 
 /// Builds a transaction that approves a definition for the endorsing peer's organization. The result is empty.

@@ -148,12 +148,10 @@ fn lifecycle_calls_take_a_function_and_a_message() {
     assert!(without.ends_with(&[0x4a, 2, 0x0a, 0]));
 
     assert_eq!(lifecycle::installed().args[1], b"");
-    for (call, function) in [
-        (lifecycle::installed_package("p"), "QueryInstalledChaincode"),
-        (lifecycle::committed("c", "p"), "QueryChaincodeDefinition"),
-    ] {
-        assert_eq!(args(&call), [function, "\n\u{1}p"]);
-    }
+    assert_eq!(
+        args(&lifecycle::committed("c", "p")),
+        ["QueryChaincodeDefinition", "\n\u{1}p"]
+    );
     assert_eq!(
         args(&lifecycle::approved("c", "p", 2)),
         ["QueryApprovedChaincodeDefinition", "\n\u{1}p\u{10}\u{2}"]
