@@ -33,7 +33,7 @@ mod patch;
 mod pod;
 pub(crate) mod pod_templates;
 mod problem;
-mod requests;
+pub(crate) mod requests;
 mod routes;
 pub mod schema;
 pub mod seed;

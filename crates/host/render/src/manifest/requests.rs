@@ -1,61 +1,72 @@
-//! Adjusts the default resources of plugins to the values that the user sets, so that no request exceeds its limit.
+//! Compares the requests and limits of containers, and adjusts the defaults of plugins so that no request exceeds its limit.
 
 use chain_model::object::{get, list, set, text};
 use chain_model::spec::names::quantity;
 use serde_json::Value;
 
+/// Returns the `requests` or the `limits` in `resources`, each with the name of its resource.
+pub(crate) fn amounts<'a>(
+    resources: &'a Value,
+    kind: &str,
+) -> impl Iterator<Item = (&'a String, &'a Value)> + use<'a> {
+    resources
+        .get(kind)
+        .and_then(Value::as_object)
+        .into_iter()
+        .flatten()
+}
+
+/// Returns an amount as it was written, without quotes.
+pub(crate) fn written(amount: &Value) -> String {
+    amount
+        .as_str()
+        .map_or_else(|| amount.to_string(), str::to_owned)
+}
+
+/// Returns the value of an amount, or `None` if it is not a quantity.
+pub(crate) fn number(amount: &Value) -> Option<f64> {
+    quantity(&written(amount))
+}
+
+/// Returns the name, request and limit of each resource whose request exceeds its limit.
+pub(crate) fn over_limit(resources: &Value) -> impl Iterator<Item = (&String, &Value, &Value)> {
+    amounts(resources, "requests").filter_map(move |(name, request)| {
+        let limit = get(resources, &["limits", name])?;
+        (number(request)? > number(limit)?).then_some((name, request, limit))
+    })
+}
+
 /// Resolves each request of a container that exceeds its limit. If the user's `resources` has only one of the two values, the other
 /// value follows it.
 pub fn cap(container: &mut Value, resources: &Value) {
     for (given, other) in [("limits", "requests"), ("requests", "limits")] {
-        for (name, value) in resources
-            .get(given)
-            .and_then(Value::as_object)
-            .into_iter()
-            .flatten()
-        {
-            if get(resources, &[other, name]).is_none() && exceeds_limit(container, name) {
+        for (name, value) in amounts(resources, given) {
+            let merged = container.get("resources").unwrap_or(&Value::Null);
+            let exceeds_limit = over_limit(merged).any(|(resource, ..)| resource == name);
+            if exceeds_limit && get(resources, &[other, name]).is_none() {
                 set(container, &["resources", other], name, value.clone());
             }
         }
     }
 }
 
-/// Returns whether a container requests more of a resource than its limit.
-pub(super) fn exceeds_limit(container: &Value, resource: &str) -> bool {
-    let [request, limit] = ["requests", "limits"].map(|kind| {
-        let amount = get(container, &["resources", kind, resource])?;
-        amount.as_f64().or_else(|| quantity(amount.as_str()?))
-    });
-    limit.is_some() && request > limit
-}
-
 /// Returns why Kubernetes would refuse the resources of a pod template.
 pub(super) fn error(template: &Value) -> Option<String> {
-    for container in list(template, &["spec", "containers"]) {
-        let kinds = ["requests", "limits"].map(|kind| get(container, &["resources", kind]));
-        for (name, amount) in kinds
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_object)
-            .flatten()
-        {
-            let amount = amount
-                .as_str()
-                .map_or_else(|| amount.to_string(), str::to_owned);
-            if quantity(&amount).is_none_or(|number| number < 0.0) {
-                return Some(format!(
-                    "invalid {name} `{amount}` in `resources`: expected a quantity such as 512Mi or 500m"
-                ));
-            }
-            if exceeds_limit(container, name) {
-                return Some(format!(
-                    "the {name} request in `resources` exceeds its limit"
-                ));
-            }
+    list(template, &["spec", "containers"]).iter().find_map(|container| {
+        let resources = container.get("resources")?;
+        let is_invalid = |amount: &Value| number(amount).is_none_or(|value| value < 0.0);
+        let invalid = amounts(resources, "requests")
+            .chain(amounts(resources, "limits"))
+            .find(|(_, amount)| is_invalid(amount));
+        if let Some((name, amount)) = invalid {
+            let amount = written(amount);
+            return Some(format!(
+                "invalid {name} `{amount}` in `resources`: expected a quantity such as 512Mi or 500m"
+            ));
         }
-    }
-    None
+        let (name, ..) = over_limit(resources).next()?;
+        Some(format!("the {name} request in `resources` exceeds its limit"))
+    })
 }
 
 /// Calls [`cap`] for each container of a workload whose resources the patch changes.

@@ -1,10 +1,10 @@
 //! Rules of the API server that a patched pod can break, although each field has the right type.
 
-use chain_model::object::{get, list, text};
+use chain_model::object::{list, text};
 use serde_json::{Map, Value};
 
 use super::POD_SPECS;
-use crate::manifest::requests::exceeds_limit;
+use crate::manifest::requests::over_limit;
 
 /// Removes the fields of `target` that Kubernetes does not allow with the fields of `patch`. Both are under the key `parent`.
 pub(super) fn remove_alternatives(
@@ -55,12 +55,8 @@ pub(super) fn error(workload: &Value) -> Option<String> {
                 "container `{name}` mounts `{volume}`, which is missing from `volumes`"
             ));
         }
-        let limits = get(container, &["resources", "limits"]).and_then(Value::as_object);
-        if let Some(resource) = limits
-            .into_iter()
-            .flat_map(Map::keys)
-            .find(|resource| exceeds_limit(container, resource))
-        {
+        let resources = container.get("resources").unwrap_or(&Value::Null);
+        if let Some((resource, ..)) = over_limit(resources).next() {
             return Some(format!(
                 "the {resource} request of container `{name}` exceeds its limit"
             ));

@@ -4,8 +4,8 @@ use plugin_yaml::json_pointer;
 use serde_json::Value;
 
 use super::ExplicitValues;
+use crate::manifest::requests::{amounts, number, over_limit, written};
 use chain_model::spec::SpecError;
-use chain_model::spec::names::quantity;
 
 /// The built-in resources of Kubernetes. All other resource names include a domain.
 const KNOWN: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
@@ -16,12 +16,8 @@ pub(super) fn check(
     pointer: &str,
     resources: &Value,
 ) -> Result<(), SpecError> {
-    let amounts = |kind: &str| {
-        let all = resources.get(kind).and_then(Value::as_object);
-        all.into_iter().flatten()
-    };
     for kind in ["requests", "limits"] {
-        for (name, amount) in amounts(kind) {
+        for (name, amount) in amounts(resources, kind) {
             let pointer = format!("{pointer}/{kind}/{}", json_pointer::escape(name));
             explicit.refuse_if(&pointer, || {
                 let known = KNOWN.contains(&name.as_str())
@@ -34,33 +30,18 @@ pub(super) fn check(
                     ));
                 }
                 let negative = number(amount)? < 0.0;
-                negative.then(|| format!("`{}`: expected 0 or more, such as 500m", text(amount)))
+                negative.then(|| format!("`{}`: expected 0 or more, such as 500m", written(amount)))
             })?;
         }
     }
-    let limit = |name: &str| resources.get("limits").and_then(|limits| limits.get(name));
-    for (name, wanted) in amounts("requests") {
-        let Some(most) = limit(name) else { continue };
+    for (name, request, limit) in over_limit(resources) {
         let pointer = format!("{pointer}/requests/{}", json_pointer::escape(name));
+        let (request, limit) = (written(request), written(limit));
         explicit.refuse_if(&pointer, || {
-            (number(wanted)? > number(most)?).then(|| {
-                format!(
-                    "the request `{}` exceeds the limit `{}`",
-                    text(wanted),
-                    text(most)
-                )
-            })
+            Some(format!(
+                "the request `{request}` exceeds the limit `{limit}`"
+            ))
         })?;
     }
     Ok(())
-}
-
-fn text(amount: &Value) -> String {
-    amount
-        .as_str()
-        .map_or_else(|| amount.to_string(), ToOwned::to_owned)
-}
-
-fn number(amount: &Value) -> Option<f64> {
-    quantity(&text(amount))
 }
