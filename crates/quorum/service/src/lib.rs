@@ -59,7 +59,7 @@ pub mod voting;
 pub mod fixture;
 
 pub use nodes::Nodes;
-pub use plugin_pods::{CHAIN, descriptor, fault, operation};
+pub use plugin_pods::{CHAIN, descriptor, fault, operation, take_over};
 pub use topology_extra::Extra;
 
 /// The name of the stack.

@@ -7,8 +7,8 @@ mod tests;
 mod translation;
 
 use chain_plugin_sdk::descriptor::Format;
-use chain_plugin_sdk::{Blob, Convert, Diagnostic, Diagnostics, Host, Severity, Topology, warning};
-use quorum_service::fault::{refuse, refuse_with};
+use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology};
+use quorum_service::fault::{info, refuse, refuse_with};
 use quorum_service::{CLIENT, EVM};
 use serde_json::{Value, json};
 
@@ -74,11 +74,4 @@ fn settings_of(text: &str) -> Result<(Value, Diagnostics), Diagnostics> {
     let client = json!({"plugin": "besu", "options": translation.options});
     let chain = json!({"partial": true, "spec": {"stack": EVM, "services": {CLIENT: client}}});
     Ok((chain, translation.notes()))
-}
-
-fn info(message: String) -> Diagnostic {
-    Diagnostic {
-        severity: Severity::Info,
-        ..warning(CODE, "", message)
-    }
 }

@@ -94,14 +94,18 @@ impl Member {
         }
     }
 
-    /// Returns once the new pod has crashed repeatedly, so that the user can move the node back without delay.
-    async fn crash(&self, connection: &Connection) -> Obstacles {
-        let id = ObjectId {
+    fn pod_id(&self) -> ObjectId {
+        ObjectId {
             group: String::new(),
             kind: "Pod".to_owned(),
             name: format!("{}-0", self.workload.name),
             ..self.workload.clone()
-        };
+        }
+    }
+
+    /// Returns once the new pod has crashed repeatedly, so that the user can move the node back without delay.
+    async fn crash(&self, connection: &Connection) -> Obstacles {
+        let id = self.pod_id();
         loop {
             tokio::time::sleep(5 * POLL_INTERVAL).await;
             let pod = get(connection, &id)
@@ -183,18 +187,10 @@ impl Member {
         connection: &Connection,
         timeout: Duration,
     ) -> Result<()> {
-        let Some(kind) = ApiKind::known("", "Pod") else {
-            return Ok(());
-        };
-        let name = format!("{}-0", self.workload.name);
-        let start = Instant::now();
-        while connection
-            .get(&kind, &self.workload.namespace, &name)
-            .await?
-            .is_some()
-        {
+        let (pod, start) = (self.pod_id(), Instant::now());
+        while get(connection, &pod).await?.is_some() {
             if start.elapsed() >= timeout {
-                return Err(TakeOverError::PodRemains(name, timeout).into());
+                return Err(TakeOverError::PodRemains(pod.name, timeout).into());
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use chain_plugin_sdk::{Diagnostics, error};
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, error, warning};
 
 /// Returns one error about the value at `path`.
 pub fn refuse(code: &str, path: &str, message: impl Into<String>) -> Diagnostics {
@@ -17,6 +17,14 @@ pub fn refuse_with(
     hint: impl Into<String>,
 ) -> Diagnostics {
     vec![error(code, path, message).hint(hint)]
+}
+
+/// Returns a note that needs no action.
+pub fn info(code: &str, message: impl Into<String>) -> Diagnostic {
+    Diagnostic {
+        severity: Severity::Info,
+        ..warning(code, "", message)
+    }
 }
 
 /// Returns a function for `map_err` that converts any error to a diagnostic about the value at `path`.

@@ -7,6 +7,7 @@
 //! - [`istio`]: rules for network policies.
 //! - [`members`]: asks the nodes for their state.
 //! - [`non_voters`]: a health warning.
+//! - [`take_over`]: parts of converters.
 //! - [`fixture`]: values for unit tests.
 //!
 //! Nothing here is specific to one stack. Code that only one stack's plugins share belongs in that stack's service crate.
@@ -23,6 +24,7 @@ pub mod nodes;
 pub mod non_voters;
 pub mod operation;
 pub mod places;
+pub mod take_over;
 
 pub use nodes::Nodes;
 pub use places::{PlannedNode, places};

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use chain_plugin_sdk::serde_json::{Value, json};
 use chain_plugin_sdk::{Blob, Diagnostics, error, warning};
 use cita_cloud_service::RELEASE;
+use plugin_pods::take_over::{REPLACES, set};
 use plugin_yaml::Node;
 use toml::de::DeTable;
 
@@ -53,17 +54,6 @@ fn in_pod<'a>(deployment: &'a Value, field: &str, name: &str) -> &'a Value {
     let mut entries = list(deployment, &format!("/spec/template/spec/{field}")).iter();
     let entry = entries.find(|entry| text(entry, "/name") == name);
     entry.unwrap_or(&Value::Null)
-}
-
-/// Sets a value, and creates the maps that lead to it.
-fn set(root: &mut Value, pointer: &str, value: Value) {
-    let mut keys = pointer.split('/').skip(1);
-    let place = keys.try_fold(root, |at, key| {
-        Some(at.as_object_mut()?.entry(key).or_insert_with(|| json!({})))
-    });
-    if let Some(place) = place {
-        *place = value;
-    }
 }
 
 /// The objects of the chain in its cluster.
@@ -246,7 +236,7 @@ fn patch(name: &str, folder: &str) -> Value {
     json!({
         "target": {"kind": "StatefulSet", "name": name},
         "patch": {
-            "metadata": {"annotations": {"chain.dev/replaces": format!("deployment/{name}")}},
+            "metadata": {"annotations": {REPLACES: format!("deployment/{name}")}},
             "spec": {"template": {"spec": {"initContainers": [init], "containers": [consensus]}}},
         },
     })

@@ -227,10 +227,13 @@ fn notes(nodes: &[OldNode], partners: &[String]) -> Diagnostics {
             .push(warning(CODE, "", message).hint("add `--client-version VERSION` to `create`"));
     }
     if !partners.is_empty() {
-        messages.push(info(format!(
-            "{} listed peers are not among these nodes, and become `bootnodes`",
-            partners.len()
-        )));
+        messages.push(info(
+            CODE,
+            format!(
+                "{} listed peers are not among these nodes, and become `bootnodes`",
+                partners.len()
+            ),
+        ));
     }
     let addresses = nodes.iter().map(|node| {
         let (service, namespace) = (&node.workload, &node.namespace);
@@ -239,7 +242,7 @@ fn notes(nodes: &[OldNode], partners: &[String]) -> Diagnostics {
             node.id
         )
     });
-    messages.push(info(format!(
+    messages.push(info(CODE, format!(
         "a node's pod name, such as {}, stops resolving when the node moves; partners that dial or discover the nodes must list their Services as static nodes:{}",
         nodes.first().map(OldNode::host).unwrap_or_default(),
         addresses.collect::<String>()
@@ -256,7 +259,8 @@ fn notes(nodes: &[OldNode], partners: &[String]) -> Diagnostics {
         .hint("if you save it, delete the file after `create`, which stores the keys in Secrets")
     }));
     messages.push(info(
-        "no node starts yet; `kubectl chain take-over` moves the nodes one at a time".to_owned(),
+        CODE,
+        "no node starts yet; `kubectl chain take-over` moves the nodes one at a time",
     ));
     messages
 }

@@ -134,7 +134,10 @@ impl Translation {
             notes.push(warning(CODE, "", message).hint(MOUNT_HINT));
         }
         if !self.passed.is_empty() {
-            notes.push(info(format!("kept in `extraArgs`: {}", join(&self.passed))));
+            notes.push(info(
+                CODE,
+                format!("kept in `extraArgs`: {}", join(&self.passed)),
+            ));
         }
         notes
     }

@@ -6,19 +6,18 @@
 
 use std::collections::BTreeSet;
 
-use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, error, warning};
+use chain_plugin_sdk::{Diagnostics, error, warning};
 use quorum_formats::address::Address;
 use quorum_formats::genesis::summary::{Kind, Summary};
 use quorum_formats::live_objects::{Container, LiveObjects, template_labels};
 use quorum_formats::node_key::NodeKey;
-use quorum_service::fault::{at as fault_at, refuse, refuse_with};
+use quorum_service::fault::{at as fault_at, info, refuse, refuse_with};
+use quorum_service::take_over::{REPLACES, set};
 use quorum_service::{CLIENT, PRIVACY};
 use serde_json::{Map, Value, json};
 
 /// The code of this module's diagnostics.
 const CODE: &str = "take-over";
-/// The annotation that tells the host which workload a new workload replaces.
-const REPLACES: &str = "chain.dev/replaces";
 /// The hint with the command that exports all required objects.
 const HINT: &str =
     "to export all required objects, run: kubectl get deployments,configmaps -o yaml";
@@ -49,8 +48,8 @@ struct RunningNode<'a> {
 
 /// The settings that a node needs to continue with its existing data and keys.
 struct NodeSettings {
-    /// The values to set, each with its path in the node's entry.
-    values: Vec<(Vec<&'static str>, Value)>,
+    /// The values to set, each with its JSON pointer in the node's entry.
+    values: Vec<(String, Value)>,
     /// The patch for the node's workload.
     patch: Value,
     /// Whether the node is missing from the genesis block.
@@ -91,7 +90,7 @@ pub fn take_over(chain: &mut Value, live: &LiveObjects) -> Result<Diagnostics, D
         let settings = node.settings(&summary)?;
         patches.push(settings.patch);
         if settings.late {
-            notes.push(info(format!(
+            notes.push(info(CODE, format!(
                 "{} is not in the genesis block; it keeps the validator status that the other nodes voted for",
                 node.name
             )));
@@ -102,16 +101,16 @@ pub fn take_over(chain: &mut Value, live: &LiveObjects) -> Result<Diagnostics, D
     }
     set(
         chain,
-        &["spec", "services", CLIENT, "options", "genesis"],
+        &format!("/spec/services/{CLIENT}/options/genesis"),
         json!(genesis),
     );
     keep_services(chain);
     if let Some(Value::Array(known)) = chain.pointer_mut("/spec/patches") {
         known.extend(patches);
     } else {
-        set(chain, &["spec", "patches"], Value::Array(patches));
+        set(chain, "/spec/patches", Value::Array(patches));
     }
-    set(chain, &["spec", "stopped"], json!(true));
+    set(chain, "/spec/stopped", json!(true));
     notes.extend(remarks(chain));
     Ok(notes)
 }
@@ -125,14 +124,14 @@ fn nodes(chain: &Value) -> impl Iterator<Item = &Value> {
 /// Disables external Services, Ingresses and the `NetworkPolicy`. The existing objects stay in use, and old and new nodes must be able
 /// to reach each other.
 fn keep_services(chain: &mut Value) {
-    set(chain, &["spec", "options", "networkPolicy"], json!(false));
+    set(chain, "/spec/options/networkPolicy", json!(false));
     if let Some(options) = chain
         .pointer_mut("/spec/options")
         .and_then(Value::as_object_mut)
     {
         options.retain(|name, _| !INGRESS.contains(&name.as_str()));
     }
-    set(chain, &["spec", "expose"], json!({"type": "ClusterIP"}));
+    set(chain, "/spec/expose", json!({"type": "ClusterIP"}));
 }
 
 /// Returns the notes that the user should read before the migration.
@@ -145,8 +144,8 @@ fn remarks(chain: &Value) -> Diagnostics {
         )
         .hint("delete the file after the chain is created; the keys are then stored in Secrets"),
         info(
-            "no node is started yet; `kubectl chain take-over` migrates the nodes one at a time, and the existing Services keep routing to them"
-                .to_owned(),
+            CODE,
+            "no node is started yet; `kubectl chain take-over` migrates the nodes one at a time, and the existing Services keep routing to them",
         ),
     ];
     let patches = chain.pointer("/spec/patches").and_then(Value::as_array);
@@ -223,9 +222,9 @@ impl<'a> RunningNode<'a> {
             .client
             .file(&format!("{data}/keystore/key"))
             .ok_or_else(|| lacks("account"))?;
-        let options = |role, name| vec!["services", role, "options", name];
+        let options = |role: &str, name: &str| format!("/services/{role}/options/{name}");
         let mut values = vec![
-            (vec!["storage"], json!({"claim": claim})),
+            ("/storage".to_owned(), json!({"claim": claim})),
             (options(CLIENT, "nodeKey"), json!(key.trim_end())),
             (options(CLIENT, "accountKey"), json!(account)),
         ];
@@ -253,7 +252,7 @@ impl<'a> RunningNode<'a> {
                 .members
                 .contains(&self.member(genesis, &key, &account)?);
         if late {
-            values.push((vec!["options", "validator"], json!(false)));
+            values.push(("/options/validator".to_owned(), json!(false)));
         }
         let patch = json!({
             "target": {"kind": "StatefulSet", "name": format!("{{chain}}-{}", self.name)},
@@ -323,7 +322,7 @@ fn check(chain: &Value, index: usize, node: &RunningNode<'_>) -> Diagnostics {
 }
 
 /// Writes `settings` into a node's entry, and removes its key file options.
-fn use_settings(entry: &mut Value, settings: Vec<(Vec<&'static str>, Value)>) {
+fn use_settings(entry: &mut Value, settings: Vec<(String, Value)>) {
     for (role, files) in [
         (
             CLIENT,
@@ -336,29 +335,8 @@ fn use_settings(entry: &mut Value, settings: Vec<(Vec<&'static str>, Value)>) {
             options.retain(|name, _| !files.contains(&name.as_str()));
         }
     }
-    for (path, value) in settings {
-        set(entry, &path, value);
-    }
-}
-
-/// Sets the value at `path`, creating any missing parent maps.
-fn set(mut at: &mut Value, path: &[&str], value: Value) {
-    for key in path {
-        if !at.is_object() {
-            *at = Value::Object(Map::new());
-        }
-        let Some(map) = at.as_object_mut() else {
-            return;
-        };
-        at = map.entry((*key).to_owned()).or_insert(Value::Null);
-    }
-    *at = value;
-}
-
-fn info(message: String) -> Diagnostic {
-    Diagnostic {
-        severity: Severity::Info,
-        ..warning(CODE, "", message)
+    for (pointer, value) in settings {
+        set(entry, &pointer, value);
     }
 }
 

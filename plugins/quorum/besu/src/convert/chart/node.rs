@@ -8,6 +8,7 @@ use quorum_formats::live_objects::{Container, LiveObjects, below, items, templat
 use quorum_formats::node_key::NodeKey;
 use quorum_formats::yaml::Node;
 use quorum_service::external_key::DRIVER;
+use quorum_service::take_over::REPLACES;
 use serde_json::{Map, Value, json};
 
 use super::EXPORT_HINT;
@@ -269,7 +270,7 @@ impl OldNode {
         json!({
             "target": {"kind": "StatefulSet", "name": format!("{{chain}}-{}", self.name)},
             "patch": {
-                "metadata": {"annotations": {"chain.dev/replaces": format!("statefulset/{}", self.workload)}},
+                "metadata": {"annotations": {REPLACES: format!("statefulset/{}", self.workload)}},
                 "spec": {"template": self.template},
             },
         })
