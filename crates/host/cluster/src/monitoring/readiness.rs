@@ -12,6 +12,11 @@ use crate::scheduling::{claims, condition};
 
 /// The part of a reason that follows the name of a PVC that is not provisioned.
 const NO_VOLUME: &str = "has no volume";
+const NOT_OBSERVED: &str = "the controller has not observed the change yet";
+const NO_POD: &str = "no pod has been created yet";
+const PODS_READY: &str = "pods are ready";
+/// The parts of a reason before and after the name of a running init container.
+const INIT_RUNNING: (&str, &str) = ("init container ", " is running");
 
 /// The readiness of one workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -108,13 +113,13 @@ pub fn not_ready_reason<'a>(
         }
     }
     if !state.observed {
-        return Some("the controller has not observed the change yet".to_owned());
+        return Some(NOT_OBSERVED.to_owned());
     }
     if own.is_empty() && state.wanted > 0 {
-        return Some("no pod has been created yet".to_owned());
+        return Some(NO_POD.to_owned());
     }
     Some(format!(
-        "{} of {} pods are ready",
+        "{} of {} {PODS_READY}",
         state.available, state.wanted
     ))
 }
@@ -279,10 +284,8 @@ fn secret_store_failure(event: &str) -> Option<String> {
 pub(crate) fn running_init(pod: &Value) -> Option<String> {
     let mut inits = list(pod, &["status", "initContainerStatuses"]).iter();
     let status = inits.rfind(|status| status.pointer("/state/running").is_some())?;
-    Some(format!(
-        "init container {} is running",
-        field(status, "name")
-    ))
+    let (before, after) = INIT_RUNNING;
+    Some(format!("{before}{}{after}", field(status, "name")))
 }
 
 /// Returns why a container is not running, or `None` if it is running, is being created or has succeeded.
@@ -385,6 +388,28 @@ pub fn prevents_start(reason: &str) -> bool {
         || [NO_VOLUME, "Unschedulable", "CreateContainerConfigError"]
             .iter()
             .any(|cause| reason.contains(cause))
+}
+
+/// Whether a reason is a condition that pods pass through during a normal start.
+#[doc(hidden)]
+pub fn is_starting(reason: &str) -> bool {
+    let conditions = [
+        NOT_OBSERVED,
+        NO_POD,
+        // Kubernetes writes these conditions.
+        "ExternalProvisioning",
+        "FailedMount",
+        "containers with incomplete status",
+        "containers with unready status",
+        "Readiness probe failed",
+        "Startup probe failed",
+    ];
+    let (before, after) = INIT_RUNNING;
+    conditions
+        .iter()
+        .any(|condition| reason.contains(condition))
+        || reason.contains(&format!("0 of 1 {PODS_READY}"))
+        || (reason.contains(before) && reason.ends_with(after))
 }
 
 #[cfg(test)]
