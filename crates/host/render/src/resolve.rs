@@ -8,6 +8,7 @@ mod kinds;
 mod origin_tests;
 pub mod outside;
 mod paths;
+mod resolver;
 mod roles;
 mod selected;
 mod service;
@@ -18,17 +19,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::clusters::check_clusters;
 use self::fill_in::fill_in;
 use self::kinds::check_kinds;
-use self::roles::{check_roles, instances, plugin_for};
-use self::service::{merged, service, stack_overrides};
+use self::resolver::Resolver;
 use super::exclusive::ChosenValues;
-use super::release_images;
 use chain_model::spec::ascii_names::names_to_ascii;
-use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Service, Source, SpecError};
+use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Source, SpecError};
 use chain_model::state::{ClusterRecord, PluginPin};
-use chain_plugin_sdk::descriptor::Descriptor;
+use chain_plugin_sdk::descriptor::{Descriptor, Release};
 use chain_process::text::{HINT, compose};
 use chain_runtime::flags::image_flag;
-use chain_runtime::{Catalog, PluginError, is_file_name, nearest};
+use chain_runtime::{Catalog, PluginError, SharedPlugin, is_file_name};
 
 pub use chain_operate::service::{ResolvedService, service_key, split_key};
 pub use paths::SpecFolders;
@@ -234,163 +233,35 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     loaded.check()?;
     values::check(&loaded)?;
     let mut spec = loaded.file.spec.clone();
-    let stack = match &spec.stack {
-        Some(name) if is_file_name(name) => catalog.find_for(&spec, name)?,
-        Some(name) => outside::stack(name, &spec.plugins, catalog).map_err(|fault| {
-            // The message already ends with its hint.
-            loaded.refuse("/spec/stack", compose!("{fault}"), None)
-        })?,
-        None => {
-            let first = stacks(catalog).next().map(ToOwned::to_owned);
-            let name = first.ok_or_else(|| {
-                loaded.refuse(
-                    "/spec/stack",
-                    "no stack plugin is available",
-                    Some("specify a stack plugin, such as `--stack ./stack.wasm`".to_owned()),
-                )
-            })?;
-            catalog.stack(&name)?
-        }
-    };
-    let descriptor = stack.descriptor.clone();
+    let stack = find_stack(&loaded, catalog)?;
+    let descriptor = &stack.descriptor;
     loaded.read_declared_scalars(&descriptor.options);
     spec.kinds.clone_from(&loaded.file.spec.kinds);
     if spec.nodes.is_none() {
-        spec.nodes = values::default_nodes(&loaded, &descriptor)?;
+        spec.nodes = values::default_nodes(&loaded, descriptor)?;
     }
-    let written = names_to_ascii(&mut spec, &descriptor);
-    let release_name = spec
-        .release
-        .clone()
-        .unwrap_or_else(|| descriptor.default_release.clone());
-    let release = descriptor.releases.get(&release_name).ok_or_else(|| {
-        loaded.refuse(
-            "/spec/release",
-            format!(
-                "stack `{}` has no release `{release_name}`",
-                descriptor.stack
-            ),
-            Some(release_hint(&descriptor, &release_name, catalog)),
-        )
-    })?;
+    let written = names_to_ascii(&mut spec, descriptor);
+    let (release_name, release) = find_release(&loaded, descriptor, catalog)?;
     check_kinds(&loaded, &descriptor.kinds, &spec, catalog)?;
     check_clusters(&loaded, &spec)?;
     let mut folders = SpecFolders::default();
-    folders.replace_in_kinds(&loaded, &descriptor, &mut spec.kinds)?;
-    folders.replace_in_options(&loaded, &descriptor.options, &mut spec.options, "/spec")?;
-    let of_stack = Service {
-        options: spec.options.clone(),
-        ..stack_overrides(&loaded, &spec)?
+    let mut resolver = Resolver {
+        loaded: &loaded,
+        catalog: &mut *catalog,
+        stack: &stack,
+        release_name: &release_name,
+        release,
+        folders: &mut folders,
+        chain_wide: BTreeMap::new(),
     };
-    let mut stack_service = service(
-        &loaded,
-        "/spec",
-        STACK_ROLE,
-        STACK_ROLE,
-        &stack,
-        &of_stack,
-        (&spec, &release_name),
-    )?;
-    let mut services = Vec::new();
-    let mut chain_wide = BTreeMap::from([(STACK_ROLE.to_owned(), of_stack)]);
-    check_roles(&loaded, &descriptor, &release_name, &spec.services)?;
-    for role in &release.roles {
-        for (instance, mut given, pointer) in
-            instances(&loaded, role, spec.services.get(&role.name))?
-        {
-            if given.plugin.is_none() {
-                given.plugin = selected::plugin(&services, &role.name);
-            }
-            let plugin = plugin_for(
-                &loaded,
-                catalog,
-                &stack,
-                role,
-                &given,
-                &release_name,
-                &pointer,
-            )?;
-            let schema = &plugin.descriptor.options;
-            folders.replace_in_options(&loaded, schema, &mut given.options, &pointer)?;
-            let is_flag = loaded.flags.contains_key(&format!("{pointer}/image"));
-            release_images::merge_keys(&mut given, &plugin.descriptor, &release_name, is_flag);
-            let resolved = service(
-                &loaded,
-                &pointer,
-                &role.name,
-                &instance,
-                &plugin,
-                &given,
-                (&spec, &release_name),
-            )?;
-            // Nodes with their own options do not read and store a large file again.
-            given.options.extend(resolved.options.abridged.clone());
-            services.push(resolved);
-            chain_wide.insert(service_key(&role.name, &instance), given);
-        }
-    }
+    let mut stack_service = resolver.stack_service(&mut spec)?;
+    let mut services = resolver.role_services(&spec)?;
     let unused = chain_operate::inheritance::unused(&stack_service, &services).images;
     stack_service
         .images
         .retain(|(name, _)| !unused.contains(name));
-    let mut overrides = BTreeMap::new();
-    for (index, node) in spec.node_entries().iter().enumerate() {
-        for (key, given) in &node.services {
-            let pointer = format!("/spec/nodes/{index}/services/{key}");
-            // Include the stack, because it also keeps node secrets, and a node may supply its own.
-            let base = std::iter::once(&stack_service)
-                .chain(&services)
-                .find(|service| service.key() == *key)
-                .ok_or_else(|| {
-                    let near = nearest(key, services.iter().map(|service| service.role.as_str()));
-                    loaded.refuse(
-                        &pointer,
-                        format!("no service has the role `{key}`"),
-                        near.map(|near| format!("did you mean `{near}`?")),
-                    )
-                })?;
-            let role = release
-                .roles
-                .iter()
-                .find(|role| role.name == base.role)
-                .cloned()
-                .unwrap_or_default();
-            let plugin = match &given.plugin {
-                Some(_) => plugin_for(
-                    &loaded,
-                    catalog,
-                    &stack,
-                    &role,
-                    given,
-                    &release_name,
-                    &pointer,
-                )?,
-                None => base.plugin.clone(),
-            };
-            let mut given = given.clone();
-            let schema = &plugin.descriptor.options;
-            release_images::merge_keys(&mut given, &plugin.descriptor, &release_name, false);
-            crate::options::rename(schema, &mut given.options);
-            crate::options::remove_stored_paths(schema, &mut given.options, &loaded);
-            let mut merged = merged(
-                chain_wide.get(key),
-                &given,
-                plugin.name() == base.plugin.name(),
-            );
-            folders.replace_in_options(&loaded, schema, &mut merged.options, &pointer)?;
-            let one = service(
-                &loaded,
-                &pointer,
-                &base.role,
-                &base.instance,
-                &plugin,
-                &merged,
-                (&spec, &release_name),
-            )?;
-            overrides.insert((index, key.clone()), one);
-        }
-    }
-    let of_stack = (&descriptor, release_name.as_str());
+    let overrides = resolver.node_overrides(&spec, &stack_service, &services)?;
+    let of_stack = (descriptor, release_name.as_str());
     services.extend(addons::resolve(
         &loaded,
         catalog,
@@ -398,22 +269,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         &mut spec,
         &mut folders,
     )?);
-    let lock = std::iter::once(&stack_service)
-        .chain(&services)
-        .map(|service| {
-            let key = if service.role == STACK_ROLE {
-                String::new()
-            } else {
-                service.key()
-            };
-            let pin = PluginPin {
-                plugin: service.plugin.name().to_owned(),
-                version: service.plugin.descriptor.version.clone(),
-                digest: service.plugin.digest.clone(),
-            };
-            (key, pin)
-        })
-        .collect();
+    let lock = pins(std::iter::once(&stack_service).chain(&services));
     let in_use = std::iter::once(&stack_service)
         .chain(&services)
         .chain(overrides.values());
@@ -427,7 +283,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         &services,
         &overrides,
     );
-    let mut resolved = Resolved {
+    let mut chain = Resolved {
         chain: loaded
             .file
             .metadata
@@ -453,9 +309,71 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         },
         accepted_plugins: std::mem::take(&mut loaded.accepted_plugins),
     };
-    let inputs = crate::local_inputs::find(&loaded, &resolved);
-    resolved.spec.set_local_inputs(inputs);
-    Ok(resolved)
+    let inputs = crate::local_inputs::find(&loaded, &chain);
+    chain.spec.set_local_inputs(inputs);
+    Ok(chain)
+}
+
+/// Returns the stack that the spec names, or else the first stack of the catalog.
+fn find_stack(loaded: &LoadedSpec, catalog: &mut Catalog) -> Result<SharedPlugin, ResolveError> {
+    let spec = &loaded.file.spec;
+    Ok(match &spec.stack {
+        Some(name) if is_file_name(name) => catalog.find_for(spec, name)?,
+        Some(name) => outside::stack(name, &spec.plugins, catalog).map_err(|error| {
+            // The message already ends with its hint.
+            loaded.refuse("/spec/stack", compose!("{error}"), None)
+        })?,
+        None => {
+            let name = stacks(catalog).next().ok_or_else(|| {
+                loaded.refuse(
+                    "/spec/stack",
+                    "no stack plugin is available",
+                    Some("specify a stack plugin, such as `--stack ./stack.wasm`".to_owned()),
+                )
+            })?;
+            catalog.stack(name)?
+        }
+    })
+}
+
+/// Returns the release that the spec names, or else the stack's default release, with its name.
+fn find_release<'a>(
+    loaded: &LoadedSpec,
+    stack: &'a Descriptor,
+    catalog: &Catalog,
+) -> Result<(String, &'a Release), SpecError> {
+    let name = loaded
+        .file
+        .spec
+        .release
+        .as_ref()
+        .unwrap_or(&stack.default_release);
+    let release = stack.releases.get(name).ok_or_else(|| {
+        loaded.refuse(
+            "/spec/release",
+            format!("stack `{}` has no release `{name}`", stack.stack),
+            Some(release_hint(stack, name, catalog)),
+        )
+    })?;
+    Ok((name.clone(), release))
+}
+
+/// Returns the plugin build of each service, by service key. The key of the stack is empty.
+fn pins<'a>(services: impl Iterator<Item = &'a ResolvedService>) -> BTreeMap<String, PluginPin> {
+    let pins = services.map(|service| {
+        let key = if service.role == STACK_ROLE {
+            String::new()
+        } else {
+            service.key()
+        };
+        let pin = PluginPin {
+            plugin: service.plugin.name().to_owned(),
+            version: service.plugin.descriptor.version.clone(),
+            digest: service.plugin.digest.clone(),
+        };
+        (key, pin)
+    });
+    pins.collect()
 }
 
 /// The hint for an unknown release, which is often the version of a program that the stack runs.
