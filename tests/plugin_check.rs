@@ -2,6 +2,7 @@
 
 mod cache;
 mod chain_page;
+mod client_script;
 mod contract_page;
 mod guide;
 mod inheritance;

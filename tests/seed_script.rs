@@ -1,10 +1,11 @@
-//! Tests the exact seed script that pods run, on local folders, under `sh` and, if installed, `busybox sh`.
+//! Tests the exact seed script that pods run, on local folders.
 //!
 //! The script guarantees that only one pod runs an identity, that a volume belongs to one subject, and that a file is either complete
 //! or absent.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -20,7 +21,6 @@ struct Pod {
     subject: &'static str,
     name: &'static str,
     user: Option<u32>,
-    shell: Vec<&'static str>,
 }
 
 impl Pod {
@@ -39,7 +39,6 @@ impl Pod {
             subject: "node/0",
             name: "c-0-0",
             user: None,
-            shell: vec!["sh"],
         }
     }
 
@@ -57,26 +56,12 @@ impl Pod {
             self.chain, self.subject
         );
         fs::write(self.home.path().join("manifest"), manifest).unwrap();
-        let mut words: Vec<String> = Vec::new();
+        let mut command = pod_shell::file(self.home.path().join("seed.sh"));
         if let Some(user) = self.user {
-            words.extend(
-                [
-                    "setpriv",
-                    "--clear-groups",
-                    "--no-new-privs",
-                    "--inh-caps=-all",
-                ]
-                .map(str::to_owned),
-            );
-            words.extend([format!("--reuid={user}"), format!("--regid={user}")]);
+            command.uid(user).gid(user);
         }
-        words.extend(self.shell.iter().map(|s| (*s).to_owned()));
-        words.push(format!("{home}/seed.sh"));
-        words.push(format!("{home}/manifest"));
-        Command::new(&words[0])
-            .args(&words[1..])
-            .env_clear()
-            .env("PATH", std::env::var_os("PATH").unwrap_or_default())
+        command
+            .arg(self.home.path().join("manifest"))
             .env("POD_NAME", self.name)
             .output()
             .unwrap()
@@ -270,8 +255,7 @@ fn an_unknown_step_and_a_missing_source_are_refused() {
     pod.refuses("cannot read");
     let manifest = pod.home.path().join("m");
     fs::write(&manifest, "explode\tnow\n").unwrap();
-    let out = Command::new("sh")
-        .arg(pod.home.path().join("seed.sh"))
+    let out = pod_shell::file(pod.home.path().join("seed.sh"))
         .arg(&manifest)
         .output()
         .unwrap();
@@ -334,17 +318,6 @@ fn needs_root_an_ordinary_user_can_seed_only_a_writable_volume() {
         1000
     );
     pod.starts();
-}
-
-#[test]
-#[ignore = "needs busybox; run make test-integration"]
-fn needs_tools_it_runs_under_busybox_too() {
-    let mut pod = Pod::new();
-    pod.shell = vec!["busybox", "sh"];
-    pod.starts();
-    pod.starts();
-    pod.source("key", "KEY-TWO");
-    pod.refuses("do not belong together");
 }
 
 #[test]

@@ -2,8 +2,6 @@
 
 #![cfg(target_os = "linux")]
 
-use std::process::Command;
-
 use base64::Engine as _;
 use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
@@ -117,11 +115,11 @@ async fn the_services_keep_their_addresses_while_a_node_moves_and_returns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn incomplete_input_and_the_folder_of_another_chain_are_refused() {
+async fn incomplete_or_unsupported_input_is_refused() {
     let user = start_original("runner-input", 32620).await;
     user.fails("convert service-config.toml live.yaml")
         .assert_contains("no file has the genesis setting `timestamp`");
-    let chain: Value = serde_yaml::from_str(&user.run(CONVERT)).unwrap();
+    user.run(CONVERT);
     let home = user.home.path();
     let live = std::fs::read_to_string(home.join("live.yaml")).unwrap();
     for (old, new, error) in [
@@ -140,35 +138,4 @@ async fn incomplete_input_and_the_folder_of_another_chain_are_refused() {
         user.write_file("live.yaml", &live.replace(old, new));
         user.fails(CONVERT).assert_contains(error);
     }
-
-    let root = home.to_str().unwrap();
-    let init = &chain["spec"]["patches"][0]["patch"]["spec"]["template"]["spec"]["initContainers"];
-    let script = init[0]["command"][2].as_str().unwrap();
-    let script = script.replace("/chain/", "");
-    let manifest =
-        ["log", "genesis.toml"].map(|file| format!("start\t0644\tnew-{file}\t{root}/{file}\n"));
-    user.write_file("manifest", &manifest.concat());
-    user.write_file("new-log", "new");
-    user.write_file("new-genesis.toml", "timestamp = 1\n");
-    user.write_file("log", "old");
-    for (prelude, genesis, output, log) in [
-        ("", "timestamp = 2", "", "old"),
-        ("PATH=/missing\n", "timestamp = 2", "", "old"),
-        ("", "timestamp=1", "seeded\n", "new"),
-    ] {
-        user.write_file("genesis.toml", genesis);
-        let mut shell = Command::new("sh");
-        shell.args([
-            "-c",
-            &format!("{prelude}{script}"),
-            "sh",
-            root,
-            "echo",
-            "seeded",
-        ]);
-        let stdout = shell.current_dir(home).output().unwrap().stdout;
-        assert_eq!(stdout, output.as_bytes());
-        assert_eq!(std::fs::read_to_string(home.join("log")).unwrap(), log);
-    }
-    assert_eq!(std::fs::read(home.join("log.original")).unwrap(), b"old");
 }

@@ -71,25 +71,3 @@ fn the_client_listens_behind_the_proxy_only_if_the_proxy_guards_its_port() {
         assert_eq!(objects.contains("image: nginx:"), has_proxy, "{flags}");
     }
 }
-
-#[test]
-fn the_client_keeps_final_blocks_once_another_party_has_nodes() {
-    let script = std::fs::read_to_string(Path::new(SAMPLE).join("files/start.sh")).unwrap();
-    let user = User::new();
-    let peers = user.path("peers.json");
-    let script = script.replace("/etc/peers/static-nodes.json", peers.to_str().unwrap());
-    let script = format!(
-        "geth() {{ echo \"$@\"; }}; ln() {{ :; }}\n{}",
-        script.replace("exec ", "")
-    );
-    for (host, is_protected) in [("demo-node1", false), ("demo-node1.beta", true)] {
-        std::fs::write(&peers, format!(r#"["enode://ab@{host}:30303"]"#)).unwrap();
-        let output = Command::new("sh").args(["-c", &script]).unwrap();
-        let flags = String::from_utf8(output.stdout).unwrap();
-        assert_eq!(
-            flags.contains("--immutabilitythreshold=3"),
-            is_protected,
-            "{flags}"
-        );
-    }
-}

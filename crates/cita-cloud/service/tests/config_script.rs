@@ -32,8 +32,8 @@ fn folder() -> tempfile::TempDir {
 }
 
 fn script(folder: &Path, words: &[&str]) -> Command {
-    let mut command = Command::new("sh");
-    command.current_dir(folder).arg("config.sh").args(words);
+    let mut command = pod_shell::file("config.sh");
+    command.current_dir(folder).args(words);
     command
 }
 

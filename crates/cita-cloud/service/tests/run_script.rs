@@ -27,11 +27,11 @@ const LIMIT: Duration = Duration::from_mins(1);
 
 struct Pod {
     folder: tempfile::TempDir,
-    shell: &'static [&'static str],
+    shell: &'static str,
 }
 
 impl Pod {
-    fn new(shell: &'static [&'static str]) -> Self {
+    fn new(shell: &'static str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("run.sh"), SCRIPT).unwrap();
         fs::create_dir(folder.path().join("data")).unwrap();
@@ -60,13 +60,13 @@ impl Pod {
     /// Starts the script in the data folder. `service` is the shell command to run as the service.
     fn start(&self, name: &str, arguments: &[&str], service: &str) -> Service {
         let errors = self.path(&format!("{name}.err"));
-        let child = Command::new(self.shell[0])
-            .args(&self.shell[1..])
+        let child = pod_shell::command(&[self.shell])
             .arg(self.path("run.sh"))
             .args(["--name", name])
             .args(arguments)
             .args(["--", "sh", "-c", service])
             .current_dir(self.path("data"))
+            .env("PATH", pod_shell::path_with(&self.folder))
             .env("CHAIN_RUN", self.path("run"))
             .env("CHAIN_PAUSE", "0.2")
             .stdin(Stdio::null())
@@ -179,19 +179,13 @@ fn lasting(file: &str) -> String {
     format!("echo started >>{file}; exec sleep 300")
 }
 
-/// Runs a test in every installed shell in parallel, since the tests mostly wait. Each thread is named after its shell, for failures.
+/// Runs a test with `sh`, and in parallel with bash, which is the `sh` of some images.
 fn in_every_shell(test: impl Fn(Pod) + Sync) {
-    let test = &test;
     thread::scope(|scope| {
-        for shell in [&["sh"][..], &["dash"], &["bash"], &["busybox", "sh"]] {
-            let mut probe = Command::new(shell[0]);
-            if probe.args(&shell[1..]).args(["-c", ":"]).status().is_ok() {
-                thread::Builder::new()
-                    .name(shell.join(" "))
-                    .spawn_scoped(scope, move || test(Pod::new(shell)))
-                    .unwrap();
-            }
+        if !pod_shell::is_busybox() {
+            scope.spawn(|| test(Pod::new("bash")));
         }
+        test(Pod::new("sh"));
     });
 }
 
@@ -707,6 +701,8 @@ fn a_leader_that_has_one_block_committed_for_ever_is_ended() {
 #[test]
 fn a_script_runs_beside_its_service_and_no_longer() {
     in_every_shell(|pod| {
+        // Only services whose image has bash use `--beside`.
+        std::os::unix::fs::symlink("/bin/bash", pod.path("bash")).unwrap();
         let script = pod.path("wake.sh");
         fs::write(
             &script,

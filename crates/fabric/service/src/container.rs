@@ -132,32 +132,28 @@ pub fn identity(
 #[cfg(test)]
 mod tests {
     use std::io::{BufRead as _, BufReader};
-    use std::process::{Command, Stdio};
+    use std::process::Stdio;
     use std::time::{Duration, Instant};
 
     use super::lingering_script;
 
-    fn shell(script: &str) -> Command {
-        let mut command = Command::new("sh");
-        command.args(["-c", script]);
-        command
-    }
-
     #[test]
     fn a_crash_ends_the_container_at_once_with_the_exit_code_of_the_node() {
-        let status = shell(&lingering_script("exec sh -c 'exit 3'", 600)).status();
+        let status = pod_shell::inline(&lingering_script("exec sh -c 'exit 3'", 600)).status();
         assert_eq!(status.unwrap().code(), Some(3));
     }
 
     #[test]
     fn sigterm_stops_the_node_before_the_delay() {
         let node = r#"exec sh -c 'trap "echo stopped; exit" TERM; echo started; while :; do sleep 0.05; done'"#;
-        let mut container = shell(&lingering_script(node, 1));
+        let mut container = pod_shell::inline(&lingering_script(node, 1));
         let mut container = container.stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(container.stdout.take().unwrap()).lines();
         assert_eq!(lines.next().unwrap().unwrap(), "started");
         let signaled = Instant::now();
-        shell(&format!("kill {}", container.id())).status().unwrap();
+        pod_shell::inline(&format!("kill {}", container.id()))
+            .status()
+            .unwrap();
         assert_eq!(lines.next().unwrap().unwrap(), "stopped");
         // Shells differ in the exit code that a trap passes on.
         container.wait().unwrap();

@@ -95,7 +95,6 @@ pub fn wait_for_consenters(metrics_port: &str) -> Value {
 mod tests {
     use std::io::{BufRead as _, BufReader, Write as _};
     use std::net::TcpListener;
-    use std::process::Command;
 
     use super::*;
 
@@ -122,7 +121,7 @@ mod tests {
     fn passes(check: &str, arguments: &[&str]) -> bool {
         let mut words = command(check, 0, arguments);
         words[2].push_str(" && { check \"$@\"; echo $?; }");
-        let output = Command::new(&words[0]).args(&words[1..]).output().unwrap();
+        let output = pod_shell::command(&words).output().unwrap();
         assert!(
             output.status.success() && output.stderr.is_empty(),
             "{output:?}"
@@ -161,14 +160,10 @@ mod tests {
         let peer = |height| serve(&[("ledger_blockchain_height", height)]);
         let serves = |state: &str, time: u32, own: &str, other: &str| {
             let script = format!("date() {{ echo {time}; }}\n{}", script(&[METRICS, SERVES]));
-            let mut shell = Command::new("sh");
-            shell.args(["-c", &script, "sh", state, own, "127.0.0.1", other]);
-            shell
-                .current_dir(&folder)
-                .output()
-                .unwrap()
-                .status
-                .success()
+            let mut shell = pod_shell::inline(&script);
+            shell.args(["sh", state, own, "127.0.0.1", other]);
+            let output = shell.current_dir(&folder).output();
+            output.unwrap().status.success()
         };
         let (sibling, empty, down) = (&peer("1e+06"), &serve(&[]), "0");
         assert!(!serves("new", 100, empty, sibling), "it has no channel");
@@ -209,9 +204,7 @@ metrics() {
 }
 mkdir -p ledgersData/chains/chains/$CHANNEL; touch starts skipped; run_peer ./skipped"#;
         let folder = tempfile::tempdir().unwrap();
-        let mut shell = Command::new("sh");
-        shell.args(["-c", &script(&[RUN_PEER, &fakes.replace("BUSY", busy)])]);
-        let status = shell
+        let status = pod_shell::inline(&script(&[RUN_PEER, &fakes.replace("BUSY", busy)]))
             .current_dir(&folder)
             .env("TMPDIR", ".")
             .env("CHANNEL", channel)

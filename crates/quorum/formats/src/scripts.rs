@@ -115,7 +115,6 @@ pub fn of_consensus(kind: &str) -> &'static [Script] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::process::Command;
 
     #[test]
     fn every_script_is_one_that_a_shell_reads() {
@@ -128,7 +127,7 @@ mod tests {
             RAFT_ADD_ALL_PERMISSIONED,
         ] {
             assert!(script.text.starts_with("#!/bin/sh\n") && script.text.ends_with('\n'));
-            let read = Command::new("sh").args(["-n", "-c", script.text]).output();
+            let read = pod_shell::command(&["sh", "-n", "-c", script.text]).output();
             let read = read.unwrap();
             assert!(read.status.success(), "{}: {read:?}", script.name);
         }
@@ -140,8 +139,8 @@ mod tests {
             "geth() {{ while [ \"$1\" != --exec ]; do shift; done; echo \"asked $2\" >&2; echo '{answer}'; }}\n{}",
             script.text
         );
-        let mut command = Command::new("sh");
-        command.args(["-c", &text, script.name]).args(arguments);
+        let mut command = pod_shell::inline(&text);
+        command.arg(script.name).args(arguments);
         command
             .env("QUORUM_DATA_DIR", folder)
             .env("THIS_ENODE", "aa");
@@ -177,8 +176,7 @@ mod tests {
         std::fs::write(folder.join("geth"), "echo \"asked $2\"").unwrap();
         let all = folder.join("ibft_propose_all.sh");
         std::fs::write(&all, IBFT_PROPOSE_ALL.text).unwrap();
-        let output = Command::new("sh")
-            .arg(&all)
+        let output = pod_shell::file(&all)
             .current_dir(&folder)
             .env("QUORUM_DATA_DIR", &folder)
             .output();

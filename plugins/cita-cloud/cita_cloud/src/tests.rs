@@ -1,6 +1,7 @@
 //! Tests what the stack renders for the chain and for a node.
 
 mod extras;
+mod prepare;
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::serde_json::{self, Value, json};
@@ -246,7 +247,7 @@ fn the_file_exchange_runs_without_root_on_a_writable_configuration() {
 #[test]
 fn the_probe_of_the_exchange_needs_no_program_that_only_some_images_have() {
     use std::io::Write as _;
-    use std::process::{Command, Stdio};
+    use std::process::Stdio;
 
     let rendered = render(&spec(1), "node/node0");
     let container = &pods(&rendered)[1]["spec"]["containers"][0];
@@ -261,8 +262,7 @@ fn the_probe_of_the_exchange_needs_no_program_that_only_some_images_have() {
         })
         .collect();
     let passes = |line: &str| {
-        let mut child = Command::new(&words[0])
-            .args(&words[1..])
+        let mut child = pod_shell::command(&words)
             .stdin(Stdio::piped())
             .spawn()
             .unwrap();

@@ -174,7 +174,6 @@ pub fn render(
 mod tests {
     use std::fs;
     use std::path::Path;
-    use std::process::Command;
 
     use super::{BUILD_SCRIPT, GO, GO_PROJECT};
 
@@ -183,8 +182,8 @@ mod tests {
         fs::create_dir_all(root.join("source")).unwrap();
         fs::write(root.join("source/main.txt"), "code").unwrap();
         fs::write(root.join("steps.sh"), steps).unwrap();
-        let output = Command::new("sh")
-            .args(["-c", BUILD_SCRIPT.1, BUILD_SCRIPT.0])
+        let output = pod_shell::inline(BUILD_SCRIPT.1)
+            .arg(BUILD_SCRIPT.0)
             .args(["source", "steps.sh", "message"].map(|name| root.join(name)))
             .current_dir(root)
             .output();
@@ -213,7 +212,10 @@ mod tests {
                 .unwrap();
                 fs::write(source.join("go.work"), format!("{versions}\nuse .\n")).unwrap();
                 fs::write(source.join(".chain-go"), format!(".\n.\n{workspace}\n")).unwrap();
-                let steps = format!("export GOTOOLCHAIN=local GOPROXY=off\n{script}");
+                // The script needs `go` from the workstation, also when it runs with BusyBox.
+                let path = std::env::var("PATH").unwrap();
+                let steps =
+                    format!("export PATH=\"$PATH:{path}\" GOTOOLCHAIN=local GOPROXY=off\n{script}");
                 assert!(!build(root.path(), &steps));
                 let message = fs::read_to_string(root.path().join("message")).unwrap();
                 assert!(message.contains(expected), "{message}");

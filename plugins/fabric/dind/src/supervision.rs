@@ -1,13 +1,13 @@
 //! Tests the unmodified supervisor script with fake `docker` and `sleep` commands.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::{Command, Output};
+
+const SCRIPT: &str = include_str!("supervisor.sh");
 
 /// A fake `docker` that keeps its state in a directory. `exited` has a file for each stopped container, and the file `down` makes the
 /// daemon unreachable. Commands that would change a container are logged in `touched`.
-const DOCKER: &str = r#"#!/bin/sh
+const DOCKER: &str = r#"
 cd "$FAKE" || exit 1
 [ ! -e down ] || { echo "Cannot connect to the daemon" >&2; echo "Is it running?" >&2; exit 1; }
 case $1 in
@@ -26,7 +26,7 @@ logs)
 esac
 "#;
 /// A fake `sleep` that advances a clock. It runs the script `at/<time>` at that time, and stops the supervisor at the time in `end`.
-const SLEEP: &str = r#"#!/bin/sh
+const SLEEP: &str = r#"
 cd "$FAKE" || exit 1
 clock=$(cat clock)
 until=$((clock + $1))
@@ -48,19 +48,15 @@ fn run(seconds: u32, before: impl Fn(&Path)) -> Vec<String> {
         fs::create_dir(at(name)).unwrap();
     }
     for (name, text) in [("docker", DOCKER), ("sleep", SLEEP)] {
-        let program = at("bin").join(name);
-        fs::write(&program, text).unwrap();
-        fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+        pod_shell::stub(at("bin").join(name), text);
     }
     fs::write(at("clock"), "0\n").unwrap();
     fs::write(at("end"), format!("{seconds}\n")).unwrap();
     fs::write(at("peers"), "peer0.org1\npeer1.org1\n").unwrap();
-    fs::write(at("supervisor.sh"), include_str!("supervisor.sh")).unwrap();
     before(folder.path());
-    let path = std::env::var("PATH").unwrap();
-    let output: Output = Command::new("sh")
-        .arg(at("supervisor.sh"))
-        .env("PATH", format!("{}:{path}", at("bin").display()))
+    let sleep = r#"sleep() { exec "$FAKE/bin/sleep" "$@"; }"#;
+    let output = pod_shell::inline(&format!("{sleep}\n{SCRIPT}"))
+        .env("PATH", pod_shell::path_with(at("bin")))
         .env("FAKE", folder.path())
         .env("SUPERVISOR_PEERS", at("peers"))
         .output()
@@ -89,16 +85,13 @@ fn told(name: &str, id: &str) -> [String; 2] {
 
 #[test]
 fn the_script_is_posix() {
-    let folder = tempfile::tempdir().unwrap();
-    let script = folder.path().join("supervisor.sh");
-    fs::write(&script, include_str!("supervisor.sh")).unwrap();
-    for shell in ["sh", "bash"] {
-        let parsed = Command::new(shell).arg("-n").arg(&script).output();
-        assert!(
-            parsed.is_ok_and(|output| output.status.success() && output.stderr.is_empty()),
-            "{shell}"
-        );
-    }
+    let output = pod_shell::command(&["sh", "-n", "-c", SCRIPT])
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success() && output.stderr.is_empty(),
+        "{output:?}"
+    );
 }
 
 #[test]

@@ -322,8 +322,8 @@ fn the_script_makes_the_home_of_the_second_ca_and_goes_on() {
     fs::write(at("start.sh"), "echo started").unwrap();
     fs::write(at("tlsca-config.yaml"), "ca").unwrap();
     let run = |memory: &str| {
-        let mut command = std::process::Command::new("sh");
-        let command = command.arg(at("start-tlsca.sh")).env("CA_FILES", at(""));
+        let mut command = pod_shell::file(at("start-tlsca.sh"));
+        command.env("CA_FILES", at(""));
         command.env("CA_MEMORY", at(memory)).output().unwrap()
     };
     for _ in 0..2 {
@@ -342,20 +342,16 @@ struct Run {
 
 fn start(password: &str, before: impl Fn(&std::path::Path)) -> Run {
     use std::fs;
-    use std::os::unix::fs::PermissionsExt as _;
     let folder = tempfile::tempdir().unwrap();
     let at = |name: &str| folder.path().join(name);
     fs::write(at("start.sh"), include_str!("start.sh")).unwrap();
     fs::write(at("template"), "pass: \"%CA_ADMIN_PASSWORD%\"\nend: \\n %s").unwrap();
     fs::create_dir(at("memory")).unwrap();
-    let server = "#!/bin/sh\necho \"$*\"\nenv\ncat \"$FABRIC_CA_SERVER_HOME/fabric-ca-server-config.yaml\"\n";
-    fs::write(at("server"), server).unwrap();
-    fs::set_permissions(at("server"), fs::Permissions::from_mode(0o755)).unwrap();
+    let server = "echo \"$*\"\nenv\ncat \"$FABRIC_CA_SERVER_HOME/fabric-ca-server-config.yaml\"\n";
+    pod_shell::stub(at("server"), server);
     before(folder.path());
-    let mut command = std::process::Command::new("sh");
-    command
-        .arg(at("start.sh"))
-        .env("CA_ADMIN_PASSWORD", password);
+    let mut command = pod_shell::file(at("start.sh"));
+    command.env("CA_ADMIN_PASSWORD", password);
     for (name, file) in [
         ("CA_TEMPLATE", "template"),
         ("CA_MEMORY", "memory"),

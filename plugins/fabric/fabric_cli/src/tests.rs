@@ -156,8 +156,7 @@ fn timed_it_waits_and_ends_at_once_when_it_is_told() {
         .iter()
         .map(|word| word.as_str().unwrap())
         .collect();
-    let mut child = std::process::Command::new(words[0])
-        .args(&words[1..])
+    let mut child = pod_shell::command(&words)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()

@@ -39,8 +39,6 @@ pub fn command(
 
 #[cfg(test)]
 mod tests {
-    use std::process::Command;
-
     use chain_plugin_sdk::{Item, TestHost};
     use serde_json::json;
 
@@ -76,16 +74,10 @@ mod tests {
     fn the_peer_starts_after_it_whatever_it_says() {
         let folder = std::env::temp_dir().join(format!("fabric-peer-dbs-{}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
-        let program = folder.join("peer");
-        let text = "#!/bin/sh\necho $*\n[ $2 = start ]\n";
-        std::fs::write(&program, text).unwrap();
-        let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-        std::fs::set_permissions(&program, mode).unwrap();
-        let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
+        pod_shell::stub(folder.join("peer"), "echo $*\n[ $2 = start ]");
         let script = command(String::new(), false, Some(UPGRADE)).unwrap();
-        let output = Command::new("sh")
-            .args(["-c", &script])
-            .env("PATH", path)
+        let output = pod_shell::inline(&script)
+            .env("PATH", pod_shell::path_with(&folder))
             .output()
             .unwrap();
         let said = String::from_utf8(output.stdout).unwrap();

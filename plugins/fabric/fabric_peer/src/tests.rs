@@ -1,7 +1,7 @@
 //! Tests the peer's environment in each release, its configuration without Docker, and the three chaincode runtimes.
 
 use std::io::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use super::*;
 use chain_plugin_sdk::{Subject, TestHost};
@@ -219,8 +219,7 @@ fn without_docker(config: &str) -> String {
         )
         .replace("> /etc/hyperledger/cfg/core.yaml", "");
     assert!(!script.contains("core.yaml"), "{script}");
-    let mut child = Command::new("sh")
-        .args(["-c", &script])
+    let mut child = pod_shell::inline(&script)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -253,8 +252,7 @@ fn the_script_reads_where_the_image_says_its_configuration_lies() {
     std::fs::write(folder.join("core.yaml"), "vm:\n  endpoint: x\n").unwrap();
     let script = REMOVE_DOCKER_ENDPOINT.replace("> /etc/hyperledger/cfg/core.yaml", "");
     let run = |folder: &std::path::Path| {
-        Command::new("sh")
-            .args(["-c", &script])
+        pod_shell::inline(&script)
             .env("FABRIC_CFG_PATH", folder)
             .output()
             .unwrap()
@@ -273,16 +271,11 @@ fn the_program_takes_the_place_of_the_script() {
     let folder = std::env::temp_dir().join(format!("fabric-peer-start-{}", std::process::id()));
     std::fs::create_dir_all(folder.join("cfg")).unwrap();
     std::fs::write(folder.join("core.yaml"), "vm:\n  endpoint: x\n").unwrap();
-    let program = folder.join("peer");
-    std::fs::write(&program, "#!/bin/sh\necho $$ $FABRIC_CFG_PATH $*\n").unwrap();
-    let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-    std::fs::set_permissions(&program, mode).unwrap();
+    pod_shell::stub(folder.join("peer"), "echo $$ $FABRIC_CFG_PATH $*");
     let own = folder.join("cfg").display().to_string();
-    let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
-    let child = Command::new("sh")
-        .args(["-c", &start_command().replace(CONFIG_PATH, &own)])
+    let child = pod_shell::inline(&start_command().replace(CONFIG_PATH, &own))
         .env("FABRIC_CFG_PATH", &folder)
-        .env("PATH", path)
+        .env("PATH", pod_shell::path_with(&folder))
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();

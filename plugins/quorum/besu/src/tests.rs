@@ -397,14 +397,9 @@ fn defaults_of_the_schema_are_those_of_the_options() {
 
 #[test]
 fn the_script_resolves_names_and_removes_a_dropped_transaction() {
-    use std::os::unix::fs::PermissionsExt as _;
     let folder = tempfile::tempdir().unwrap();
     let home = folder.path();
-    let program = |name: &str, text: &str| {
-        let path = home.join(name);
-        std::fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
-    };
+    let program = |name: &str, body: &str| pod_shell::stub(home.join(name), body);
     program("getent", "[ \"$2\" = one ] && echo '10.0.0.1 STREAM one'");
     program("besu", "echo \"$BESU_OPTS$*\"");
     let url = |host: &str| format!("enode://{}@{host}:30303?discport=0", "a".repeat(128));
@@ -418,11 +413,9 @@ fn the_script_resolves_names_and_removes_a_dropped_transaction() {
     std::fs::write(home.join("peers.sh"), quorum_service::static_peers::SCRIPT).unwrap();
     std::fs::write(home.join("txpool.dump"), "127lwQE=\n127rggLA\n").unwrap();
     std::fs::write(home.join("drop-transaction"), "ggLA\n").unwrap();
-    let path = std::env::var("PATH").unwrap_or_default();
-    let output = std::process::Command::new("sh")
-        .arg(home.join("start.sh"))
+    let output = pod_shell::file(home.join("start.sh"))
         .arg("--host-allowlist=*")
-        .env("PATH", format!("{}:{path}", home.display()))
+        .env("PATH", pod_shell::path_with(home))
         .env("CHAIN_DATA", home)
         .env("CHAIN_NODES", home.join("nodes.json"))
         .env("CHAIN_PAUSE", "never")

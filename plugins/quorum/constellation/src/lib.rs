@@ -179,16 +179,12 @@ mod tests {
     #[test]
     fn the_script_looks_names_up_and_leaves_out_peers_that_have_no_address() {
         use std::fs;
-        use std::os::unix::fs::PermissionsExt as _;
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name);
         fs::write(at("constellation.sh"), include_str!("constellation.sh")).unwrap();
         fs::write(at("peers"), "https://@one@:9001/\nhttps://@two@:9001/\n").unwrap();
         fs::write(at("socket"), "").unwrap();
-        let program = |name: &str, text: &str| {
-            fs::write(at(name), format!("#!/bin/sh\n{text}\n")).unwrap();
-            fs::set_permissions(at(name), fs::Permissions::from_mode(0o755)).unwrap();
-        };
+        let program = |name: &str, body: &str| pod_shell::stub(at(name), body);
         program(
             "getent",
             "case $2 in one) echo '10.0.0.1  one' ;; *) exit 2 ;; esac",
@@ -198,10 +194,9 @@ mod tests {
             "for one in \"$@\"; do echo \"$one\"; done",
         );
         let run = |own: &str| {
-            std::process::Command::new("sh")
-                .arg(at("constellation.sh"))
+            pod_shell::file(at("constellation.sh"))
                 .args([own, "--port=9001"])
-                .env("PATH", format!("{}:/usr/bin:/bin", folder.path().display()))
+                .env("PATH", pod_shell::path_with(&folder))
                 .env("CHAIN_PEERS", at("peers"))
                 .env("CHAIN_SOCKET", at("socket"))
                 .output()

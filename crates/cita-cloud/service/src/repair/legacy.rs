@@ -67,15 +67,11 @@ fn reset_script(voters: usize) -> String {
 mod tests {
     use std::fs;
     use std::path::Path;
-    use std::process::Command;
 
     use super::*;
 
     fn succeeds(folder: &Path, script: &str) -> bool {
-        let status = Command::new("sh")
-            .args(["-c", script])
-            .current_dir(folder)
-            .status();
+        let status = pod_shell::inline(script).current_dir(folder).status();
         status.unwrap().success()
     }
 

@@ -154,13 +154,12 @@ fn headers(growing: &str) -> io::Result<VecDeque<(u64, Vec<u8>)>> {
 mod tests {
     use std::fs::{self, File};
     use std::os::unix::fs::FileExt as _;
-    use std::process::Command;
 
-    /// Runs `save.sh` with the programs of `busybox`, for a growing file that has `size` recorded bytes and ends with `end`.
+    /// Runs `save.sh` for a growing file that has `size` recorded bytes and ends with `end`.
     fn save(size: u64, end: &[u8]) -> (Option<i32>, Vec<u8>) {
         let root = tempfile::tempdir().unwrap();
         let folder = root.path().join(".chain-checkpoint");
-        for name in ["appended", "data", "bin"] {
+        for name in ["appended", "data"] {
             fs::create_dir_all(folder.join(name)).unwrap();
         }
         let file = File::create(folder.join("appended/freezer")).unwrap();
@@ -171,11 +170,8 @@ mod tests {
         for (name, text) in [("ready", line.as_str()), ("link", ""), ("links", "")] {
             fs::write(folder.join(name), text).unwrap();
         }
-        let setup = r#"busybox --install -s "$1/.chain-checkpoint/bin" || exit 9
-            PATH=$1/.chain-checkpoint/bin; save() { :; }"#;
-        let script = format!("{setup}\n{}", include_str!("checkpoint/save.sh"));
-        let output = Command::new("timeout")
-            .args(["60", "busybox", "sh", "-c", &script, "sh"])
+        let script = concat!("save() { :; }\n", include_str!("checkpoint/save.sh"));
+        let output = pod_shell::command(&["timeout", "60", "sh", "-c", script, "sh"])
             .arg(root.path())
             .output()
             .unwrap();
@@ -183,8 +179,7 @@ mod tests {
     }
 
     #[test]
-    #[ignore = "needs BusyBox"]
-    fn needs_tools_busybox_checks_only_the_end_of_a_growing_file() {
+    fn only_the_end_of_a_growing_file_is_checked() {
         for size in [4096, 65_536, 200_000] {
             let expected = vec![0; usize::try_from(size).unwrap()];
             assert!(save(size, b"") == (Some(0), expected), "{size}");

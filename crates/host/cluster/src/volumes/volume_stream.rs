@@ -271,13 +271,13 @@ impl VolumeUpload {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use std::path::Path;
-    use std::process::{Command, Stdio};
+    use std::process::Stdio;
 
     use super::*;
 
     fn run(script: &str, folder: &Path, name: &str, stdin: Stdio) -> std::process::Child {
-        Command::new("sh")
-            .args(["-c", script, "sh", name])
+        pod_shell::inline(script)
+            .args(["sh", name])
             .current_dir(folder)
             .stdin(stdin)
             .stdout(Stdio::piped())

@@ -207,11 +207,8 @@ mod tests {
             std::fs::create_dir_all(&folder).unwrap();
             std::fs::write(folder.join(".chain-seed"), format!("{marker}\nsubject a\n")).unwrap();
         }
-        let mut shell = std::process::Command::new("sh");
-        shell
-            .args(["-c", REMOVE_FOLDERS])
-            .arg(volume.path())
-            .arg("u1");
+        let mut shell = pod_shell::inline(REMOVE_FOLDERS);
+        shell.arg(volume.path()).arg("u1");
         assert!(shell.output().unwrap().status.success());
         for (folder, _, stays) in folders {
             assert_eq!(volume.path().join(folder).exists(), stays, "{folder}");

@@ -135,10 +135,7 @@ mod tests {
     fn discard(volume: &Path, paths: &[&str]) {
         let paths: Vec<String> = paths.iter().map(|path| (*path).to_owned()).collect();
         let words = command(DISCARD, &paths, volume.to_str().unwrap());
-        let status = std::process::Command::new(&words[0])
-            .args(&words[1..])
-            .status();
-        assert!(status.unwrap().success());
+        assert!(pod_shell::command(&words).status().unwrap().success());
     }
 
     #[test]
@@ -176,7 +173,7 @@ mod tests {
         for (path, expected) in [("ledger", (4, 3)), (".", (5, 3)), ("missing", (0, 1))] {
             let script = format!("df() {{ echo 'disk 9 9 1024 1% /'; }}\n{MEASURE}");
             let words = command(&script, &[path.to_owned()], volume.path().to_str().unwrap());
-            let output = std::process::Command::new("sh").args(&words[1..]).output();
+            let output = pod_shell::command(&words).output();
             let (needed, free) = parse(&output.unwrap().stdout).unwrap();
             assert_eq!((needed >> 20, free >> 20), expected, "{path}");
         }

@@ -76,8 +76,8 @@ fn the_copy_of_a_ledger_is_not_mixed_with_an_older_one() {
         std::fs::create_dir(folder.path().join("database")).unwrap();
         std::fs::write(folder.path().join("database").join(file), file).unwrap();
     }
-    let mut shell = std::process::Command::new("sh");
-    shell.args(["-c", COPY]).args([from.path(), to.path()]);
+    let mut shell = pod_shell::inline(COPY);
+    shell.args([from.path(), to.path()]);
     assert!(shell.status().unwrap().success());
     let entries = std::fs::read_dir(to.path()).unwrap();
     let mut entries: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();

@@ -1,15 +1,12 @@
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::Command;
 
 /// Runs the script before `echo started`, and returns its output.
 fn run(folder: &Path, variables: &[(&str, &str)]) -> String {
-    let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
-    let mut command = Command::new("sh");
-    command.args(["-c", include_str!("key.sh"), "key.sh", "echo", "started"]);
+    let mut command = pod_shell::inline(include_str!("key.sh"));
     command
+        .args(["key.sh", "echo", "started"])
         .env("CHAIN_KEY_FOLDER", folder.join("key"))
-        .env("PATH", path);
+        .env("PATH", pod_shell::path_with(folder));
     let output = command.envs(variables.iter().copied()).output().unwrap();
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
@@ -60,11 +57,10 @@ fn a_pod_tries_a_wrong_pin_only_once() {
         folder.path().join("key-source/pin"),
     );
     let script = format!(
-        "#!/bin/sh\ngrep -q right {} || {{ echo 'C_Login failed: PKCS#11 rv=0xa0'; exit 2; }}",
+        "grep -q right {} || {{ echo 'C_Login failed: PKCS#11 rv=0xa0'; exit 2; }}",
         pin.display()
     );
-    std::fs::write(&besu, script).unwrap();
-    std::fs::set_permissions(&besu, std::fs::Permissions::from_mode(0o755)).unwrap();
+    pod_shell::stub(besu, &script);
     let variables = [
         ("CHAIN_KEY_LABEL", "a"),
         ("CHAIN_KEY_LIBRARY", "/bin/sh"),

@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 
 /// Resolves the names in the file `hosts`.
-const GETENT: &str = r#"#!/bin/sh
+const GETENT: &str = r#"
 if [ "$1" = ahostsv4 ]; then pattern='^[0-9.]*'; else pattern='^[0-9a-f:]*'; fi
 grep "$pattern $2\$" "${0%/*}/hosts""#;
+
+/// Drops the option `-T 20`, on which Debian's `BusyBox` crashes. Alpine's `BusyBox` supports that option.
+const WGET: &str = r#"wget() { [ "$1 $2" = '-q -T' ] && shift 3 && command wget -q "$@"; }"#;
 
 fn url(key: char, host: &str) -> String {
     format!("enode://{}@{host}:30303", key.to_string().repeat(128))
@@ -35,8 +37,8 @@ impl Node {
             dialed: BTreeSet::new(),
             connected: Vec::new(),
         };
-        node.write("peers.sh", super::SCRIPT);
-        node.write("getent", GETENT);
+        node.write("peers.sh", &format!("{WGET}\n{}", super::SCRIPT));
+        pod_shell::stub(node.folder.path().join("getent"), GETENT);
         node.write("hosts", hosts);
         node.list(members);
         let listed = node.command().arg("list").output().unwrap().stdout;
@@ -48,13 +50,11 @@ impl Node {
     }
 
     fn command(&self) -> Command {
-        let path = std::env::var("PATH").unwrap();
         let port = self.listener.local_addr().unwrap().port();
-        let mut command = Command::new("sh");
+        let mut command = pod_shell::file("peers.sh");
         command
             .current_dir(self.folder.path())
-            .arg("peers.sh")
-            .env("PATH", format!("{}:{path}", self.folder.path().display()))
+            .env("PATH", pod_shell::path_with(&self.folder))
             .env("CHAIN_NODES", "nodes.json")
             .env("CHAIN_RESOLVE", "true")
             .env("CHAIN_RPC_PORT", port.to_string())
@@ -68,7 +68,6 @@ impl Node {
     fn write(&self, name: &str, text: &str) {
         let new = self.folder.path().join("new");
         fs::write(&new, text).unwrap();
-        fs::set_permissions(&new, fs::Permissions::from_mode(0o755)).unwrap();
         fs::rename(new, self.folder.path().join(name)).unwrap();
     }
 

@@ -79,7 +79,6 @@ pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>
 #[cfg(target_os = "linux")]
 mod tests {
     use std::net::TcpListener;
-    use std::process::Command;
 
     use super::*;
 
@@ -87,7 +86,7 @@ mod tests {
     fn dialed(first: &str, host: &str, port: Option<u16>) -> Dialled {
         let mut words = command(host, port);
         words[2].insert_str(0, first);
-        let ended = Command::new(&words[0]).args(&words[1..]).output().unwrap();
+        let ended = pod_shell::command(&words).output().unwrap();
         Dialled::of(ended.status.code().unwrap())
     }
 
@@ -95,11 +94,14 @@ mod tests {
     fn the_script_tells_names_ports_and_missing_programs_apart() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = Some(listener.local_addr().unwrap().port());
+        // `nc` waits until the server closes the connection.
+        let server = std::thread::spawn(move || drop(listener.accept()));
         assert_eq!(dialed("", "127.0.0.1", port), Dialled::Reached);
-        drop(listener);
+        server.join().unwrap();
         assert_eq!(dialed("", "127.0.0.1", port), Dialled::Unanswered);
         assert_eq!(dialed("", "127.0.0.1", None), Dialled::Reached);
-        assert_eq!(dialed("PATH=/none\n", "127.0.0.1", port), Dialled::NotTried);
+        let no_programs = "command() { return 1; }\n";
+        assert_eq!(dialed(no_programs, "127.0.0.1", port), Dialled::NotTried);
         let busybox = "PATH=/none\nnc() { return 1; }\n";
         assert_eq!(dialed(busybox, "127.0.0.1", port), Dialled::Unanswered);
         let unknown = "getent() { return 2; }\n";

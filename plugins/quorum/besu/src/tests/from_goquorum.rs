@@ -1,7 +1,7 @@
 //! Checks that a chain migrated from GoQuorum produces no block before it has imported the old blocks.
 
 use std::io::{BufRead as _, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use super::*;
 
@@ -37,11 +37,8 @@ fn besu_starts_after_an_import_that_succeeded_and_imports_once() {
     let besu = "echo \"$*\"; [ $# = 1 ] || grep -q good blocks.rlp";
     std::fs::write(home.join("start.sh"), besu).unwrap();
     let shell = |line: &str| {
-        let mut command = Command::new("sh");
-        command
-            .args(["-c", line])
-            .current_dir(home)
-            .env("CHAIN_DATA", ".");
+        let mut command = pod_shell::inline(line);
+        command.current_dir(home).env("CHAIN_DATA", ".");
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command.spawn().unwrap()
     };

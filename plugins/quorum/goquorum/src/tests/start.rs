@@ -1,9 +1,8 @@
 //! Runs the start script with `sh` in temporary directories, with a fake client that records its arguments.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 const SCRIPT: &str = include_str!("../start.sh");
 
@@ -24,12 +23,11 @@ impl Node {
         fs::write(node.at("nodes.json"), "[]").unwrap();
         fs::write(node.at("start.sh"), SCRIPT).unwrap();
         let geth = format!(
-            "#!/bin/sh\necho \"$*\" >>{0}/told\n[ \"${{PRIVATE_CONFIG:-ignore}}\" = ignore ] || [ -S \"$PRIVATE_CONFIG\" ] || exit 1\n\
+            "echo \"$*\" >>{0}/told\n[ \"${{PRIVATE_CONFIG:-ignore}}\" = ignore ] || [ -S \"$PRIVATE_CONFIG\" ] || exit 1\n\
              case \"$*\" in *init*) [ ! -e {0}/broken ] ;; esac\n",
             node.folder.path().display()
         );
-        fs::write(node.at("bin/geth"), geth).unwrap();
-        fs::set_permissions(node.at("bin/geth"), fs::Permissions::from_mode(0o755)).unwrap();
+        pod_shell::stub(node.at("bin/geth"), &geth);
         node
     }
 
@@ -38,13 +36,12 @@ impl Node {
     }
 
     fn start(&self, more: &[(&str, &str)]) -> Output {
-        let path = format!("{}:/usr/bin:/bin", self.at("bin").display());
-        let mut command = Command::new("sh");
+        let mut command = pod_shell::file(self.at("start.sh"));
         command
-            .arg(self.at("start.sh"))
+            .current_dir(&self.folder)
             .args(["--datadir", "dd"])
             .env_clear()
-            .env("PATH", path)
+            .env("PATH", pod_shell::path_with(self.at("bin")))
             .env("QUORUM_DATA_DIR", self.at("dd"))
             .env("GENESIS_HASH", "0xaa")
             .env("PRIVATE_CONFIG", "ignore")
@@ -232,21 +229,10 @@ fn a_node_waits_a_limited_time_for_the_earlier_nodes_of_its_namespace() {
     let list = list.map(|entry| format!("\"enode://{entry}:30303?discport=0\",\n"));
     fs::write(node.at("nodes.json"), list.concat()).unwrap();
     // Only demo-a answers, and each request takes 7 s on this clock.
-    for (name, script) in [
-        (
-            "wget",
-            r#"echo "$4" >>told; [ "$4" = http://demo-a:8545/ ]"#,
-        ),
-        ("date", "echo $((7 * $(wc -l <told)))"),
-    ] {
-        let path = node.at("bin").join(name);
-        fs::write(
-            &path,
-            format!("#!/bin/sh\ncd {}\n{script}\n", node.at("").display()),
-        )
-        .unwrap();
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
-    }
+    let fakes = r#"timeout() { shift; "$@"; }
+        wget() { echo "$4" >>told; [ "$4" = http://demo-a:8545/ ]; }
+        date() { echo $((7 * $(wc -l <told))); }"#;
+    fs::write(node.at("start.sh"), format!("{fakes}\n{SCRIPT}")).unwrap();
     let (first, silent) = ("http://demo-a:8545/", "http://demo-c:8545/");
     assert!(node.start(&[("THIS_ENODE", "dd")]).status.success());
     assert_eq!(node.told()[1..], [first, silent, silent, "--datadir dd"]);

@@ -2,8 +2,6 @@
 //! unaffected.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
-use std::process::Command;
 
 use chain_plugin_sdk::{Content, Diagnostics, Plugin as _, Rendered, Source};
 use quorum_formats::genesis::summary::Summary;
@@ -187,17 +185,15 @@ fn the_client_takes_a_list_once_and_a_refusal_ends_the_start() {
         "echo \"start $*\" >>\"$QUORUM_DATA_DIR/told\"\n",
     )
     .unwrap();
-    let geth = "#!/bin/sh\necho \"geth $3\" >>\"$QUORUM_DATA_DIR/told\"\n! grep -q past \"$4\"\n";
-    fs::write(at("bin/geth"), geth).unwrap();
-    fs::set_permissions(at("bin/geth"), fs::Permissions::from_mode(0o755)).unwrap();
+    let geth = "echo \"geth $3\" >>\"$QUORUM_DATA_DIR/told\"\n! grep -q past \"$4\"\n";
+    pod_shell::stub(at("bin/geth"), geth);
     let start = |genesis: &str| {
         fs::write(at("genesis.json"), genesis).unwrap();
         let _ = fs::remove_file(at("told"));
-        let output = Command::new("sh")
-            .arg(at("transitions.sh"))
+        let output = pod_shell::file(at("transitions.sh"))
             .arg("--datadir")
             .env_clear()
-            .env("PATH", format!("{}:/usr/bin:/bin", at("bin").display()))
+            .env("PATH", pod_shell::path_with(at("bin")))
             .env("QUORUM_DATA_DIR", folder.path())
             .env("GENESIS_HASH", "0xaa")
             .env("CHAIN_GENESIS", at("genesis.json"))

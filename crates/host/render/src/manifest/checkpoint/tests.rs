@@ -1,7 +1,6 @@
 use std::fs::{self, File};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use super::*;
@@ -39,21 +38,15 @@ impl Volume {
             call: call(self.0.path().to_str().unwrap(), "node", rules).unwrap(),
         };
         let script = format!("set -u\n{prelude}\n{}", script(&[checkpoint]));
-        let status = Command::new("sh").args(["-c", &script]).status().unwrap();
+        let status = pod_shell::inline(&script).status().unwrap();
         assert!(status.success() && !self.own("request").exists());
     }
 
     fn watch(&self, prelude: &str) {
         let script = compact(&[prelude, ROOM, include_str!("watch.sh"), "wait"]);
-        let mut shell = Command::new("sh");
-        shell.args(["-c", &script, HOOK_NAME]);
-        assert!(
-            shell
-                .arg(self.0.path().join("node"))
-                .status()
-                .unwrap()
-                .success()
-        );
+        let mut shell = pod_shell::inline(&script);
+        shell.arg(HOOK_NAME).arg(self.0.path().join("node"));
+        assert!(shell.status().unwrap().success());
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -80,12 +80,8 @@ fn unpack(all: &Assembled, root: &Path) -> Output {
             .iter()
             .all(|word| !word.contains("$(") && !word.contains("$$"))
     );
-    let mut command = Command::new(&words[0]);
-    command
-        .args(&words[1..])
-        .current_dir(root)
-        .output()
-        .unwrap()
+    let mut command = pod_shell::command(&words);
+    command.current_dir(root).output().unwrap()
 }
 
 /// Runs `chain-unpack` twice, and returns what a container sees at `path`.
