@@ -28,6 +28,7 @@ mod support {
     pub mod dashboard;
     pub mod guests;
     pub mod hints;
+    pub mod launcher;
     pub mod log_plane;
     pub mod operator;
     pub mod pages;

@@ -38,6 +38,7 @@ use chain_rehearsal::TextAssertions as _;
 use serde_json::Value;
 
 use crate::support::generated;
+use crate::support::launcher;
 
 struct Place {
     home: tempfile::TempDir,
@@ -55,15 +56,10 @@ impl Place {
     }
 
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::cargo_bin("kubectl-chain").unwrap();
+        let mut command = launcher::command(self.path());
         command
             .args(line.split_whitespace())
             .current_dir(self.path())
-            .env("HOME", self.path())
-            .env("KUBECONFIG", self.path().join("none"))
-            .env_remove("XDG_CACHE_HOME")
-            .env_remove("XDG_CONFIG_HOME")
-            .env_remove("XDG_DATA_HOME")
             .env_remove("CHAIN_KMS_PASSWORD");
         command
     }

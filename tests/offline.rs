@@ -21,6 +21,7 @@ mod seed_script;
 mod support {
     pub mod generated;
     pub mod guests;
+    pub mod launcher;
     pub mod pages;
     pub mod timing;
 }

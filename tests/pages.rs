@@ -7,12 +7,13 @@ mod workstation_access;
 use std::collections::BTreeSet;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::Output;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use support::{blocks, chain_file, commands, fenced, provide_chaincode, words};
 
+use crate::support::launcher;
 use crate::support::pages as support;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
@@ -72,16 +73,10 @@ fn pages() -> Vec<Page> {
 }
 
 fn tool(folder: &Path, words: &[String]) -> Output {
-    Command::new(assert_cmd::cargo::cargo_bin("kubectl-chain"))
+    // A shared home keeps the cache of compiled plugins between commands.
+    launcher::command(Path::new(env!("CARGO_TARGET_TMPDIR")).join("pages"))
         .args(words)
         .current_dir(folder)
-        // A shared home keeps the cache of compiled plugins between commands.
-        .env("HOME", Path::new(env!("CARGO_TARGET_TMPDIR")).join("pages"))
-        .env("KUBECONFIG", folder.join("none"))
-        .env_remove("XDG_CACHE_HOME")
-        .env_remove("XDG_CONFIG_HOME")
-        .env_remove("XDG_DATA_HOME")
-        .stdin(Stdio::null())
         .output()
         .unwrap()
 }

@@ -40,6 +40,7 @@ use guests::{
 
 use crate::support::generated;
 use crate::support::guests;
+use crate::support::launcher;
 
 async fn checked(plugin: &SharedPlugin, catalog: &Catalog, patient: bool) -> Vec<Check> {
     let subject = CheckedPlugin {
@@ -178,15 +179,8 @@ async fn a_section_that_says_otherwise_than_the_plugin_is_found() {
 }
 
 fn command(words: &[&str], home: &Path) -> Command {
-    let mut command = Command::cargo_bin("kubectl-chain").unwrap();
-    command
-        .args(words)
-        .env("HOME", home)
-        .env("KUBECONFIG", home.join("none"))
-        .env_remove("XDG_CACHE_HOME")
-        .env_remove("XDG_CONFIG_HOME")
-        .env_remove("XDG_DATA_HOME")
-        .current_dir(home);
+    let mut command = launcher::command(home);
+    command.args(words).current_dir(home);
     command
 }
 

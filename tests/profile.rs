@@ -1,21 +1,15 @@
 //! The values that `--profile production` gives new and existing chains.
 
-use assert_cmd::Command;
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
+use crate::support::launcher;
+
 fn run(home: &TempDir, line: &str) -> Vec<u8> {
-    let mut command = Command::cargo_bin("kubectl-chain").unwrap();
+    let mut command = launcher::command(home);
     command
         .args(line.split_whitespace())
         .current_dir(home.path());
-    command
-        .env("HOME", home.path())
-        .env("KUBECONFIG", home.path().join("none"));
-    command
-        .env_remove("XDG_CACHE_HOME")
-        .env_remove("XDG_CONFIG_HOME")
-        .env_remove("XDG_DATA_HOME");
     command.assert().success().get_output().stdout.clone()
 }
 

@@ -2,11 +2,12 @@
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use super::operator::Operator;
 use super::plane::plane;
 use super::{PRIVATE, keys};
+use crate::support::launcher;
 use chain_rehearsal::TextAssertions as _;
 
 /// An age plugin that stores the file key unencrypted and logs its calls. It fails while `$HOME/unplugged` exists.
@@ -93,13 +94,11 @@ fn the_prompt_hides_the_passphrase_and_restores_the_terminal() {
         ("password\r", "does not contain a chain backup"),
         ("password\x03", "exit code 130"),
     ] {
-        let mut child = Command::new("script")
+        let mut child = launcher::process("script", home.path())
             .args(["-qec", session, "/dev/null"])
             .current_dir(home.path())
-            .env("PROGRAM", env!("CARGO_BIN_EXE_kubectl-chain"))
+            .env("PROGRAM", launcher::PROGRAM)
             .env("SHELL", "/bin/sh")
-            .env("HOME", home.path())
-            .env("KUBECONFIG", home.path().join("missing"))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()

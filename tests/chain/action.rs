@@ -50,14 +50,8 @@ impl Job {
 
     /// Returns whether the action succeeds, and its log.
     fn run(&self, inputs: &[(&str, &str)]) -> (bool, String) {
-        let mut action = Command::new(format!("{ROOT}/packaging/action.py"));
-        let program = self.0.program();
-        for (name, value) in program.get_envs() {
-            match value {
-                Some(value) => action.env(name, value),
-                None => action.env_remove(name),
-            };
-        }
+        let script = format!("{ROOT}/packaging/action.py");
+        let mut action = launcher::with_variables(script, self.0.program().get_envs());
         for name in ["GITHUB_ENV", "GITHUB_PATH", "GITHUB_OUTPUT"] {
             action.env(name, self.path(name));
         }

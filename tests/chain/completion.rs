@@ -22,8 +22,7 @@ impl Kubectl {
         let tool = Tool::new(namespace);
         let folder = tool.path("bin");
         std::fs::create_dir(&folder).unwrap();
-        let program = assert_cmd::cargo::cargo_bin("kubectl-chain");
-        symlink(program, folder.join(format!("kubectl-{name}"))).unwrap();
+        symlink(launcher::PROGRAM, folder.join(format!("kubectl-{name}"))).unwrap();
         let built = std::process::Command::new("tests/controlplane/build")
             .output()
             .unwrap();
@@ -49,12 +48,11 @@ impl Kubectl {
     }
 
     fn run(&self, program: PathBuf, words: &[&str]) -> Output {
-        std::process::Command::new(program)
+        launcher::process(program, self.tool.path(""))
             .args(words)
             .env("PATH", &self.path)
             .env(DEADLINE, "60000")
             .env("KUBECONFIG", &plane().kubeconfig)
-            .env("HOME", self.tool.path(""))
             .output()
             .unwrap()
     }
@@ -124,11 +122,10 @@ async fn timed_names_come_within_a_tenth_of_a_second() {
     tool.run("create swift --nodes 1 --expose-type ClusterIP");
     let answer_of = |kubeconfig: &std::path::Path, deadline: &str| {
         let begun = Instant::now();
-        let output = std::process::Command::new(assert_cmd::cargo::cargo_bin("kubectl-chain"))
+        let output = launcher::process(launcher::PROGRAM, tool.path(""))
             .args(["__complete", "-n", &admin.namespace, "get", ""])
             .env("KUBECONFIG", kubeconfig)
             .env(DEADLINE, deadline)
-            .env("HOME", tool.path(""))
             // Connect directly to the unresponsive server, not through a proxy.
             .env_remove("HTTPS_PROXY")
             .env_remove("https_proxy")

@@ -90,13 +90,7 @@ impl Client {
 
     fn start(&self, line: &str) -> Running {
         let template = self.command(line, &[]);
-        let mut command = std::process::Command::new(template.get_program());
-        for (name, value) in template.get_envs() {
-            match value {
-                Some(value) => command.env(name, value),
-                None => command.env_remove(name),
-            };
-        }
+        let mut command = launcher::with_variables(launcher::PROGRAM, template.get_envs());
         command.args(template.get_args()).stdin(Stdio::null());
         let mut child = command
             .stdout(Stdio::piped())

@@ -37,13 +37,10 @@ async fn the_hint_for_a_chain_that_does_not_fit_leads_to_a_running_chain() {
         let admin = plane.namespace("small").await;
         let tool = Tool::new(&admin.namespace);
         let run = |line: &str| {
-            let mut command = Command::cargo_bin("kubectl-chain").unwrap();
-            command
+            let output = launcher::command(tool.path(""))
                 .args(line.split_whitespace())
-                .current_dir(tool.path(""));
-            let output = command
+                .current_dir(tool.path(""))
                 .env("KUBECONFIG", &plane.kubeconfig)
-                .env("HOME", tool.path(""))
                 .output()
                 .unwrap();
             (output.status.success(), text(&output.stderr))

@@ -137,10 +137,9 @@ fn label_selectors_have_the_syntax_of_kubectl() {
 fn run_prints_json_without_a_cluster() {
     let home = tempfile::tempdir().unwrap();
     let run = |line: &str| -> Value {
-        let mut command = Command::cargo_bin("kubectl-chain").unwrap();
+        let mut command = launcher::command(home.path());
         command.args(line.split(' ')).current_dir(home.path());
-        command.env_clear().env("HOME", home.path());
-        let output = command.env("KUBECONFIG", "/nonexistent").output().unwrap();
+        let output = command.output().unwrap();
         assert!(output.status.success(), "{}", text(&output.stderr));
         serde_json::from_slice(&output.stdout).unwrap()
     };
@@ -261,10 +260,9 @@ async fn scale_changes_an_existing_chain_and_get_watches_it() {
     // The simulated pods are ready, but no node responds.
     tool.fails("wait a --timeout=0", 1).assert_contains("node0");
 
-    let mut watch = std::process::Command::new(env!("CARGO_BIN_EXE_kubectl-chain"))
+    let mut watch = launcher::process(launcher::PROGRAM, tool.path(""))
         .args(["get", "-w", "-n", &admin.namespace])
         .env("KUBECONFIG", &plane().kubeconfig)
-        .env("HOME", tool.path(""))
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();

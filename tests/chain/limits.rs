@@ -31,15 +31,10 @@ impl Offline {
 
     /// Runs the command, checks its exit code, and returns stdout and stderr.
     fn run(&self, line: &str, code: i32) -> (String, String) {
-        let mut command = Command::cargo_bin("kubectl-chain").unwrap();
+        let mut command = launcher::command(self.0.path());
         command
             .args(line.split_whitespace())
             .current_dir(self.0.path())
-            .env("KUBECONFIG", self.0.path().join("no-kubeconfig"))
-            .env("HOME", self.0.path())
-            .env_remove("XDG_CACHE_HOME")
-            .env_remove("XDG_CONFIG_HOME")
-            .env_remove("XDG_DATA_HOME")
             .timeout(Duration::from_secs(30));
         let output = command.output().unwrap();
         let stderr = text(&output.stderr);

@@ -53,6 +53,7 @@ use plane::{plane, wait_until_gone};
 
 use crate::support::guests;
 use crate::support::hints;
+use crate::support::launcher;
 use crate::support::plane;
 
 /// Runs the program in one namespace of the control plane, with its own home directory.
@@ -70,15 +71,11 @@ impl Tool {
     }
 
     pub fn command(&self, line: &str) -> Command {
-        let mut command = Command::cargo_bin("kubectl-chain").unwrap();
+        let mut command = launcher::command(self.home.path());
         command
             .args(line.split_whitespace())
             .args(["-n", &self.namespace])
             .env("KUBECONFIG", &plane().kubeconfig)
-            .env("HOME", self.home.path())
-            .env_remove("XDG_CACHE_HOME")
-            .env_remove("XDG_CONFIG_HOME")
-            .env_remove("XDG_DATA_HOME")
             .timeout(std::time::Duration::from_mins(2));
         command
     }

@@ -10,22 +10,20 @@ async fn the_commands_of_the_readme_work() {
     let admin = plane().namespace("readme").await;
     let tool = Tool::new(&admin.namespace);
     let folder = tempfile::tempdir().unwrap();
-    let binary = assert_cmd::cargo::cargo_bin("kubectl-chain");
     // Returns stdout, and both streams together.
     let run = |command: &str| {
         let args = command
             .strip_prefix("kubectl chain ")
             .expect("a kubectl chain command");
-        let output = std::process::Command::new("bash")
+        let output = launcher::process("bash", tool.path(""))
             .arg("-c")
             .arg(format!(
                 "exec '{}' -n '{}' {args}",
-                binary.display(),
+                launcher::PROGRAM,
                 admin.namespace
             ))
             .current_dir(folder.path())
             .env("KUBECONFIG", &plane().kubeconfig)
-            .env("HOME", tool.path(""))
             .stdin(std::process::Stdio::null())
             .output()
             .unwrap();

@@ -25,15 +25,11 @@ impl Shell {
 
     /// Runs `kubectl chain LINE` in a shell, and returns whether it succeeded and all of its output.
     fn paste(&self, line: &str) -> (bool, String) {
-        let mut command = Command::new("sh");
+        let mut command = launcher::process("sh", self.tool.home.path());
         command
             .args(["-c", &format!("\"$0\" {line} 2>&1")])
-            .arg(assert_cmd::cargo::cargo_bin("kubectl-chain"))
-            .env("KUBECONFIG", &self.kubeconfig)
-            .env("HOME", self.tool.home.path())
-            .env_remove("XDG_CACHE_HOME")
-            .env_remove("XDG_CONFIG_HOME")
-            .env_remove("XDG_DATA_HOME");
+            .arg(launcher::PROGRAM)
+            .env("KUBECONFIG", &self.kubeconfig);
         let output = command.output().unwrap();
         (output.status.success(), text(&output.stdout))
     }

@@ -1,7 +1,7 @@
 //! Tests access to nodes by name, and small everyday changes.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::process::{Command as Process, Stdio};
+use std::process::Stdio;
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -58,13 +58,8 @@ async fn a_node_is_reached_by_its_name() {
         asked
     });
     let made = tool.command("port-forward node0 :4321");
-    let mut command = Process::new(made.get_program());
+    let mut command = launcher::with_variables(launcher::PROGRAM, made.get_envs());
     command.args(made.get_args()).stdout(Stdio::piped());
-    for (name, value) in made.get_envs() {
-        if let Some(value) = value {
-            command.env(name, value);
-        }
-    }
     let mut forwarding = command.spawn().unwrap();
     let mut line = String::new();
     let mut said = BufReader::new(forwarding.stdout.take().unwrap());

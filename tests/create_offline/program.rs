@@ -1,7 +1,7 @@
 //! Tests the executable itself: what it contains, and its output when it is installed under another name.
 
 use std::os::unix::fs::symlink;
-use std::process::{Command as Program, Output};
+use std::process::Output;
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -10,16 +10,11 @@ use chain_rehearsal::TextAssertions as _;
 fn blockchain(place: &Place, line: &str) -> Output {
     let alias = place.path().join("kubectl-blockchain");
     if !alias.exists() {
-        symlink(assert_cmd::cargo::cargo_bin("kubectl-chain"), &alias).unwrap();
+        symlink(launcher::PROGRAM, &alias).unwrap();
     }
-    Program::new(alias)
+    launcher::process(alias, place.path())
         .args(line.split_whitespace())
         .current_dir(place.path())
-        .env("HOME", place.path())
-        .env("KUBECONFIG", place.path().join("none"))
-        .env_remove("XDG_CACHE_HOME")
-        .env_remove("XDG_CONFIG_HOME")
-        .env_remove("XDG_DATA_HOME")
         .output()
         .unwrap()
 }

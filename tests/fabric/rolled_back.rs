@@ -6,6 +6,7 @@ use super::Operator;
 use super::front::Front;
 use super::live::picture;
 use super::plane::plane;
+use crate::support::launcher;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_members_of_a_channel_follow_apply_and_rollback() {
@@ -24,20 +25,14 @@ async fn the_members_of_a_channel_follow_apply_and_rollback() {
     one.run("rollback back");
     assert_eq!(members(), 2);
     for (answer, expected) in [("n\n", 2), ("y\n", 1)] {
-        let program = one.program();
-        let mut terminal = assert_cmd::Command::new("script");
-        let output = terminal
+        let terminal = launcher::with_variables("script", one.program().get_envs());
+        let output = assert_cmd::Command::from(terminal)
             .args([
                 "-qec",
                 r#""$PROGRAM" apply back --orgs 1 -n "$NAMESPACE""#,
                 "/dev/null",
             ])
-            .envs(
-                program
-                    .get_envs()
-                    .filter_map(|(name, value)| Some((name, value?))),
-            )
-            .env("PROGRAM", program.get_program())
+            .env("PROGRAM", launcher::PROGRAM)
             .env("NAMESPACE", &one.admin.namespace)
             .env("SHELL", "/bin/sh")
             .write_stdin(answer)

@@ -2,7 +2,6 @@
 //! seconds, except an endless loop, which runs until the call's timeout.
 
 use std::fmt::Write as _;
-use std::process::Command;
 use std::sync::OnceLock;
 
 use chain_plugin_toolchain::{CONTRACT_VERSION, section};
@@ -12,6 +11,7 @@ use chain_runtime::limits::{DEFAULT_CALL_TIME, MAX_INSTANCES};
 use chain_runtime::sandbox::Entropy;
 
 use super::*;
+use crate::support::launcher;
 
 const TWO_SECONDS: Duration = Duration::from_secs(2);
 
@@ -116,14 +116,9 @@ fn unreadable_json() -> String {
     let component = with_plugin_sections(bare, CONTRACT_VERSION, descriptor);
     std::fs::write(folder.path().join("mine.wasm"), component).unwrap();
     let line = "create demo --stack quorum --nodes 1 --monitor ./mine.wasm --dry-run=client";
-    let output = Command::new(env!("CARGO_BIN_EXE_kubectl-chain"))
+    let output = launcher::command(folder.path())
         .args(line.split(' '))
         .current_dir(folder.path())
-        .env("HOME", folder.path())
-        .env("KUBECONFIG", folder.path().join("none"))
-        .env_remove("XDG_CACHE_HOME")
-        .env_remove("XDG_CONFIG_HOME")
-        .env_remove("XDG_DATA_HOME")
         .output()
         .unwrap();
     let said = String::from_utf8_lossy(&output.stderr);

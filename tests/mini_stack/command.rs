@@ -1,15 +1,12 @@
 //! Tests the command line: the flags that descriptors add, and a secret that is not shared.
 
 use super::*;
+use crate::support::launcher;
 use chain_rehearsal::TextAssertions as _;
 
 /// Builds `kubectl chain create demo` with the three plugins as files and a separate home directory.
 fn create(words: SampleNames, home: &std::path::Path, more: &[&str]) -> Command {
-    let mut command = Command::cargo_bin("kubectl-chain").unwrap();
-    command
-        .env_clear()
-        .env("HOME", home)
-        .env("KUBECONFIG", home.join("none"));
+    let mut command = launcher::command(home);
     command.args([
         "create",
         "demo",
@@ -63,11 +60,7 @@ fn the_file_of_an_older_tool_is_read_by_the_stack_that_knows_it() {
     // Save the file as UTF-16, as Windows does. The plugin must still receive plain text.
     let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
     std::fs::write(&file, [&[0xff, 0xfe], &*wide].concat()).unwrap();
-    let output = Command::cargo_bin("kubectl-chain")
-        .unwrap()
-        .env_clear()
-        .env("HOME", home.path())
-        .env("KUBECONFIG", home.path().join("none"))
+    let output = launcher::command(home.path())
         .args(["convert", "--stack"])
         .arg(SampleNames::Pebble.plugin("pebble"))
         .arg(&file)

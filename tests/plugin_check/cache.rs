@@ -105,15 +105,10 @@ fn without_space_nothing_is_left_behind() {
     let user = User::new();
     // Limit files to a few kilobytes, so that writes fail as they do on a full disk.
     let limited = "trap '' XFSZ; ulimit -f 8; exec \"$0\" plugin check good.wasm";
-    let mut command = Command::new("sh");
+    let mut command = Command::from(launcher::process("sh", user.0.path()));
     command
-        .args(["-c", limited, env!("CARGO_BIN_EXE_kubectl-chain")])
-        .env("HOME", user.0.path())
-        .env("KUBECONFIG", user.path("none"))
+        .args(["-c", limited, launcher::PROGRAM])
         .env_remove("KUBECTL_CHAIN_CACHE")
-        .env_remove("XDG_CACHE_HOME")
-        .env_remove("XDG_CONFIG_HOME")
-        .env_remove("XDG_DATA_HOME")
         .current_dir(user.0.path());
     let said = note(&mut command);
     said.assert_contains("File too large");

@@ -12,7 +12,7 @@ use super::*;
 fn write_kubectl(folder: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
     let path = folder.join("kubectl");
-    let binary = env!("CARGO_BIN_EXE_kubectl-chain");
+    let binary = launcher::PROGRAM;
     let script = format!("#!/bin/sh\nshift\nexec '{binary}' \"$@\"\n");
     std::fs::write(&path, script).unwrap();
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -20,14 +20,12 @@ fn write_kubectl(folder: &Path) {
 
 /// Builds a shell command as a reader of the guide would run it, with `home` as the home directory.
 fn shell(line: &str, folder: &Path, home: &Path) -> Process {
-    let mut shell = Process::new("bash");
+    let mut shell = launcher::process("bash", home);
     let path = std::env::var("PATH").unwrap_or_default();
     shell
         .args(["-c", line])
         .current_dir(folder)
         .env("PATH", format!("{}:{path}", home.display()))
-        .env("HOME", home)
-        .env("KUBECONFIG", home.join("none"))
         // Share the target folder, so that later runs reuse the compiled dependencies.
         .env("CARGO_TARGET_DIR", project_target())
         .stdin(Stdio::null());
@@ -44,9 +42,6 @@ fn shell(line: &str, folder: &Path, home: &Path) -> Process {
         "KUBECTL_CHAIN_CACHE",
         "RUSTC_WRAPPER",
         "RUSTFLAGS",
-        "XDG_CACHE_HOME",
-        "XDG_CONFIG_HOME",
-        "XDG_DATA_HOME",
     ] {
         shell.env_remove(name);
     }

@@ -49,7 +49,6 @@ impl User {
         command
             .env("PATH", format!("{}:{path}", self.0.path().display()))
             .env("KUBECTL_CHAIN_CACHE", cache)
-            .env_remove("XDG_DATA_HOME")
             .env_remove("DOCKER_CONFIG");
         command
     }

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use assert_cmd::Command;
 use base64::Engine as _;
 use serde_json::Value;
 
 use super::guests::build_plugins;
+use crate::support::launcher;
 
 /// Builds `sample-plugins/plain_client`, and returns the path of its component.
 fn plain_client(folder: &Path) -> PathBuf {
@@ -42,18 +42,12 @@ fn another_client_is_driven_by_the_same_consensus() {
     let client = plain_client(home.path());
     // Istanbul and QBFT identify a validator by its node key, and Clique by its account.
     for (consensus, from) in [("qbft", 0), ("istanbul", 0), ("clique", 40)] {
-        let output = Command::cargo_bin("kubectl-chain")
-            .unwrap()
+        let output = launcher::command(home.path())
             .args([
                 "create", "other", "--stack", "quorum", "--nodes", "4", "--client",
             ])
             .arg(&client)
             .args(["--consensus", consensus, "--dry-run=client", "-o", "json"])
-            .env("HOME", home.path())
-            .env("KUBECONFIG", home.path().join("none"))
-            .env_remove("XDG_CACHE_HOME")
-            .env_remove("XDG_CONFIG_HOME")
-            .env_remove("XDG_DATA_HOME")
             .output()
             .unwrap();
         let said = String::from_utf8_lossy(&output.stderr);

@@ -5,22 +5,16 @@ use std::path::Path;
 use std::process::Output;
 use std::time::{Duration, Instant};
 
-use assert_cmd::Command;
 use serde_json::Value;
 
 use super::Operator;
 use super::plane::plane;
+use crate::support::launcher;
 
 fn create(home: &Path, line: &str) -> Output {
-    Command::cargo_bin("kubectl-chain")
-        .unwrap()
+    launcher::command(home)
         .args(["create", "net", "--dry-run=client", "-o", "json"])
         .args(line.split_whitespace())
-        .env("HOME", home)
-        .env("KUBECONFIG", home.join("none"))
-        .env_remove("XDG_CACHE_HOME")
-        .env_remove("XDG_CONFIG_HOME")
-        .env_remove("XDG_DATA_HOME")
         .output()
         .unwrap()
 }

@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-use assert_cmd::Command;
 use serde_json::{Value, json};
 
 use super::Operator;
 use super::plane::plane;
+use crate::support::launcher;
 
 /// The public key of the private key 1, whose address is the validator in [`EXTRA_DATA`].
 const KEY: &str = "79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798\
@@ -29,13 +29,10 @@ fn write_genesis(folder: &Path, stack: &str) {
 
 /// Returns the objects of a dry run in `folder`, or its error.
 fn render(folder: &Path, line: &str) -> Result<Vec<Value>, String> {
-    let output = Command::cargo_bin("kubectl-chain")
-        .unwrap()
+    let output = launcher::command(folder)
         .args(line.split_whitespace())
         .args(["--dry-run=client", "-o", "json"])
         .current_dir(folder)
-        .env("HOME", folder)
-        .env("KUBECONFIG", folder.join("none"))
         .output()
         .unwrap();
     if !output.status.success() {

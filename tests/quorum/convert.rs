@@ -2,6 +2,7 @@
 
 use super::Operator;
 use super::plane::plane;
+use crate::support::launcher;
 use chain_rehearsal::TextAssertions as _;
 
 const FILE: &str = "\
@@ -116,12 +117,9 @@ impl Keys {
     }
 
     fn command(&self, line: &str) -> std::process::Output {
-        assert_cmd::Command::cargo_bin("kubectl-chain")
-            .unwrap()
+        launcher::command(self.home.path())
             .args(line.split(' '))
             .current_dir(self.home.path())
-            .env("HOME", self.home.path())
-            .env("KUBECONFIG", self.home.path().join("none"))
             .output()
             .unwrap()
     }

@@ -13,8 +13,8 @@ use kube::api::{ApiResource, DynamicObject, TypeMeta};
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::hints;
 use super::plane::ControlPlane;
+use super::{hints, launcher};
 
 /// A user of `kubectl chain`, with a namespace of a control plane and a home folder.
 pub struct Operator {
@@ -60,35 +60,24 @@ impl Operator {
     /// Builds the command `kubectl chain LINE`.
     pub fn command(&self, line: &str) -> Command {
         let (own, nested) = line.split_at(line.find(" -- ").unwrap_or(line.len()));
-        let mut command = Command::cargo_bin("kubectl-chain").unwrap();
+        let mut command = Command::from(self.program());
         command
             .args(own.split_whitespace())
             .args(["-n", &self.admin.namespace])
             .args(nested.split_whitespace())
-            .current_dir(self.home.path())
-            .env("KUBECONFIG", &self.kubeconfig)
-            .env("HOME", self.home.path())
-            .env("CHAIN_TEST_TURN_MS", "0")
-            // Test host names are fictional, so stop glibc from querying a name server.
-            .env("RES_OPTIONS", "attempts:0")
-            .env_remove("XDG_CACHE_HOME")
-            .env_remove("XDG_CONFIG_HOME")
-            .env_remove("XDG_DATA_HOME")
             .timeout(std::time::Duration::from_mins(3));
         command
     }
 
     /// Builds the program without arguments, in the environment of [`Self::command`] but without a timeout.
     pub fn program(&self) -> std::process::Command {
-        let template = self.command("");
-        let mut command = std::process::Command::new(template.get_program());
-        command.current_dir(self.home.path());
-        for (name, value) in template.get_envs() {
-            match value {
-                Some(value) => command.env(name, value),
-                None => command.env_remove(name),
-            };
-        }
+        let mut command = launcher::process(launcher::PROGRAM, self.home.path());
+        command
+            .current_dir(self.home.path())
+            .env("KUBECONFIG", &self.kubeconfig)
+            .env("CHAIN_TEST_TURN_MS", "0")
+            // Test host names are fictional, so stop glibc from querying a name server.
+            .env("RES_OPTIONS", "attempts:0");
         command
     }
 

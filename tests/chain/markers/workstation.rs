@@ -149,8 +149,6 @@ impl Workstation {
         let mut command = self.user.program();
         command
             .current_dir(self.path("work"))
-            .env_remove("XDG_DATA_HOME");
-        command
             .env_remove("KUBECTL_CHAIN_CACHE")
             .stdin(Stdio::null());
         command.args(words);
