@@ -6,7 +6,6 @@ mod checks;
 mod records;
 mod removal;
 mod rollout;
-mod speed;
 mod stopping;
 mod transport;
 mod watching;
