@@ -13,7 +13,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory as _};
 
-use super::failure::{fail, failure_code, usage};
+use super::failure::{after_halt, fail, failure_code, print_halt, usage};
 use super::plugins::{catalog, lacks_plugins, misses_installed};
 use super::{Cli, Command, command_for, may_take_plugin_flags, parse, stack_of};
 use crate::commands::{Context, completion, options, status, without_plugins};
@@ -200,6 +200,11 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
         ui::plugin_notes::show("plugin cache", &note, &context.printer);
     }
     let flushed = context.printer.flush().map_err(anyhow::Error::from);
+    let error = result.as_ref().err().map(AsRef::as_ref);
+    let halt = Box::pin(context.engine.explain_halt(error)).await;
+    if let Some(halt) = &halt {
+        print_halt(&context.printer, halt);
+    }
     crate::commands::leave_to_exit((
         std::mem::take(&mut context.engine.catalog),
         std::mem::take(&mut context.matches),
@@ -207,6 +212,10 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
     match result.and_then(|is_ok| flushed.map(|()| is_ok)) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
+        Err(error) if halt.is_some_and(|halt| halt.replaces_hints) => {
+            context.printer.message(&after_halt(&error));
+            failure
+        }
         Err(error) => fail(&context.printer, &error, failure),
     }
 }

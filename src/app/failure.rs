@@ -4,12 +4,13 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use chain_engine::change::FailedRevision;
+use chain_engine::doctor::Halt;
 use chain_model::redact::known::{self, Author};
 use chain_runtime::Catalog;
 use clap::error::ErrorKind;
 
 use crate::commands::{Exit, hint};
-use crate::ui::{self, Message, Printer};
+use crate::ui::{self, Level, Message, Printer};
 
 /// Prints help, the version or a usage error.
 pub(super) fn usage(
@@ -62,18 +63,37 @@ pub(super) fn fail(printer: &Printer, error: &anyhow::Error, code: ExitCode) -> 
 /// Returns the message of an error. A plugin's remedy comes before the general advice of the host.
 fn with_hints(error: &anyhow::Error) -> Message {
     let message = Message::from_error(error.as_ref());
-    match FailedRevision::of(error.as_ref()) {
-        Some(failed) => message
-            .add_hint(&format!(
-                "to undo the change, run: {}",
-                failed.rollback_command()
-            ))
+    match undo_hint(error) {
+        Some(undo) => message
+            .add_hint(&undo)
             .add_hint("to continue once the cause is fixed, run the same command again"),
         None => match hint(error) {
             Some(hint) => message.add_hint(&hint),
             None => message,
         },
     }
+}
+
+fn undo_hint(error: &anyhow::Error) -> Option<String> {
+    let command = FailedRevision::of(error.as_ref())?.rollback_command();
+    Some(format!("to undo the change, run: {command}"))
+}
+
+/// Prints why a chain is halted, and the remedies.
+pub(super) fn print_halt(printer: &Printer, halt: &Halt) {
+    printer.warning(&format!("chain {} cannot commit transactions", halt.chain));
+    for cause in &halt.causes {
+        printer.message(&Message::new(Level::Warning, &cause.message).hint(cause.hint.as_ref()));
+    }
+}
+
+/// Returns the message of an error that follows [`print_halt`], without the hints that need a working chain.
+pub(super) fn after_halt(error: &anyhow::Error) -> Message {
+    let hint = "first follow the hints above; then run this command again if it is still needed";
+    let message = Message::from_error(error.as_ref()).hint(Some(hint));
+    undo_hint(error)
+        .iter()
+        .fold(message, |message, undo| message.add_hint(undo))
 }
 
 /// Returns the exit code for a failed command. `diff` fails with 2, because 1 means that it found differences.

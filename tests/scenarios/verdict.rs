@@ -43,6 +43,18 @@ fn the_flag_overrides_the_verdict_and_all_views_show_the_halt() {
 }
 
 #[test]
+fn a_change_that_ends_on_a_halted_chain_prints_the_cause_first() {
+    let mut world = World::new(Chain::find("goquorum"));
+    world.expect("isolate node1", &[]);
+    world.expect("isolate node2", &[]);
+    let refusal = world.expect("stop node0", &[1]);
+    let cause = refusal.find("cannot commit transactions").expect(&refusal);
+    assert!(Some(cause) < refusal.find("error: "), "{refusal}");
+    refusal.assert_contains("--allow-quorum-loss");
+    world.expect("heal", &[]);
+}
+
+#[test]
 fn expired_certificates_fail_a_plain_status_and_are_one_finding() {
     let user = RUNTIME.block_on(Operator::new(&PLANE, "expired"));
     user.run("create old --stack fabric --orgs 1 --peers 1 --orderers 1 --namespaces one --msp-validity 5s");

@@ -55,6 +55,7 @@ pub(crate) use self::downtime::report_pauses;
 pub use self::error::ChangeError;
 pub use self::event::ChangeEvent;
 pub use self::failure::FailedRevision;
+pub(crate) use self::failure::is_about_nodes;
 pub use self::free_values::Choice;
 pub use self::images::UnpulledImage;
 pub use self::plan::Plan;

@@ -3,6 +3,7 @@
 mod causes;
 mod clocks;
 mod features;
+pub(crate) mod halt;
 mod identities;
 mod images;
 mod profile;
@@ -29,6 +30,9 @@ use chain_process::suggestion::{self, suggest};
 use chain_process::text::{HINT, Text, compose};
 use chain_render::parties::rules;
 use chain_transaction::CommitError;
+
+#[doc(hidden)]
+pub use self::halt::Halt;
 
 const FIX: &str = "doctor --fix";
 

@@ -28,6 +28,7 @@ pub struct Engine {
     pub intent: crate::Intent,
     /// Whether the engine runs a schedule, with only the permissions of the schedule's Role.
     pub(crate) is_scheduled: bool,
+    pub(crate) signs: crate::doctor::halt::Signs,
     runtime: OnceLock<Runtime>,
     change_id: OnceLock<String>,
 }
@@ -44,6 +45,7 @@ impl Engine {
             acceptance: crate::acceptance::Acceptance::default(),
             intent: crate::Intent::default(),
             is_scheduled: false,
+            signs: crate::doctor::halt::Signs::default(),
             runtime: OnceLock::new(),
             change_id: OnceLock::new(),
         }

@@ -323,6 +323,7 @@ impl Engine {
             _ => return Err(TransactionError::OutOfScope.into()),
         }
         tracing::info!(target: STEP, "locking chain {chain}");
+        let _ = self.signs.chain.set((home.clone(), chain.to_owned()));
         let mut reported = String::new();
         loop {
             let holder = match Box::pin(self.try_lock(home, &store, command, progress)).await {

@@ -4,10 +4,12 @@ use chain_model::state::Phase;
 use chain_operate::operate::{BEFORE_APPLY, hooks};
 use chain_operate::subject_changes;
 use chain_plugin_sdk::before_apply::{Answer, Arguments};
+use chain_render::parties::PartyChange;
 use chain_runtime::contract::operate::Report;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{ChangeEvent, Plan};
+use super::disruption::workload;
+use super::{ChangeEvent, Plan, Summary};
 use crate::ErrorContext as _;
 use crate::guard::{Consent, Step};
 use crate::operate::hooks::due;
@@ -61,6 +63,27 @@ impl Plan {
     pub async fn ledger_removals(&self) -> Result<Vec<String>> {
         let reports = Box::pin(self.call_before_apply(true, &Progress::default())).await?;
         Ok(self.removals(&reports))
+    }
+
+    /// Adds the restarts that the hook causes when a party leaves. The objects lack them until the hook has stored its state.
+    pub(super) async fn add_hook_restarts(&self, summary: &mut Summary) {
+        let is_leaving = matches!(self.request.options.party, Some(PartyChange::Leaves(_)));
+        let Some(updates) = summary.updates.as_mut().filter(|_| is_leaving) else {
+            return;
+        };
+        // `check_ledger` reports a refusal.
+        let reports = self.call_before_apply(true, &Progress::default()).await;
+        for report in reports.unwrap_or_default() {
+            let table: Value = serde_json::from_str(&report.table).unwrap_or_default();
+            let ids = chain_model::object::list(&table, &["restart"]);
+            let nodes = self.own_subjects().filter(|node| {
+                ids.iter().any(|id| *id == node.id)
+                    && !self.prepared.changes.stopped.contains(&node.id)
+            });
+            updates.restarted.extend(nodes.filter_map(workload));
+        }
+        updates.objects += updates.restarted.len() - updates.restarts;
+        updates.restarts = updates.restarted.len();
     }
 
     fn removals(&self, reports: &[Report]) -> Vec<String> {

@@ -53,7 +53,7 @@ impl fmt::Display for FailedRevision {
 }
 
 /// Whether the error is about nodes that did not come up, as opposed to the API server or permissions.
-fn is_about_nodes(error: &ClusterError) -> bool {
+pub(crate) fn is_about_nodes(error: &ClusterError) -> bool {
     match error {
         ClusterError::NotReady { .. }
         | ClusterError::ManyNotReady { .. }

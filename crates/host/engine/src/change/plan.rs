@@ -148,6 +148,25 @@ impl Plan {
         Ok((plan, namespace))
     }
 
+    /// Removes the hints that advise an operation if the chain is halted. The command prints the remedy for the halt instead.
+    pub(super) async fn omit_futile_hints(&mut self, engine: &Engine) {
+        let advises_operation = |hint: &String| hint.contains("kubectl chain run ");
+        let notes = &mut self.prepared.outcome.notes;
+        let mut hints = notes.iter().filter_map(|(_, note)| note.hint.as_ref());
+        if self.prepared.head.applied > 0
+            && !self.request.options.dry_run
+            && !self.request.attempts.has_reported_notes
+            && hints.any(advises_operation)
+            && engine
+                .is_halted(&self.chain.primary, &self.prepared.head.chain)
+                .await
+        {
+            for (_, note) in notes {
+                note.hint.take_if(|hint| advises_operation(hint));
+            }
+        }
+    }
+
     /// Reports the plugins' notes, and whether the chain to create already exists. Later attempts do not repeat this.
     pub(super) fn report_notes(&mut self, progress: &Progress) {
         if std::mem::replace(&mut self.request.attempts.has_reported_notes, true) {

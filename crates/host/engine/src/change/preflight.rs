@@ -84,6 +84,7 @@ impl Plan {
             return Ok(Some(replacement));
         }
         self.status = Status::Checked;
+        Box::pin(self.omit_futile_hints(engine)).await;
         // The notes may name a port, so they wait until the ports are final.
         self.report_notes(progress);
         for difference in rules::differences(
@@ -92,7 +93,8 @@ impl Plan {
         ) {
             progress.emit(ChangeEvent::PreflightWarning(&difference));
         }
-        if let Some(summary) = self.summary() {
+        if let Some(mut summary) = self.summary() {
+            Box::pin(self.add_hook_restarts(&mut summary)).await;
             progress.emit(ChangeEvent::Planned(&summary));
             let updates = summary.updates.as_ref();
             Box::pin(self.report_downtime(

@@ -1,5 +1,7 @@
 //! Applies a checked plan. The order of the writes lets the same request complete the work after a crash at any point.
 
+use std::sync::atomic::Ordering;
+
 use chain_cluster::apply;
 use chain_cluster::preflight::ensure_namespace;
 use chain_cluster::prune::prune;
@@ -9,12 +11,14 @@ use chain_render::chain_update::draining::{is_drained, is_draining};
 use chain_render::chain_update::{self, Verb};
 use chain_render::run::Renewal;
 
+use super::error::wrapped;
 use super::preflight::namespace_uid;
 use super::reporter::ApplyReporter;
-use super::{ChangeEvent, Plan, PrepareOptions};
+use super::{ChangeEvent, Plan, PrepareOptions, is_about_nodes};
 use crate::journal::edit_journal;
 use crate::operate::health;
 use crate::operate::test_transaction;
+use crate::status::survey::MAX_QUICKLY_ASKED;
 use crate::stored::ChainContext;
 use crate::transaction;
 use crate::{Engine, Progress, Result};
@@ -60,6 +64,7 @@ impl<'a> Rollout<'a> {
         self.write_state().await?;
         let result = Box::pin(self.apply_revision(engine, has_new_state)).await;
 
+        self.record_signs(engine, &result, applied);
         let (current, result) = match result {
             Ok(current) => (current, Ok(())),
             Err(error) => (None, Err(error)),
@@ -81,6 +86,32 @@ impl<'a> Rollout<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Records what [`Engine::explain_halt`] needs. `applied` is the last revision that was applied before this command.
+    fn record_signs<T>(&self, engine: &Engine, result: &Result<T>, applied: u32) {
+        let (prepared, options) = (&self.plan.prepared, &self.plan.request.options);
+        let nodes = self
+            .plan
+            .own_subjects()
+            .filter(|node| node.workload.is_some());
+        match result {
+            Err(error) if wrapped(error).is_some_and(is_about_nodes) => {
+                engine.signs.has_timed_out.store(true, Ordering::Relaxed);
+            }
+            // The user expects a halt while nodes start, and after allowing it.
+            Ok(_)
+                if applied > 0
+                    && prepared.changed
+                    && !(options.wait || options.only_stops || options.allow_quorum_loss)
+                    && prepared.changes.added.is_empty()
+                    && prepared.changes.starting.is_empty()
+                    && nodes.count() <= MAX_QUICKLY_ASKED =>
+            {
+                engine.signs.is_unverified.store(true, Ordering::Relaxed);
+            }
+            _ => {}
+        }
     }
 
     /// Creates the missing namespaces. This is the first write.

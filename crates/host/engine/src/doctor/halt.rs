@@ -1,0 +1,154 @@
+//! Explains a change that has failed or ended on a halted chain. The change's own hints then treat a symptom, and may need the
+//! working chain that they are meant to restore.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use chain_cluster::Connection;
+use chain_model::finding::{Code, Finding, Remedy, Severity};
+use chain_operate::operate::OperateError;
+
+use super::Request;
+use crate::change::{ChangeError, is_about_nodes};
+use crate::status::{CommitState, Selection};
+use crate::stored::ChainContext;
+use crate::{Engine, Progress, Result};
+
+/// The time that a chain gets to resume after a successful change, which may have been the remedy.
+const RESUME_WITHIN: Duration = Duration::from_secs(15);
+
+/// The longest time by which a diagnosis delays the result of a command.
+const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// The findings that the failed change reports itself, or that name no cause.
+const SYMPTOMS: [Code; 5] = [
+    Code::CheckFailed,
+    Code::CommandInterrupted,
+    Code::Drift,
+    Code::NodeNotReady,
+    Code::RevisionUnfinished,
+];
+
+/// What an engine has noticed during its changes. An operation hides the failure of a rollout in its own error.
+#[derive(Default)]
+pub(crate) struct Signs {
+    /// The primary namespace and the name of the locked chain.
+    pub chain: OnceLock<(Connection, String)>,
+    /// Whether a rollout has ended without waiting for a healthy network.
+    pub is_unverified: AtomicBool,
+    /// Whether the chain was halted before the change.
+    pub was_halted: AtomicBool,
+    /// Whether a rollout has given up waiting for a node.
+    pub has_timed_out: AtomicBool,
+}
+
+/// Why a chain cannot commit.
+#[doc(hidden)]
+pub struct Halt {
+    /// The chain's name.
+    pub chain: String,
+    /// The errors, each with its remedy. Causes come first.
+    pub causes: Vec<Finding>,
+    /// Whether the command has given up waiting for a node, so that its own hints cannot work.
+    pub replaces_hints: bool,
+}
+
+impl Engine {
+    /// Diagnoses the chain that this engine has changed, if it may be halted. Call this after the command, with its error.
+    /// Returns `None` if the chain commits, or if that is unknown.
+    #[doc(hidden)]
+    pub async fn explain_halt(
+        &mut self,
+        error: Option<&(dyn std::error::Error + 'static)>,
+    ) -> Option<Halt> {
+        let (home, chain) = self.signs.chain.get()?.clone();
+        let errors = || std::iter::successors(error, |error| error.source());
+        let has_timed_out = error.is_some()
+            && (self.signs.has_timed_out.load(Ordering::Relaxed)
+                || errors().any(|error| error.downcast_ref().is_some_and(is_about_nodes)));
+        let is_likely = has_timed_out || self.signs.was_halted.load(Ordering::Relaxed);
+        let is_possible = match error {
+            None => self.signs.is_unverified.load(Ordering::Relaxed),
+            Some(_) => errors().any(may_follow_from_halt),
+        };
+        if !is_likely && !is_possible {
+            return None;
+        }
+        let explaining = async {
+            let mut causes = self.causes_of_halt(&home, &chain, is_likely).await?;
+            if error.is_none() && !causes.is_empty() {
+                tokio::time::sleep(RESUME_WITHIN).await;
+                causes = self.causes_of_halt(&home, &chain, is_likely).await?;
+            }
+            Result::<_>::Ok(causes)
+        };
+        let causes = tokio::time::timeout(DIAGNOSIS_TIMEOUT, Box::pin(explaining)).await;
+        let causes = causes.ok()?.ok().filter(|causes| !causes.is_empty())?;
+        Some(Halt {
+            chain,
+            causes,
+            replaces_hints: has_timed_out
+                && !errors()
+                    .any(|error| matches!(error.downcast_ref(), Some(ChangeError::Downgrade(_)))),
+        })
+    }
+
+    /// Returns the errors of `doctor` if the chain is halted. Unless a halt `is_likely`, the quick check of `status` decides first.
+    async fn causes_of_halt(
+        &mut self,
+        home: &Connection,
+        chain: &str,
+        is_likely: bool,
+    ) -> Result<Vec<Finding>> {
+        let (selection, quiet) = (Selection::named(Some(chain)), Progress::default());
+        let (seen, surveys) = Box::pin(self.survey(home, &selection, &quiet)).await?;
+        let mut verdicts = surveys.values().map(|survey| survey.commits.state);
+        // Without a ready node, the pods show the cause.
+        if seen.chains.iter().all(|status| status.ready == 0)
+            || !(is_likely || verdicts.any(|state| state == CommitState::No))
+        {
+            return Ok(Vec::new());
+        }
+        let request = Request {
+            chain: Some(chain.to_owned()),
+            probe: true,
+            fix: false,
+        };
+        let (mut diagnosis, commits) =
+            Box::pin(self.diagnose(home, &request, None, &quiet)).await?;
+        diagnosis.findings.retain(|finding| {
+            commits.state == CommitState::No
+                && finding.severity == Severity::Error
+                && !SYMPTOMS.contains(&finding.code)
+                && !matches!(finding.remedy, Remedy::Rollback { .. })
+        });
+        Ok(diagnosis.findings)
+    }
+
+    /// Probes a chain before a change, and returns whether it is halted although nodes are ready.
+    pub(crate) async fn is_halted(&self, home: &Connection, chain: &str) -> bool {
+        let probing = async {
+            let quiet = Progress::default();
+            let (status, head) = self.status_of(home, chain, &quiet).await?;
+            if status.ready == 0 {
+                return Ok(false);
+            }
+            let chain = ChainContext::quietly(self, home, head).await?;
+            let (_, survey) = self.probe_and_survey(&chain, &status, &quiet).await?;
+            Result::<_>::Ok(survey.commits.state == CommitState::No)
+        };
+        let is_halted = Box::pin(probing).await.unwrap_or(false);
+        self.signs.was_halted.store(is_halted, Ordering::Relaxed);
+        is_halted
+    }
+}
+
+/// Whether a halted chain can cause this error, although the error may have another cause.
+fn may_follow_from_halt(error: &(dyn std::error::Error + 'static)) -> bool {
+    matches!(error.downcast_ref(), Some(ChangeError::QuorumLoss(_)))
+        || matches!(
+            error.downcast_ref(),
+            Some(OperateError::Failed { .. } | OperateError::Timeout { .. })
+        )
+}
