@@ -51,6 +51,12 @@ async fn the_guide_leads_to_a_shared_transaction() {
     }
     assert_eq!(front.ledger().audit.raised.len(), 2);
 
+    let removal_plan = || {
+        alpha
+            .output("join --remove beta --chain trade --dry-run=server --allow-quorum-loss")
+            .2
+    };
+    removal_plan().assert_contains("run channel-remove-org orders org=ShopMSP");
     alpha.run("run channel-remove-org orders org=ShopMSP");
     let update = alpha.home.path().join("orders-update.pb");
     beta.run(&format!(
@@ -58,6 +64,7 @@ async fn the_guide_leads_to_a_shared_transaction() {
         update.display()
     ));
     beta.run("delete trade --purge -y");
+    removal_plan().assert_lacks("stays a member");
     alpha.run("join --remove beta --chain trade");
     // No other party depends on these orderers any longer.
     alpha.run("stop trade --all");

@@ -116,8 +116,10 @@ async fn besu_refuses_a_removed_party_until_it_joins_again() {
     let key = bundle.spec.subjects[0].facts["client"]["nodeId"]
         .as_str()
         .unwrap();
-    messages(&alpha, "join --remove beta --chain ban")
-        .assert_contains("--client-permissioned=true");
+    let removal = messages(&alpha, "join --remove beta --chain ban");
+    removal.assert_contains("--client-permissioned=true");
+    removal.assert_contains("; restart ");
+    removal.assert_lacks("restart no nodes");
     arguments(&alpha)
         .await
         .assert_contains(&format!("--banned-node-ids={key}"));
@@ -127,7 +129,7 @@ async fn besu_refuses_a_removed_party_until_it_joins_again() {
     alpha.run("apply ban --client-permissioned=true");
     let before = arguments(&alpha).await;
     before.assert_contains("--max-peers=0");
-    alpha.run("join --remove beta --chain ban");
+    messages(&alpha, "join --remove beta --chain ban").assert_contains("restart no nodes");
     assert_eq!(arguments(&alpha).await, before);
 }
 

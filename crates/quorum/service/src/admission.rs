@@ -8,7 +8,7 @@ use chain_plugin_sdk::{
     Diagnostics, Host, Report, Request, Topology, before_apply, change, warning,
 };
 use quorum_formats::enode::Enode;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::facts::{ClientFacts, known};
 use crate::fault::{at as fault_at, refuse_with};
@@ -146,9 +146,13 @@ pub fn remove_party(
             );
             warnings.push(warning("party", "", message).hint(hint));
         }
+        let restarts = can_ban && !is_permissioned(&options);
+        let restarted = nodes.all().filter(|node| restarts && !node.foreign);
+        let restarted: Vec<&String> = restarted.map(|node| &node.id).collect();
         let text = Report::from_text("");
         return Ok(AsyncOperation::ready(Report {
             notes: warnings,
+            table: json!({"restart": restarted}).to_string(),
             ..text
         }));
     }

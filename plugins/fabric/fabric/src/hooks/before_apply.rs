@@ -129,9 +129,7 @@ impl SpecChange {
                 .changed
                 .keys()
                 .any(|id| is_of(id, &[kind::ORDERER, kind::PEER, kind::CHANNEL]));
-        if !self.arguments.plan {
-            Box::pin(self.record_remaining_parties()).await?;
-        }
+        Box::pin(self.check_remaining_parties()).await?;
         let mut notes = self.notes.take();
         if needs_history && !self.arguments.plan {
             notes.extend(history::record(&self.context).await?);
@@ -142,19 +140,25 @@ impl SpecChange {
         })
     }
 
-    /// Reads the channels' members again when a party's bundle is removed. That party may have submitted its own removal, which no
-    /// operation here has seen. The record stays if no node responds.
-    async fn record_remaining_parties(&self) -> Result<(), Diagnostics> {
+    /// Reads the channels' members again when a party's bundle is removed, and warns if that party stays a member. It may have
+    /// submitted its own removal, which no operation here has seen. The record stays if no node responds.
+    async fn check_remaining_parties(&self) -> Result<(), Diagnostics> {
         let context = &self.context;
-        let mut orgs = context.network.of_kind(kind::ORG);
-        if !orgs.any(|org| org.foreign && self.arguments.removed.contains(&org.id)) {
-            return Ok(());
-        }
-        for channel in &context.channels {
-            if parties::is_recorded(context, channel)
-                && let Some(source) = Source::find(context, channel).await
-                && let Some(current) = source.config().await
-            {
+        let orgs = context.network.of_kind(kind::ORG);
+        let leaving: Vec<extra::Org> = orgs
+            .filter(|org| org.foreign && self.arguments.removed.contains(&org.id))
+            .flat_map(extra::of)
+            .collect();
+        for channel in context.channels.iter().filter(|_| !leaving.is_empty()) {
+            let Some(source) = Source::find(context, channel).await else {
+                continue;
+            };
+            let Some(current) = source.config().await else {
+                continue;
+            };
+            if self.arguments.plan {
+                self.warn_of_memberships(channel, &current.group, &leaving);
+            } else if parties::is_recorded(context, channel) {
                 parties::record(context, channel, &current.group).await?;
             }
         }

@@ -69,6 +69,28 @@ impl Update<'_> {
 }
 
 impl SpecChange {
+    /// Warns about each organization of a removed party that the channel still lists.
+    pub(super) fn warn_of_memberships(
+        &self,
+        channel: &Channel,
+        root: &ConfigGroup,
+        leaving: &[extra::Org],
+    ) {
+        for extra::Org { msp_id, .. } in leaving {
+            for (group, flag) in [(APPLICATION, ""), (ORDERER, " ordering=true")] {
+                if organization_group(root, group, msp_id).is_some() {
+                    let name = &channel.name;
+                    let command =
+                        self.command(&format!("run channel-remove-org {name} org={msp_id}{flag}"));
+                    self.warn(
+                        format!("{msp_id} stays a member of channel {name}, and can still use it"),
+                        format!("to end its membership, run: {command}"),
+                    );
+                }
+            }
+        }
+    }
+
     /// Updates a channel's members and policies. `planned` is `None` if the change removes the channel from the spec.
     pub(super) async fn update_members(
         &self,
