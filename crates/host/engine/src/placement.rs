@@ -131,6 +131,12 @@ pub(crate) async fn check(
         layout.add_constraints(nodes, &needs).await?;
         findings.extend(advice::placement(&layout, &needs, name, home, false));
     }
+    // Each of the findings above already names the risk.
+    if findings.is_empty() {
+        let mut records = chain.head.subjects.values();
+        let has_shrunk = records.any(|record| record.retired && record.pod && !record.is_addon());
+        findings.extend(advice::too_few_voters(&needs, has_shrunk));
+    }
     Ok(findings)
 }
 

@@ -68,6 +68,26 @@ pub fn stopped_nodes(
     (!nodes.is_empty()).then(|| finding.resolved_by(Remedy::Start { nodes }, chain, home))
 }
 
+/// Reports a quorum that tolerates no failure although all voters run. A single voter is reported only if `has_shrunk`, because a
+/// chain that was created that way is for development.
+pub fn too_few_voters(needs: &Needs, has_shrunk: bool) -> Option<Finding> {
+    let quorums = needs.quorums.iter().filter(|quorum| {
+        let need = Need::Quorum(quorum);
+        let is_essential = |voter: &String| !need.holds(&|id| id == voter);
+        (has_shrunk || quorum.voters.len() > 1)
+            && need.holds(&|_| false)
+            && quorum.voters.iter().any(is_essential)
+    });
+    let quorums: Vec<Need<'_>> = quorums.map(Need::Quorum).collect();
+    quorums.first()?;
+    let message = format!(
+        "the fault tolerance is 0: one failure would break {}",
+        names(&quorums)
+    );
+    let hint = "add voters to the chain; 3 tolerate one crash, and 4 tolerate one Byzantine fault";
+    Some(Code::FaultTolerance.warning(message, hint.to_owned()))
+}
+
 /// Returns the needs that would fail if one failure domain were lost. Skips a cluster with only one domain, which offers no
 /// alternative. Also skips a need that lost its fault tolerance because a node is down, which is reported separately.
 fn at_risk<'a>(layout: &Layout, needs: &'a Needs, level: Level) -> Vec<Need<'a>> {

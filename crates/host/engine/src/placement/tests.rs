@@ -139,3 +139,16 @@ fn endorsement_counts_like_a_quorum() {
         "one more failure would break endorsement of kv; stopped: n1"
     );
 }
+
+#[test]
+fn a_quorum_without_a_spare_voter_is_reported() {
+    for (voters, has_shrunk, is_reported) in [
+        (1, false, false),
+        (1, true, true),
+        (2, false, true),
+        (3, true, false),
+    ] {
+        let finding = advice::too_few_voters(&majority(voters), has_shrunk);
+        assert_eq!(finding.is_some(), is_reported, "{voters}: {finding:?}");
+    }
+}

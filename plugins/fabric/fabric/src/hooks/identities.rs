@@ -1,4 +1,4 @@
-//! Status notes about identities that have no pod: users whose certificates expire soon, and revoked identities. The notes are attached
+//! Status notes about identities that have no pod: users whose certificates expire soon, and revoked identities in the spec. The notes are attached
 //! to each organization's first node.
 
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Subject, warning};
@@ -28,18 +28,30 @@ pub fn notes(
     let mut notes = Vec::new();
     for user in network.children(&org.id, kind::USER) {
         if revoked.contains(user.name.as_str()) {
+            // Every organization has the user Admin.
+            notes.extend((!user.name.starts_with("Admin@")).then(|| still_listed(user)));
             continue;
         }
         let facts: Option<NodeIdentity> = fact(host, &user.id, role::MSP)?;
         let until = facts.and_then(|identity| expires_at(&identity));
         notes.extend(until.and_then(|until| expiry(user, org, until, now)));
     }
-    if !revoked.is_empty() {
-        let names: Vec<&str> = revoked.into_iter().collect();
-        let message = format!("revoked in {}: {}", org.name, names.join(", "));
-        notes.push(warning("revoked", "", message));
-    }
+    let peers = network.children(&org.id, kind::PEER);
+    notes.extend(
+        peers
+            .filter(|peer| revoked.contains(peer.name.as_str()))
+            .map(still_listed),
+    );
     Ok(notes)
+}
+
+fn still_listed(identity: &Subject) -> Diagnostic {
+    let message = format!("{} is revoked, but still in the spec", identity.name);
+    let hint = format!(
+        "a revocation is permanent; remove the {} from its organization in chain.yaml, and apply the file",
+        identity.kind
+    );
+    warning("revoked", "", message).hint(hint)
 }
 
 fn expiry(user: &Subject, org: &Subject, until: i64, now: i64) -> Option<Diagnostic> {
@@ -82,7 +94,7 @@ mod tests {
             .fact("user/Admin@org1", role::MSP, &facts)
             .state(
                 "org/org1",
-                &json!({"names": {"AQ==": "Eve@org1", "Ag==": "Eve@org1"}}),
+                &json!({"names": {"AQ==": "Eve@org1", "Ag==": "peer1.org1"}}),
             );
         let network = Network::new(topology(Release::V2_5, Size::default(), &ROLES)).unwrap();
         let said = |node: &str, now: i64| -> Vec<String> {
@@ -93,7 +105,7 @@ mod tests {
             let notes = notes(&network, node, org, &host, now).unwrap();
             notes.into_iter().map(|finding| finding.message).collect()
         };
-        let revoked = "revoked in org1: Eve@org1";
+        let revoked = "peer1.org1 is revoked, but still in the spec";
         assert_eq!(
             said("peer/peer0.org1", end - 3 * DAY),
             [
