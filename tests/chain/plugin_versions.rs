@@ -57,8 +57,7 @@ impl User {
         let mut command = self.0.command(line);
         command
             .current_dir(self.0.path(""))
-            .env("KUBECTL_CHAIN_CACHE", cache)
-            .env_remove("XDG_DATA_HOME");
+            .env("KUBECTL_CHAIN_CACHE", cache);
         let output = command.output().unwrap();
         hints::check(line, &output);
         let printed = text(&output.stdout) + &text(&output.stderr);
@@ -140,7 +139,10 @@ async fn a_chain_uses_its_recorded_build_until_an_upgrade_is_accepted() {
             "to downgrade the chain",
         ],
     );
-    user.run("rollback demo");
+    assert_has(
+        &user.run("rollback demo"),
+        &["plan: plugin pebble_talker: 0.10.0 -> 0.9.0"],
+    );
     assert_eq!(user.talker_version(), "0.9.0");
 }
 
@@ -271,11 +273,10 @@ fn with_address_space(gib: u64, tool: &Tool, line: &str) -> Output {
         gib << 20,
         tool.namespace
     );
-    let mut shell = std::process::Command::new("sh");
+    let mut shell = launcher::process("sh", tool.path(""));
     shell
-        .args(["-c", &script, env!("CARGO_BIN_EXE_kubectl-chain")])
-        .env("KUBECONFIG", &plane().kubeconfig)
-        .env("HOME", tool.path(""));
+        .args(["-c", &script, launcher::PROGRAM])
+        .env("KUBECONFIG", &plane().kubeconfig);
     shell.output().unwrap()
 }
 

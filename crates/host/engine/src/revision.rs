@@ -11,10 +11,9 @@ use chain_model::spec::ChainFile;
 use chain_model::state::{Head, PublicData, Revision, Store, StoreError};
 use chain_process::suggestion::suggest;
 use chain_process::text::HINT;
-use chain_runtime::recorded::was_built_in;
+use chain_runtime::recorded::{changed_builds, was_built_in};
 
 pub use self::changes::between;
-use self::changes::plugins;
 use crate::stored::{home_connection, stored_spec};
 use crate::{Engine, Progress, Result};
 
@@ -180,7 +179,7 @@ fn stays(
     built_in
         .lock
         .retain(|_, pin| was_built_in(then.0, &pin.plugin));
-    let builds = plugins(&built_in, now.0).into_iter().take(MAX_NAMED);
+    let builds = changed_builds(&built_in, now.0).into_iter().take(MAX_NAMED);
     lines.extend(builds.map(|build| format!("{build}, because it is built in")));
     lines
 }

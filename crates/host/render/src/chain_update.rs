@@ -29,6 +29,7 @@ pub(crate) mod volume_sizes;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::quorum::Group;
+use chain_runtime::recorded::{changed_builds, was_built_in};
 use serde_json::Value;
 
 use self::changed_options::{applied_options, changed_options};
@@ -204,6 +205,14 @@ pub async fn prepare_from<S: Store>(
         members.spec,
         output.inventory,
     )?;
+    if let Some(last) = last.as_ref().filter(|last| last.lock != revision.lock) {
+        // A new build of a built-in plugin belongs to an upgrade of the binary, which has its own line.
+        let mut outside = revision.clone();
+        outside.lock.retain(|_, pin| {
+            !was_built_in(last, &pin.plugin) || !was_built_in(&revision, &pin.plugin)
+        });
+        changed_defaults.extend(changed_builds(last, &outside));
+    }
     let changed_options = last
         .as_ref()
         .map(|last| changed_options(resolved, last))

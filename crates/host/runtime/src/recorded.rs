@@ -56,6 +56,25 @@ pub fn was_built_in(revision: &Revision, name: &str) -> bool {
         && builds_of(revision).iter().all(|build| build.name != name)
 }
 
+/// Describes each plugin whose build differs between the two revisions.
+#[doc(hidden)]
+pub fn changed_builds(before: &Revision, after: &Revision) -> Vec<String> {
+    let changed = after.lock.iter().filter_map(|(role, is)| {
+        let was = before.lock.get(role)?;
+        let (name, old, new) = (&is.plugin, &was.version, &is.version);
+        if was.plugin != is.plugin || was.digest == is.digest {
+            return None;
+        }
+        Some(if old == new {
+            format!("another build of plugin {name} {new}")
+        } else {
+            format!("plugin {name}: {old} -> {new}")
+        })
+    });
+    let changed: std::collections::BTreeSet<String> = changed.collect();
+    changed.into_iter().collect()
+}
+
 /// The record of a plugin's build.
 pub fn record_of(plugin: &Plugin) -> OutsidePlugin {
     let if_known = |text: &str| (!text.is_empty()).then(|| text.to_owned());

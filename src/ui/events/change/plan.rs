@@ -92,13 +92,17 @@ pub fn print_diff(diff: &Diff, printer: &Printer) -> anyhow::Result<bool> {
     for line in group_by_reason(reasons) {
         printer.note(&format!("plan: restart {line}"));
     }
-    for group in diff.groups.iter().filter(|group| group.nodes.len() > 1) {
+    for group in &diff.groups {
         let nodes: Vec<&str> = group.nodes.iter().map(String::as_str).collect();
-        printer.note(&format!(
-            "plan: restart order: {}, at most {} at a time, waiting for each to be ready",
-            list(&nodes),
-            group.max_unavailable
-        ));
+        match nodes.as_slice() {
+            [] => {}
+            [node] => printer.note(&format!("plan: restart order: {node}")),
+            nodes => printer.note(&format!(
+                "plan: restart order: {}, at most {} at a time, waiting for each to be ready",
+                list(nodes),
+                group.max_unavailable
+            )),
+        }
     }
     for (id, holds_data) in &diff.kept {
         let reason = if *holds_data {

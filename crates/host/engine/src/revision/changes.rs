@@ -1,11 +1,10 @@
 //! Describes the changes between two revisions of a chain.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value, json};
 
 use chain_model::spec::changes::changes;
 use chain_model::state::Revision;
+use chain_runtime::recorded::changed_builds;
 
 /// The differences, with the likely purpose of the revision first: a restore, a third-party plugin's upgrade, or a change of the spec.
 pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
@@ -15,9 +14,9 @@ pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
         lines.extend(changes(&json!(was), &json!(is)));
     }
     if spec == before.spec {
-        lines.extend(plugins(before, after));
+        lines.extend(changed_builds(before, after));
     } else {
-        lines = [plugins(before, after), lines].concat();
+        lines = [changed_builds(before, after), lines].concat();
     }
     if after
         .command
@@ -43,7 +42,7 @@ pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
     lines
 }
 
-/// The spec of `revision` without the pins of builds that `other` replaces, because [`plugins`] describes those by version.
+/// The spec of `revision` without the pins of builds that `other` replaces, because [`changed_builds`] describes those by version.
 fn without_replaced_pins(revision: &Revision, other: &Revision) -> Value {
     let is_replaced = |digest: &str| {
         revision.lock.iter().any(|(role, own)| {
@@ -64,24 +63,6 @@ fn without_replaced_pins(revision: &Revision, other: &Revision) -> Value {
         }
     }
     spec
-}
-
-/// Describes each plugin whose build differs between the two revisions.
-pub(super) fn plugins(before: &Revision, after: &Revision) -> Vec<String> {
-    let changed = after.lock.iter().filter_map(|(role, is)| {
-        let was = before.lock.get(role)?;
-        let (name, old, new) = (&is.plugin, &was.version, &is.version);
-        if was.plugin != is.plugin || was.digest == is.digest {
-            return None;
-        }
-        Some(if old == new {
-            format!("another build of plugin {name} {new}")
-        } else {
-            format!("plugin {name}: {old} -> {new}")
-        })
-    });
-    let changed: BTreeSet<String> = changed.collect();
-    changed.into_iter().collect()
 }
 
 #[cfg(test)]
