@@ -19,6 +19,10 @@ use chain_model::spec::changes::summary;
 use chain_model::state::{Head, Revision, Store as _};
 use chain_render::manifest::yaml;
 
+/// Explains the gaps between revision numbers.
+const OMITTED: &str = "some revisions are not listed: the history keeps only the last revision of each command, \
+    and ten configuration changes and ten other revisions";
+
 /// Show the revision history of a chain
 ///
 /// Each command that changes the chain creates a revision. The history keeps the
@@ -121,6 +125,9 @@ pub(super) async fn print_revisions(
             let table = table(&entries, wide.is_some(), now_ms()?);
             let text = table.render(wide.is_some(), !no_headers);
             printer.data(text.as_bytes())?;
+            if u32::try_from(revisions.len()).is_ok_and(|listed| listed < head.revision) {
+                printer.note(OMITTED);
+            }
             if head.applied < head.revision && head.lock.is_none() {
                 let hint = head.resume_command(&home.namespace);
                 printer.note(&compose!("{}{HINT}{hint}", head.unfinished_change()));

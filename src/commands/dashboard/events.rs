@@ -44,10 +44,19 @@ impl Events {
         }
     }
 
-    /// Returns the most recent events of `chain`, newest first. `chains` lists the names of all chains.
-    pub fn of(&self, chain: &ChainStatus, chains: &[String]) -> Vec<ShownEvent> {
+    /// Returns the most recent events of `chain`, newest first. `chains` lists the names of all chains. `is_local` selects the
+    /// nodes in the watched namespace, because workloads in other namespaces and clusters can have the same names.
+    pub fn of(
+        &self,
+        chain: &ChainStatus,
+        chains: &[String],
+        is_local: impl Fn(&NodeStatus) -> bool,
+    ) -> Vec<ShownEvent> {
         let own = self.0.values().filter_map(|event| {
-            let node = chain.nodes.iter().find(|node| is_about(event, node));
+            let node = chain
+                .nodes
+                .iter()
+                .find(|node| is_about(event, node) && is_local(node));
             (node.is_some() || chain_of(&event.name, chains) == Some(&chain.name))
                 .then(|| shown(event, node))
         });
@@ -127,7 +136,7 @@ mod tests {
         }
         let chains = ["a".to_owned(), "a-b".to_owned()];
         let told = |chain: &ChainStatus| -> Vec<(String, Option<String>)> {
-            let events = events.of(chain, &chains).into_iter();
+            let events = events.of(chain, &chains, |_| true).into_iter();
             events.map(|event| (event.object, event.node)).collect()
         };
         let of = |object: &str, node: Option<&str>| (object.to_owned(), node.map(str::to_owned));
@@ -143,6 +152,15 @@ mod tests {
     }
 
     #[test]
+    fn a_workload_of_the_same_name_in_another_namespace_gets_no_event() {
+        let (mut events, mut chain) = (Events::default(), chain("a", &["a-peer0", "a-peer0"]));
+        events.add(event("a-peer0-0", 1));
+        chain.nodes[1].name = "local".to_owned();
+        let shown = events.of(&chain, &[], |node| node.name == "local");
+        assert_eq!(shown[0].node.as_deref(), Some("local"));
+    }
+
+    #[test]
     fn an_event_that_happens_again_stands_once_and_old_ones_go() {
         let mut events = Events::default();
         for time in 0..500 {
@@ -150,7 +168,7 @@ mod tests {
             events.add(event("a-0", time));
         }
         assert_eq!(events.0.len(), REMEMBERED);
-        let shown = events.of(&chain("a", &[]), &["a".to_owned()]);
+        let shown = events.of(&chain("a", &[]), &["a".to_owned()], |_| true);
         assert_eq!((shown.len(), shown[0].time_ms), (SHOWN, 499));
     }
 }

@@ -23,7 +23,7 @@ use chain_cluster::Connection;
 use chain_cluster::changes::{Change, watch_changes};
 use chain_cluster::status::{ChainStatus, FaultTolerance, ScheduleStatus};
 use chain_engine::finding::Code;
-use chain_engine::network_graph::{Health, NetworkGraph, Observations, SeenTransaction};
+use chain_engine::network_graph::{Health, NetworkGraph, Observations, SeenTransaction, id_of};
 use chain_engine::network_view::Member;
 use chain_engine::operate::observed_chain::ObservedChain;
 use chain_engine::status::{Commits, SeenChains, Selection, Survey};
@@ -304,7 +304,12 @@ impl<'a> Observer<'a> {
                 commits: survey.commits,
                 tolerance: survey.tolerance,
                 schedules: chain.schedules.clone(),
-                events: self.events.of(chain, &names),
+                events: self.events.of(chain, &names, |node| {
+                    let record = head.and_then(|(_, head)| head.subjects.get(&id_of(node)));
+                    record.is_none_or(|record| {
+                        record.cluster.is_empty() && record.namespace == self.connection.namespace
+                    })
+                }),
             });
         }
         let mut state = State {
