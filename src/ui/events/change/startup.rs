@@ -3,23 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use chain_cluster::readiness::is_starting;
 use chain_process::log_target::STEP;
 
 /// The text that replaces a hidden condition.
 pub(super) const STARTING: &str = "starting";
 const GRACE_PERIOD: Duration = Duration::from_secs(30);
-/// Substrings of the Kubernetes messages for normal startup conditions.
-const CONDITIONS: [&str; 9] = [
-    "ExternalProvisioning",
-    "FailedMount",
-    "containers with incomplete status",
-    "containers with unready status",
-    "Readiness probe failed",
-    "Startup probe failed",
-    "has not observed the change",
-    "no pod has been created yet",
-    "0 of 1 pods are ready",
-];
 
 /// The time at which each node first had a startup condition.
 #[derive(Default)]
@@ -27,11 +16,7 @@ pub(super) struct Startup(BTreeMap<String, Instant>);
 
 impl Startup {
     pub(super) fn hides(&mut self, node: &str, reason: &str, now: Instant) -> bool {
-        let is_initializing = reason.contains("init container ") && reason.ends_with(" is running");
-        (is_initializing
-            || CONDITIONS
-                .iter()
-                .any(|condition| reason.contains(condition)))
+        is_starting(reason)
             && !tracing::enabled!(target: STEP, tracing::Level::INFO)
             && now < *self.0.entry(node.to_owned()).or_insert(now) + GRACE_PERIOD
     }
