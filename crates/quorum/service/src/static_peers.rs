@@ -7,7 +7,8 @@ use crate::CHAIN;
 /// The name of the script. The client's start script runs it from its own folder.
 pub const NAME: &str = "peers.sh";
 
-/// The text of the script.
+/// The text of the script. Any edit restarts all nodes. Despite a comment in the script, Besu dials a peer at most once in 30 s,
+/// because it remembers a failed dial.
 pub const SCRIPT: &str = include_str!("static_peers/peers.sh");
 
 /// Mounts the script, which the client renders for the chain, in `folder`.

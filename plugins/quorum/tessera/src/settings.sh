@@ -17,11 +17,13 @@ fail() {
 }
 
 key=$(cat "$keys/tm.pub") || fail "cannot read $keys/tm.pub"
-secrets=$keys/database.sed
-[ -f "$secrets" ] || secrets=/dev/null
-# Without a password the place of it stays empty.
-sed -e "s|%TESSERA_KEY%|$key|g" -e "s|%TESSERA_NODE%|$TESSERA_NODE|g" \
-	-f "$secrets" -e 's|%DATABASE_PASSWORD%||g' "$shared" >"$own" ||
+# Without a password, its place stays empty. BusyBox runs each -e before any -f, so sed gets only one of the two scripts.
+if [ -f "$keys/database.sed" ]; then
+	set -- -f "$keys/database.sed"
+else
+	set -- -e 's|%DATABASE_PASSWORD%||g'
+fi
+sed -e "s|%TESSERA_KEY%|$key|g" -e "s|%TESSERA_NODE%|$TESSERA_NODE|g" "$@" "$shared" >"$own" ||
 	fail "cannot write $own"
 CHAIN_TEMPLATE=$own
 export CHAIN_TEMPLATE

@@ -299,13 +299,7 @@ fn each_node_has_a_database_of_its_own_and_its_password_arrives_as_it_is() {
     };
     let own = run();
     assert_eq!(own["jdbc"]["url"], "jdbc:postgresql://db/node0");
-    // Known bug: BusyBox's `sed` runs every `-e` before any `-f`, so the script erases the placeholder of the password.
-    let expected = if pod_shell::is_busybox() {
-        ""
-    } else {
-        password
-    };
-    assert_eq!(own["jdbc"]["password"], expected);
+    assert_eq!(own["jdbc"]["password"], password);
     let key = String::from_utf8(made.keep[1].bytes.clone()).unwrap();
     assert_eq!(own["residentGroups"][0]["members"], json!([key]));
     fs::remove_file(at("database.sed")).unwrap();
