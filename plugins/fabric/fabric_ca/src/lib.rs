@@ -131,7 +131,7 @@ impl Plugin for FabricCa {
             container: CONTAINER.to_owned(),
             images: vec![Image {
                 name: CONTAINER.to_owned(),
-                default: "hyperledger/fabric-ca:1.5.21".to_owned(),
+                default: "hyperledger/fabric-ca:1.5.22".to_owned(),
             }],
             ports: vec![descriptor::port(port::CA, PORT, "clients", "ca")],
             volumes: vec![
