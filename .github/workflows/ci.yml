@@ -49,13 +49,15 @@ jobs:
       - run: make vet
       - run: make test-js
       - run: make test-publish
-      - name: Install an OCI registry, oras and age
+      - name: Install an OCI registry, oras, age and minisign
         run: |
-          sudo apt-get install -qq --no-install-recommends age docker-registry
+          sudo apt-get install -qq --no-install-recommends age docker-registry minisign
           go install oras.land/oras/cmd/oras@v1.2.3
           echo "$(go env GOPATH)/bin" >> "$GITHUB_PATH"
       - run: make test-registry
       - run: make test-age
+      - uses: sigstore/cosign-installer@v4.0.0
+      - run: make test-signatures
 
   api:
     runs-on: ubuntu-24.04

@@ -1,4 +1,4 @@
-# Runs the scenarios of `make test-real` on kind with the official images: docs/contributing/testing.md.
+# Runs the scenarios of `make test-real-cluster` and `make test-soak` on kind with the official images: docs/contributing/testing.md.
 name: real
 
 on:
@@ -34,7 +34,7 @@ jobs:
           if-no-files-found: error
 
   scenarios:
-    name: ${{ matrix.network }}
+    name: ${{ matrix.network }} ${{ matrix.target }}
     needs: build
     # Ubuntu 26.04 keeps /tmp in memory, and does not raise the inotify limits that kind needs.
     runs-on: ubuntu-24.04
@@ -106,8 +106,18 @@ jobs:
             images: ''
           - network: cita-6.7
             images: registry.devops.rivtower.com/cita-cloud/controller_hsm:v6.7.3
+          - network: besu
+            target: test-soak
+            images: hyperledger/besu:26.11.2
+          - network: goquorum-qbft
+            target: test-soak
+            images: quorumengineering/quorum:24.4.1
+          - network: fabric-2.5
+            target: test-soak
+            images: hyperledger/fabric-orderer:2.5.16 hyperledger/fabric-peer:2.5.16
     env:
       NETWORK: ${{ matrix.network }}
+      TARGET_NAME: ${{ matrix.target || 'test-real-cluster' }}
       IMAGES: ${{ matrix.images }}
       CHAIN_TEST_KUBECONFIG: ${{ github.workspace }}/target/kubeconfig
       CHAIN_TEST_BINARY: ${{ github.workspace }}/target/kubectl-chain
@@ -179,14 +189,15 @@ jobs:
         run: |
           git clone --depth 1 --branch v2.5.16 https://github.com/hyperledger/fabric "$RUNNER_TEMP/fabric"
           GOTOOLCHAIN=auto go -C "$RUNNER_TEMP/fabric" install ./cmd/cryptogen ./cmd/configtxgen
-      - run: make test-real-cluster RUN="^$NETWORK\z"
+      - run: make "$TARGET_NAME" RUN="^$NETWORK\z"
         # After the job's own timeout, no logs would be uploaded.
         timeout-minutes: 90
         env:
           # The volumes of kind have no size limit.
           GOFLAGS: -skip=TestReal/./full-volume
+          CHAIN_TEST_SKIP: fill-volume
       - uses: actions/upload-artifact@v7
         if: failure()
         with:
-          name: logs-${{ matrix.network }}
+          name: logs-${{ matrix.network }}${{ matrix.target }}
           path: target/logs
