@@ -133,7 +133,7 @@ func countStoppedValidators(r *run) {
 	if len(stopped) > 0 {
 		r.errorf("the backup stopped the validators %v", stopped)
 	}
-	r.report(measurement{Work: "`backup --minimal` with a non-validator: stopped", Unit: "validators", Value: float64(len(stopped)), Unchecked: true})
+	r.report(measurement{Work: "`backup --minimal` with a non-validator: stopped", Unit: "validators", Value: float64(len(stopped))})
 }
 
 // withVolumes runs work while each stopped node's volume is mounted at /data, in a pod with the node's name.

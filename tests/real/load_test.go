@@ -3,7 +3,6 @@ package real
 import (
 	"fmt"
 	"log"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -16,13 +15,14 @@ import (
 const (
 	manySenders   = 50
 	burstDuration = 14 * time.Second
-	// measuredDuration ends just before the ninth block of 5 s.
-	measuredDuration = 44 * time.Second
+	// measuredDuration ends just before the fifth block of 5 s.
+	measuredDuration = 24 * time.Second
 
 	overloadSenders  = 400
 	overloadDuration = 2 * time.Minute
-	// leastOverloadRatio is the share of its peak rate that a network must keep during an overload.
-	leastOverloadRatio = 0.7
+
+	// These limit the CPU time per transaction: beside the makers' reference, and during an overload beside the normal load.
+	directLimit, proxyLimit, overloadLimit = 1.05, 1.15, 1.5
 )
 
 func init() {
@@ -38,9 +38,26 @@ type burstTarget struct {
 	endpoint client.Endpoint
 }
 
-func (t burstTarget) send(burst client.Burst) client.Throughput {
-	result, err := burst.Run(interrupted, t.traffic.Ledger, t.endpoint)
-	t.check(err)
+func (t burstTarget) send(burst client.Burst) client.Throughput { return sendTogether(burst, t)[0] }
+
+// sendTogether sends the burst to all targets at the same time, so that a change of the computer's speed affects them equally.
+func sendTogether(burst client.Burst, targets ...burstTarget) []client.Throughput {
+	results, failures := make([]client.Throughput, len(targets)), make([]error, len(targets))
+	var tasks sync.WaitGroup
+	for index, t := range targets {
+		tasks.Go(func() {
+			results[index], failures[index] = burst.Measure(interrupted, t.cluster, t.traffic.Ledger, t.endpoint)
+		})
+	}
+	tasks.Wait()
+	for index, t := range targets {
+		t.check(failures[index])
+		t.logResult(burst, results[index])
+	}
+	return results
+}
+
+func (t burstTarget) logResult(burst client.Burst, result client.Throughput) {
 	log.Printf("%s, %s, %+v: %s", t.name, t.endpoint.Host, burst, result)
 	if load, err := os.ReadFile("/proc/loadavg"); err == nil {
 		log.Printf("load average: %s", strings.Fields(string(load))[0])
@@ -48,7 +65,6 @@ func (t burstTarget) send(burst client.Burst) client.Throughput {
 	if len(result.Latencies) == 0 {
 		t.check(fmt.Errorf("%s committed nothing: %s", t.name, result))
 	}
-	return result
 }
 
 func (r *run) serviceTarget() burstTarget { return burstTarget{r, r.failoverEndpoint()} }
@@ -78,30 +94,30 @@ func (n loadNetwork) warmUp(target burstTarget) {
 	target.send(client.Burst{Senders: manySenders, Pending: n.pending / 2, Duration: 2 * burstDuration})
 }
 
-// overload checks that commits continue and all pods stay ready while the senders submit more than the network can commit.
 func (n loadNetwork) overload(r *run) {
+	n.warmUp(r.serviceTarget())
+	n.overloadAfter(r, r.serviceTarget().send(client.Burst{Senders: manySenders, Pending: n.pending, Duration: measuredDuration}))
+}
+
+// overloadAfter checks that commits continue and all pods stay ready while the senders submit more than the network can commit.
+func (n loadNetwork) overloadAfter(r *run, normal client.Throughput) {
 	target, before := r.serviceTarget(), r.cluster.Pods()
-	n.warmUp(target)
-	var peak float64
-	for _, pending := range []int{n.pending / 2, n.pending} {
-		peak = max(peak, target.send(client.Burst{Senders: manySenders, Pending: pending, Duration: measuredDuration}).Sustained())
-	}
 	var sampling sync.WaitGroup
 	var usages map[string]client.Usage
 	var err error
 	sampling.Go(func() { usages, err = r.cluster.MeasureUsage(overloadDuration) })
-	end := time.Now().Add(overloadDuration)
-	rate := target.send(client.Burst{Senders: overloadSenders, Pending: 5 * n.pending, Duration: overloadDuration}).Sustained()
+	result := target.send(client.Burst{Senders: overloadSenders, Pending: 5 * n.pending, Duration: overloadDuration})
 	sampling.Wait()
 	r.check(err)
-	work := n.title + ", overload"
-	r.report(measurement{Work: work, Unit: "tx/s", Value: rate, Peer: "peak", PeerValue: peak, Least: leastOverloadRatio})
-	if rate < leastOverloadRatio*peak {
-		r.errorf("the network committed %.0f tx/s during the overload, and %.0f tx/s at its peak", rate, peak)
+	r.report(measurement{
+		Work: n.title + ", overload", Unit: "ms", Value: result.Cost(), Note: describeSpeed(result),
+		Peer: fmt.Sprint(manySenders, " senders"), PeerValue: normal.Cost(), PeerNote: describeSpeed(normal), Limit: overloadLimit,
+	})
+	if result.Cost() > overloadLimit*normal.Cost() {
+		r.errorf("during the overload: %s; before: %s", result, normal)
 	}
 	// On an EVM chain, `test` sends from a new account.
 	r.must("test", chainName, timeoutFlag())
-	r.report(measurement{Work: work + ": backlog and a new sender", Unit: "s", Value: time.Since(end).Seconds(), Unchecked: true})
 	for _, old := range before {
 		undisturbed := func(pod client.Pod) bool {
 			return pod.UID == old.UID && pod.Ready && pod.Disruptions == old.Disruptions
@@ -110,67 +126,66 @@ func (n loadNetwork) overload(r *run) {
 			r.errorf("pod %s restarted or left its Service during the overload", old.Name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(usages)) {
-		r.report(measurement{Work: work + ": CPU of `" + name + "`", Unit: "millicores", Value: usages[name].Millicores, Unchecked: true})
-		r.report(measurement{Work: work + ": memory of `" + name + "`", Unit: "MiB", Value: usages[name].MiB, Unchecked: true})
-	}
+	log.Printf("the busiest containers during the overload: %+v", usages)
 }
 
-// compare measures the chain beside a second chain with the reference settings.
-func (n loadNetwork) compare(r *run) {
+func describeSpeed(result client.Throughput) string {
+	return fmt.Sprintf("%.0f tx/s, p99 %.1f s", result.Sustained(), result.P99().Seconds())
+}
+
+// compare measures the chain beside a second chain with the reference settings, and then alone during an overload.
+func (n loadNetwork) compare(r *run) { n.overloadAfter(r, n.compareWithReference(r)) }
+
+// compareWithReference returns the chain's result with many senders.
+func (n loadNetwork) compareWithReference(r *run) client.Throughput {
 	reference := &run{chain: newChain(n.referenceNetwork()), t: r.t}
 	defer func() {
 		r.problems = append(r.problems, reference.problems...)
 		reference.remove()
 	}()
 	reference.create()
-	targets := []burstTarget{r.serviceTarget(), reference.directTarget()}
-	proxied := n.protocol != "fabric"
-	if proxied {
+	service, theirs := r.serviceTarget(), reference.directTarget()
+	paths := []loadPath{{"", service, directLimit}}
+	if n.protocol != "fabric" {
 		// Both paths must lead to the same node, because the nodes may have different amounts of CPU.
 		method := map[string]string{"besu": "net_enode", "goquorum-qbft": "eth_coinbase"}[n.protocol]
-		direct, err := r.cluster.BehindProxy(interrupted, targets[0].endpoint, method)
+		direct, err := r.cluster.BehindProxy(interrupted, service.endpoint, method)
 		r.check(err)
-		targets = append(targets, burstTarget{r, direct})
+		paths = []loadPath{{", `CHAIN-rpc`", service, proxyLimit}, {"", burstTarget{r, direct}, directLimit}}
 	}
-	burst := client.Burst{Senders: manySenders, Pending: n.pending, Duration: measuredDuration}
-	for _, target := range targets[:2] {
-		n.warmUp(target)
-	}
-	many := alternate(burst, targets)
-	burst.Senders = 1
-	one := alternate(burst, targets)
-	for _, row := range []struct {
-		work    string
-		results []client.Throughput
-	}{{n.title + ", 1 sender", one}, {fmt.Sprintf("%s, %d senders", n.title, manySenders), many}} {
-		ours, theirs := row.results[0], row.results[1]
-		if ours.Failed > 0 {
-			r.errorf("%s: %s", row.work, ours)
-		}
-		r.report(measurement{Work: row.work, Unit: "tx/s", Value: ours.Sustained(), Peer: n.reference, PeerValue: theirs.Sustained(), Least: 1})
-		r.report(measurement{
-			Work: row.work + ": p99 latency", Unit: "s", Value: ours.P99().Seconds(),
-			Peer: n.reference, PeerValue: theirs.P99().Seconds(), Unchecked: true,
-		})
-		if proxied {
-			r.report(measurement{
-				Work: row.work + ": `CHAIN-rpc`", Unit: "tx/s", Value: ours.Sustained(),
-				Peer: "direct", PeerValue: row.results[2].Sustained(), Least: 0.9,
-			})
-		}
-	}
+	n.warmUp(service)
+	n.warmUp(theirs)
+	normal := n.compareCost(fmt.Sprintf("%s, %d senders", n.title, manySenders), manySenders, paths, theirs)
+	n.compareCost(n.title+", 1 sender", 1, paths, theirs)
+	return normal
 }
 
-// alternate sends the burst in the order A, B, B, A, with any third target in the middle, so that a steady drift
-// affects all targets equally.
-func alternate(burst client.Burst, targets []burstTarget) []client.Throughput {
-	results := make([]client.Throughput, len(targets))
-	for index, target := range targets {
-		results[index].Add(target.send(burst))
+// loadPath is a way to the chain, with the suffix and the limit of its rows.
+type loadPath struct {
+	suffix string
+	target burstTarget
+	limit  float64
+}
+
+// compareCost reports one row per path, and returns the unlimited throughput of the first path.
+//
+// The cost is measured at a fixed rate. Without one, the nodes use all the CPU, so the cost would only mirror the throughput.
+func (n loadNetwork) compareCost(work string, senders int, paths []loadPath, theirs burstTarget) client.Throughput {
+	unlimited := client.Burst{Senders: senders, Pending: n.pending, Duration: measuredDuration}
+	ourSpeed, theirSpeed := paths[0].target.send(unlimited), theirs.send(unlimited)
+	paced := unlimited
+	// Both networks together can sustain this rate.
+	paced.Rate = max(1, int(min(ourSpeed.Sustained(), theirSpeed.Sustained())/3))
+	for index, path := range paths {
+		results := sendTogether(paced, path.target, theirs)
+		if results[0].Failed+ourSpeed.Failed > 0 {
+			path.target.errorf("%s: %s; without a rate limit: %s", work, results[0], ourSpeed)
+		}
+		row := measurement{Work: work + path.suffix, Unit: "ms", Value: results[0].Cost(), Peer: n.reference, PeerValue: results[1].Cost(), Limit: path.limit}
+		if index == 0 {
+			row.Note, row.PeerNote = describeSpeed(ourSpeed), describeSpeed(theirSpeed)
+		}
+		path.target.report(row)
 	}
-	for index, target := range slices.Backward(targets[:2]) {
-		results[index].Add(target.send(burst))
-	}
-	return results
+	return ourSpeed
 }

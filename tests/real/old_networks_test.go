@@ -23,8 +23,8 @@ type oldNetwork struct {
 	first, more client.Fill
 	// newcomer is the node that the setting extraReader adds, and slowCPU its limit.
 	newcomer, slowCPU string
-	// hasNoTarget means that the downtime is only reported.
-	hasNoTarget bool
+	// mayFailRequests allows failed requests while connections drop during a backup.
+	mayFailRequests bool
 }
 
 func init() {
@@ -55,7 +55,7 @@ func oldNetworks() []oldNetwork {
 		},
 		{
 			network: oldEVM(qbft("goquorum-qbft", "quorum", "quorumengineering/quorum:24.4.1", 1, 4), "old-goquorum", object{}),
-			title:   "GoQuorum", measured: map[string]string{"GoQuorum": "node1"}, hasNoTarget: true,
+			title:   "GoQuorum", measured: map[string]string{"GoQuorum": "node1"}, mayFailRequests: true,
 			folders: map[string]string{"quorum": "/etc/quorum/qdata"},
 			first:   quorumLogs, more: quorumLogs,
 		},
@@ -67,7 +67,7 @@ func oldNetworks() []oldNetwork {
 		},
 		{
 			network: oldFabric("old-couchdb", 1, object{"plugin": "couchdb", "image": image("couchdb:3.4.3")}), title: "CouchDB",
-			measured: map[string]string{"Fabric peer with CouchDB": peer}, hasNoTarget: true,
+			measured: map[string]string{"Fabric peer with CouchDB": peer}, mayFailRequests: true,
 			folders: map[string]string{"peer": ledger, "couchdb": "/opt/couchdb/data"},
 			first:   client.Fill{Count: 20, Size: 300_000, Pending: 8}, more: client.Fill{Count: 30, Size: 1_000_000, Pending: 6},
 		},

@@ -107,7 +107,7 @@ func (n oldNetwork) dropConnections(r *run) {
 	dropped := r.through(plain, tenDrops(), n.backupCommand(archive)...)
 	// The database changes its size between the two backups.
 	compare("backup", float64(plain)*size()/plainSize, float64(dropped))
-	if failures := r.traffic.Settle(began, time.Now()).Failures; len(failures) > 0 && !n.hasNoTarget {
+	if failures := r.traffic.Settle(began, time.Now()).Failures; len(failures) > 0 && !n.mayFailRequests {
 		r.errorf("%d transactions failed during the backups; the first was %v", len(failures), failures[0])
 	}
 	plain = r.through(0, nil, withoutTimeout(r.purgeForRestore(archive, last))...)
@@ -180,7 +180,7 @@ func (n oldNetwork) compareDowntime(r *run) {
 		work := fmt.Sprintf("%s, downtime in a backup of 2 GB", title)
 		log.Printf("%s: the sizes are %d MB and %d MB", title, small, large)
 		for peer, value := range map[string]float64{"a tenth of the data": before[node], "`restart`": restart[node]} {
-			r.report(measurement{Work: work + ", beside " + peer, Unit: "s", Value: after[node], Peer: peer, PeerValue: value, Limit: 1.5, Unchecked: n.hasNoTarget})
+			r.report(measurement{Work: work + ", beside " + peer, Unit: "s", Value: after[node], Peer: peer, PeerValue: value, Limit: 1.5})
 		}
 	}
 }

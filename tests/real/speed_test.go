@@ -14,10 +14,8 @@ import (
 type measurement struct {
 	Work, Unit, Peer        string
 	Value, PeerValue, Limit float64
-	// Least is the lowest acceptable ratio of a row in which more is better.
-	Least float64
-	// Unchecked rows are only printed.
-	Unchecked bool
+	// Note and PeerNote follow the values in the table, and are not checked.
+	Note, PeerNote string
 }
 
 func (r *run) report(m measurement) {
@@ -49,7 +47,6 @@ func TestSpeed(t *testing.T) {
 	}
 	for _, n := range loadNetworks() {
 		measure(n.name, n.name, scenario{name: "speed", steps: n.compare})
-		measure("over"+n.name, n.name, scenario{name: "speed", steps: n.overload})
 	}
 }
 

@@ -17,7 +17,7 @@ const tableHead = "| Group | Benchmark | Result | Baseline | Ratio |\n| --- | --
 // A figure may be this much worse than on the page.
 const tolerance = 1.15
 
-// A figure is one row of the table. Less is better, unless least is set.
+// A figure is one row of the table. Less is better.
 type figure struct {
 	work  string
 	value float64
@@ -28,10 +28,8 @@ type figure struct {
 	peerValue float64
 	// Of a figure that varies too much for the tolerance: the most that is allowed.
 	limit float64
-	// least is the lowest allowed score of a figure for which more is better.
-	least float64
-	// An unchecked figure depends on the computer, so it never fails the run.
-	unchecked bool
+	// These follow the two values in the table, and are not checked.
+	note, peerNote string
 	// What the row needs and this computer lacks. Such a row is not measured, and does not fail the run.
 	missing string
 }
@@ -64,13 +62,6 @@ func (f figure) score() float64 {
 	return f.value
 }
 
-func (f figure) isBetterThan(other figure) bool {
-	if f.least > 0 {
-		return f.score() > other.score()
-	}
-	return !f.unchecked && f.score() < other.score()
-}
-
 func indexOf(figures []figure, work string) int {
 	return slices.IndexFunc(figures, func(f figure) bool { return f.work == work })
 }
@@ -80,7 +71,7 @@ func bestByName(figures, attempt []figure) []figure {
 	for _, again := range attempt {
 		if index := indexOf(figures, again.work); index < 0 {
 			figures = append(figures, again)
-		} else if again.missing == "" && again.isBetterThan(figures[index]) {
+		} else if again.missing == "" && again.score() < figures[index].score() {
 			figures[index] = again
 		}
 	}
@@ -93,11 +84,18 @@ func (f figure) row() string {
 	}
 	beside, ratio := "", ""
 	if f.peer != "" {
-		beside, ratio = fmt.Sprintf("%s: %s %s", f.peer, rounded(f.peerValue), f.unit), rounded(f.score())
+		beside, ratio = f.peer+": "+f.cell(f.peerValue, f.peerNote), rounded(f.score())
 	} else if f.limit > 0 {
 		beside = fmt.Sprintf("at most %s %s", rounded(f.limit), f.unit)
 	}
-	return fmt.Sprintf("| %s | %s %s | %s | %s |", f.work, rounded(f.value), f.unit, beside, ratio)
+	return fmt.Sprintf("| %s | %s | %s | %s |", f.work, f.cell(f.value, f.note), beside, ratio)
+}
+
+func (f figure) cell(value float64, note string) string {
+	if note != "" {
+		note = " (" + note + ")"
+	}
+	return rounded(value) + " " + f.unit + note
 }
 
 // rounded has three digits, or all before the point.
@@ -151,11 +149,8 @@ func (kept scores) most(f figure) (float64, bool) {
 }
 
 func (kept scores) isWorse(f figure) bool {
-	if f.least > 0 {
-		return f.score() < f.least
-	}
 	most, known := kept.most(f)
-	return known && !f.unchecked && f.score() > most
+	return known && f.score() > most
 }
 
 // complaint says why a figure fails the run; "" if it does not.
@@ -166,8 +161,6 @@ func (kept scores) complaint(f figure) string {
 		return ""
 	case !known:
 		return fmt.Sprintf("%s: %s has no such row", f.work, page)
-	case kept.isWorse(f) && f.least > 0:
-		return fmt.Sprintf("%s: %s, where at least %s is required", f.work, rounded(f.score()), rounded(f.least))
 	case kept.isWorse(f):
 		return fmt.Sprintf("%s: %s, where %s is allowed", f.work, rounded(f.score()), rounded(most))
 	}

@@ -67,17 +67,12 @@ func TestARowWithoutItsPeerIsSkipped(t *testing.T) {
 	}
 }
 
-func TestThroughputMustReachItsMinimum(t *testing.T) {
-	rows := measurements(`measurement: {"Work": "rate", "Value": 80, "Peer": "direct", "PeerValue": 100, "Least": 0.9}
-measurement: {"Work": "rate", "Value": 200, "Peer": "direct", "PeerValue": 100, "Least": 0.9}
-measurement: {"Work": "rate", "Value": 200, "Unchecked": true}`)
-	kept := scores{"rate": 1}
-	for index, want := range []string{"rate: 0.8, where at least 0.9 is required", "", ""} {
-		if got := kept.complaint(rows[index]); got != want {
-			t.Errorf("%s: %q, not %q", rows[index].row(), got, want)
-		}
+func TestCPUTimeIsCheckedAndThroughputIsOnlyShown(t *testing.T) {
+	rows := measurements(`measurement: {"Work": "cost", "Unit": "ms", "Value": 11, "Note": "90 tx/s", "Peer": "reference", "PeerValue": 10, "Limit": 1.05}`)
+	if got, want := rows[0].row(), "| cost | 11 ms (90 tx/s) | reference: 10 ms | 1.1 |"; got != want {
+		t.Errorf("%q, not %q", got, want)
 	}
-	if !rows[1].isBetterThan(rows[0]) || rows[0].isBetterThan(rows[1]) {
-		t.Error("another attempt must keep the higher throughput")
+	if got, want := (scores{"cost": 1}).complaint(rows[0]), "cost: 1.1, where 1.05 is allowed"; got != want {
+		t.Errorf("%q, not %q", got, want)
 	}
 }

@@ -24,7 +24,6 @@ var groups = []group{
 	onRealNodes("backup", "age", "age-keygen"), onRealNodes("backup-minimal"), onRealNodes("backup-member"),
 	onRealNodes("old-besu"), onRealNodes("old-goquorum"), onRealNodes("old-fabric", "node", "ledgerutil"), onRealNodes("old-couchdb", "node"),
 	onRealNodes("load-evm"), onRealNodes("load-quorum"), onRealNodes("load-fabric", "node"),
-	onRealNodes("overload-evm"), onRealNodes("overload-quorum"), onRealNodes("overload-fabric", "node"),
 }
 
 // A group that looks worse than the page is measured up to so many times: a

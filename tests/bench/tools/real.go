@@ -35,14 +35,13 @@ func measurements(output string) (figures []figure) {
 	for line := range strings.Lines(output) {
 		if text, found := strings.CutPrefix(line, "measurement: "); found {
 			var m struct {
-				Work, Unit, Peer               string
-				Value, PeerValue, Limit, Least float64
-				Unchecked                      bool
+				Work, Unit, Peer, Note, PeerNote string
+				Value, PeerValue, Limit          float64
 			}
 			check(json.Unmarshal([]byte(text), &m))
 			figures = append(figures, figure{
 				work: m.Work, unit: m.Unit, value: m.Value, peer: m.Peer, peerValue: m.PeerValue,
-				limit: m.Limit, least: m.Least, unchecked: m.Unchecked,
+				limit: m.Limit, note: m.Note, peerNote: m.PeerNote,
 			})
 		}
 	}

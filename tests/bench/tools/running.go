@@ -30,8 +30,10 @@ func status(b bench) []figure {
 	figures = append(figures, b.followLogs()...)
 	nodes := 100
 	oneMore := func() string { nodes++; return fmt.Sprint("chain apply bench --nodes ", nodes) }
-	return append(figures,
-		b.requests("add a node to 100 nodes", oneMore()),
+	// `apply` patches each running pod, so that the kubelet updates its node list at once.
+	adding := b.requests("add a node to 100 nodes", oneMore())
+	adding.limit = 100 + 65
+	return append(figures, adding,
 		besideGet(b, "add a node to 100 nodes", 5, func() sample { return b.run(oneMore()) }))
 }
 

@@ -30,6 +30,8 @@ type Burst struct {
 	Pending int
 	// Duration is how long the senders submit. The burst then waits for the pending transactions.
 	Duration time.Duration
+	// Rate limits the transactions per second of all senders together. Zero means no limit.
+	Rate int
 }
 
 // Throughput is the result of one or more bursts.
@@ -41,6 +43,8 @@ type Throughput struct {
 	// Rejected counts submissions that returned an error. Failed counts accepted transactions that were not committed in time.
 	Rejected, Failed int
 	LastRejection    error
+	// CPU has the CPU time of the nodes' containers by name, if the burst was measured.
+	CPU map[string]time.Duration
 	// window runs from the first block with commits to the first block after the senders stop. inWindow counts its commits,
 	// including late ones.
 	window   time.Duration
@@ -55,6 +59,12 @@ func (t *Throughput) Add(other Throughput) {
 	t.Failed += other.Failed
 	t.window += other.window
 	t.inWindow += other.inWindow
+	for name, used := range other.CPU {
+		if t.CPU == nil {
+			t.CPU = map[string]time.Duration{}
+		}
+		t.CPU[name] += used
+	}
 	if other.LastRejection != nil {
 		t.LastRejection = other.LastRejection
 	}
@@ -65,6 +75,14 @@ func (t Throughput) PerSecond() float64 { return float64(len(t.Latencies)) / t.E
 
 // Sustained returns the rate of commits while the senders were active, regardless of their latency.
 func (t Throughput) Sustained() float64 { return float64(t.inWindow) / t.window.Seconds() }
+
+// Cost returns the CPU time of all containers per committed transaction, in milliseconds.
+func (t Throughput) Cost() (milliseconds float64) {
+	for _, used := range t.CPU {
+		milliseconds += used.Seconds() * 1000 / float64(len(t.Latencies))
+	}
+	return milliseconds
+}
 
 // P99 returns the 99th percentile of the latency by nearest rank, or zero if nothing was committed.
 func (t Throughput) P99() time.Duration {
@@ -77,6 +95,9 @@ func (t Throughput) P99() time.Duration {
 func (t Throughput) String() string {
 	text := fmt.Sprintf("%.1f tx/s (%.1f sustained), p99 %.2fs, committed %d, failed %d, rejected %d",
 		t.PerSecond(), t.Sustained(), t.P99().Seconds(), len(t.Latencies), t.Failed, t.Rejected)
+	if t.CPU != nil {
+		text += fmt.Sprintf(", %.2f ms of CPU time each (%v)", t.Cost(), t.CPU)
+	}
 	if t.LastRejection != nil {
 		text += fmt.Sprintf(" (%.200v)", t.LastRejection)
 	}
@@ -94,6 +115,25 @@ type burstConnection interface {
 	prepare(account string, sequence uint64, data []byte) (id string, submit func(context.Context) error)
 	// nextBlock waits for the next block, and returns the IDs of its valid transactions.
 	nextBlock(ctx context.Context) ([]string, error)
+}
+
+// Measure is like Run, and also measures the CPU time of the cluster's nodes until the last commit.
+func (b Burst) Measure(ctx context.Context, cluster *Cluster, ledger Ledger, endpoint Endpoint) (Throughput, error) {
+	before, err := cluster.CPUTime(ledger.Kinds()...)
+	if err != nil {
+		return Throughput{}, err
+	}
+	result, err := b.Run(ctx, ledger, endpoint)
+	if err != nil {
+		return result, err
+	}
+	result.CPU, err = cluster.CPUTime(ledger.Kinds()...)
+	for name := range result.CPU {
+		if result.CPU[name] -= before[name]; result.CPU[name] < 0 {
+			err = errors.Join(err, fmt.Errorf("container %s restarted during the burst", name))
+		}
+	}
+	return result, err
 }
 
 // Run sends the burst to one endpoint, and reads the commits from the blocks of the same endpoint.
@@ -122,6 +162,10 @@ func (b Burst) Run(ctx context.Context, ledger Ledger, endpoint Endpoint) (Throu
 	run.mutex.Unlock()
 	sending, stop := context.WithTimeout(ctx, b.Duration)
 	defer stop()
+	if b.Rate > 0 {
+		run.turns = make(chan struct{}, b.Rate)
+		go run.pace(sending, time.Second/time.Duration(b.Rate))
+	}
 	for range b.Senders {
 		run.tasks.Go(func() { run.send(ctx, sending, b.Pending/b.Senders) })
 	}
@@ -138,12 +182,25 @@ type burstRun struct {
 	start, end time.Time
 	tasks      sync.WaitGroup
 	waiting    sync.Map // transaction ID -> chan time.Time
+	// turns has one value for each transaction that may be sent. It is nil without a rate limit.
+	turns chan struct{}
 
 	mutex sync.Mutex
 	// block is closed and replaced at each block.
 	block       chan struct{}
 	result      Throughput
 	windowStart time.Time
+}
+
+// pace issues one turn per interval. The senders can catch up on up to one second of turns.
+func (r *burstRun) pace(sending context.Context, interval time.Duration) {
+	defer close(r.turns)
+	for next := time.Now(); Sleep(sending, time.Until(next)) == nil; next = next.Add(interval) {
+		select {
+		case r.turns <- struct{}{}:
+		default:
+		}
+	}
 }
 
 func (r *burstRun) follow(ctx context.Context) error {
@@ -224,6 +281,9 @@ func (r *burstRun) send(ctx, sending context.Context, pending int) {
 		for sequence := uint64(0); ; sequence++ {
 			// Each pending transaction frees its slot within burstTimeout.
 			slots <- struct{}{}
+			if r.turns != nil {
+				<-r.turns
+			}
 			if sending.Err() != nil {
 				return
 			}

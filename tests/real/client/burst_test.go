@@ -85,3 +85,14 @@ func TestBurstFailsIfNothingCommits(t *testing.T) {
 		}
 	})
 }
+
+func TestABurstKeepsItsRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		burst := Burst{Senders: 5, Pending: 500, Duration: 9990 * time.Millisecond, Rate: 20}
+		result, err := burst.Run(t.Context(), &pool{capacity: 1000}, Endpoint{})
+		result.CPU = map[string]time.Duration{"node": 900 * time.Millisecond, "proxy": 100 * time.Millisecond}
+		if err != nil || len(result.Latencies) != 200 || result.Cost() != 5 {
+			t.Errorf("%s: %v", result, err)
+		}
+	})
+}

@@ -22,8 +22,10 @@ type Pod struct {
 	Name, UID            string
 	Node, Kind, Workload string
 	Images, Claims       []string
-	KubernetesNode       string
-	restarts             int
+	// Containers has the names of the containers and sidecars.
+	Containers     []string
+	KubernetesNode string
+	restarts       int
 	// serviceAddress is set if this value stands for a Service, which chooses the pod.
 	serviceAddress string
 	// Started means that every container has run at least once.
@@ -133,9 +135,10 @@ type podEvent struct {
 			OwnerReferences              []struct{}
 		}
 		Spec struct {
-			NodeName   string
-			Containers []struct{ Image string }
-			Volumes    []struct{ PersistentVolumeClaim *struct{ ClaimName string } }
+			NodeName       string
+			Containers     []struct{ Name, Image string }
+			InitContainers []struct{ Name, RestartPolicy string }
+			Volumes        []struct{ PersistentVolumeClaim *struct{ ClaimName string } }
 		}
 		Status struct {
 			Phase                                    string
@@ -175,7 +178,12 @@ func (c *Cluster) record(event podEvent) {
 	pod.Node, pod.Kind = metadata.Labels["chain.dev/node"], metadata.Labels["chain.dev/kind"]
 	pod.Workload, pod.KubernetesNode = metadata.Labels["chain.dev/workload"], spec.NodeName
 	for _, container := range spec.Containers {
-		pod.Images = append(pod.Images, container.Image)
+		pod.Images, pod.Containers = append(pod.Images, container.Image), append(pod.Containers, container.Name)
+	}
+	for _, container := range spec.InitContainers {
+		if container.RestartPolicy == "Always" {
+			pod.Containers = append(pod.Containers, container.Name)
+		}
 	}
 	for _, volume := range spec.Volumes {
 		if volume.PersistentVolumeClaim != nil {

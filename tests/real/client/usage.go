@@ -3,7 +3,11 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"strconv"
+	"strings"
+	"sync"
 	"time"
 )
 
@@ -73,4 +77,32 @@ func (c *Cluster) sampleUsage(samples map[string][]containerStats) error {
 		}
 	}
 	return nil
+}
+
+// readCPUTime prints the container's CPU time in nanoseconds, with either version of cgroups.
+const readCPUTime = `cd /sys/fs/cgroup; cat cpuacct/cpuacct.usage 2>/dev/null || sed -n 's/^usage_usec \(.*\)/\1000/p' cpu.stat`
+
+// CPUTime returns the CPU time that the containers of the nodes have used, summed by container name. It reads their cgroups,
+// because the statistics of the kubelet are up to 20 s old.
+func (c *Cluster) CPUTime(kinds ...string) (map[string]time.Duration, error) {
+	var tasks sync.WaitGroup
+	var mutex sync.Mutex
+	var failures error
+	total := map[string]time.Duration{}
+	for _, pod := range c.Pods(kinds...) {
+		for _, container := range pod.Containers {
+			tasks.Go(func() {
+				output, err := c.Command(c.ctx, "kubectl", "exec", pod.Name, "-c", container, "--", "sh", "-c", readCPUTime).Output()
+				nanoseconds, invalid := strconv.ParseInt(strings.TrimSpace(string(output)), 10, 64)
+				mutex.Lock()
+				defer mutex.Unlock()
+				if err != nil || invalid != nil {
+					failures = errors.Join(failures, fmt.Errorf("cannot read the CPU time of %s in %s", container, pod.Name), err, invalid)
+				}
+				total[container] += time.Duration(nanoseconds)
+			})
+		}
+	}
+	tasks.Wait()
+	return total, failures
 }

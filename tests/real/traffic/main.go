@@ -36,6 +36,9 @@ func main() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cluster := client.Watch(ctx, kubeconfig, *namespace, *chain)
 	ledger, err := client.Open(cluster, *protocol)
+	if err == nil {
+		err = awaitPods(cluster, ledger)
+	}
 	if err == nil && *service != "" {
 		err = runBurst(cluster, ledger, *service, client.Burst{Senders: *senders, Pending: *pending, Duration: *duration})
 	} else if err == nil {
@@ -48,6 +51,16 @@ func main() {
 	}
 }
 
+// awaitPods waits until the watch has listed the pods. A transaction would fail before that.
+func awaitPods(cluster *client.Cluster, ledger client.Ledger) error {
+	return client.Eventually(context.Background(), time.Minute, 100*time.Millisecond, func() error {
+		if len(cluster.Pods(ledger.Kinds()...)) == 0 {
+			return errNoPods
+		}
+		return nil
+	})
+}
+
 func runBurst(cluster *client.Cluster, ledger client.Ledger, service string, burst client.Burst) error {
 	endpoint, err := cluster.Service(service)
 	if err != nil {
@@ -55,7 +68,7 @@ func runBurst(cluster *client.Cluster, ledger client.Ledger, service string, bur
 	}
 	running, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	result, err := burst.Run(running, ledger, endpoint)
+	result, err := burst.Measure(running, cluster, ledger, endpoint)
 	if err == nil {
 		log.Print(result)
 	}
@@ -63,15 +76,6 @@ func runBurst(cluster *client.Cluster, ledger client.Ledger, service string, bur
 }
 
 func run(cluster *client.Cluster, ledger client.Ledger, duration time.Duration) error {
-	// A transaction would fail before the watch has listed the pods.
-	if err := client.Eventually(context.Background(), time.Minute, 100*time.Millisecond, func() error {
-		if len(cluster.Pods(ledger.Kinds()...)) == 0 {
-			return errNoPods
-		}
-		return nil
-	}); err != nil {
-		return err
-	}
 	traffic, start := client.Send(cluster, ledger), time.Now()
 	running, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	for time.Since(start) < duration && client.Sleep(running, 5*time.Second) == nil {
