@@ -15,7 +15,7 @@ BUILTINS := $(or $(CHAIN_BUILTINS),target/builtins)
 # Every crate under plugins/ that can become a component.
 PLUGINS ?= $(shell grep -lE '^crate-type.*"cdylib"' plugins/*/*/Cargo.toml 2>/dev/null)
 SCRIPTS := setup .cargo/runner .ci/cache .ci/run tests/get-promtool tests/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run) \
-	$(filter-out %.go %.py,$(wildcard packaging/*))
+	$(filter-out %.go %.py %.txt,$(wildcard packaging/*))
 
 # Where `make lint` installs its tools: all of them with micromamba or conda, or else only cargo-deny.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kubectl-chain/tools
@@ -107,7 +107,7 @@ test-real-programs: plugins
 test-js: plugins
 	cargo test --test offline -- --ignored the_plugin_in_javascript_works
 
-## lint                Check formatting, and run cargo-deny, clippy, go vet, oxlint, ruff, ty, shellcheck and actionlint; warnings are errors
+## lint                Check formatting and the list of API items, and run cargo-deny, clippy, go vet, oxlint, ruff, ty, shellcheck and actionlint; warnings are errors
 # In the workspace, the plugins enable SDK features that the release binary lacks, so the SDK is also checked alone.
 # filter.js predates oxlint, and any edit of it restarts the nodes of existing chains.
 .PHONY: lint
@@ -121,6 +121,7 @@ lint: setup-quietly
 	cargo deny --locked check licenses bans sources
 	cargo clippy --workspace --all-targets -- -D warnings
 	cargo clippy --test cluster -- -D warnings
+	packaging/test-api
 	cargo clippy -p chain-plugin-sdk --no-default-features -- -D warnings
 	@if [[ -e sample-plugins/Cargo.toml ]]; then \
 		set -x; cargo fmt --manifest-path sample-plugins/Cargo.toml --all --check; fi
@@ -129,7 +130,7 @@ lint: setup-quietly
 	$(call if_installed,oxlint,oxlint --deny-warnings --ignore-pattern filter.js crates plugins sample-plugins src tests/real)
 	@for script in $(SCRIPTS); do bash -n "$$script"; done
 	$(call if_installed,ruff,ruff check --no-cache packaging)
-	$(call if_installed,ty,ty check --python-version 3.10 --error-on-warning packaging/action.py packaging/image.py packaging/notices.py)
+	$(call if_installed,ty,ty check --python-version 3.10 --error-on-warning packaging/action.py packaging/api.py packaging/image.py packaging/notices.py)
 	$(call if_installed,shellcheck,shellcheck --severity=warning $(SCRIPTS) \
 		$$(find crates plugins tests/real/contracts -name "*.sh" -not -path "*/node_modules/*"))
 	$(call if_installed,actionlint,actionlint .github/workflows/*.yml && \

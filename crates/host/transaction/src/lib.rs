@@ -1,7 +1,7 @@
 //! Locks a chain and writes its state, in a cluster, a folder or memory.
 //!
-//! The write methods of [`Store`](chain_model::state::Store) are deprecated for all other crates, and the host's crates deny
-//! deprecated calls. So the compiler rejects a state write that does not go through this crate.
+//! The write methods of [`Store`](chain_model::state::Store) are deprecated for all other crates. So `make lint` rejects a
+//! state write that does not go through this crate.
 #![allow(deprecated, reason = "only this crate writes to a store")]
 
 pub mod amend;

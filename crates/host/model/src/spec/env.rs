@@ -1,7 +1,8 @@
 //! The key `env` of a service or an add-on.
 //!
 //! [`Service`](super::Service) and [`Addon`](super::Addon) cannot get fields without breaking their users. So the variables are kept
-//! in the field `resources`, which also describes the main container. Use [`split`] to read that field.
+//! in the field `resources`, which also describes the main container. Use [`split`] to read that field. New keys
+//! belong in [`Settings`](super::settings::Settings) instead.
 
 use std::collections::BTreeSet;
 use std::fmt;

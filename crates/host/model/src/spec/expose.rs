@@ -13,6 +13,7 @@ use super::{Expose, LoadedSpec, SpecError};
 const IN_TRANSIT: &str = "\0";
 
 /// Who may connect to the external Services, and the overrides of single nodes. Read it as `spec.shared.expose`.
+// A doc comment would become part of the schema. New keys belong in `Settings`, not here.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]

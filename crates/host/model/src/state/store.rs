@@ -8,7 +8,7 @@
 //! - A listed key Secret that is unreadable or has the wrong digest causes an error. It is never treated as absent.
 //! - A state record from a newer host is never overwritten.
 //!
-//! Only `chain_transaction` calls the methods that write. They are deprecated so that the compiler rejects any other caller.
+//! Only `chain_transaction` calls the methods that write. They are deprecated so that `make lint` rejects any other caller.
 #![allow(deprecated, reason = "the deprecated functions call each other")]
 
 mod error;
