@@ -26,7 +26,7 @@ type scenario struct {
 	seamless bool
 	// initial, if set, gives the scenario a new chain with these settings.
 	initial *settings
-	// create, if set, replaces the usual creation of the chain and the start of the traffic.
+	// create, if set, replaces the default creation of the chain and the start of the traffic.
 	create func(*run)
 }
 

@@ -9,22 +9,23 @@ import (
 
 const createChain = "chain create bench --expose-type ClusterIP "
 
-// save writes the objects of a command into objects.yaml, for kubectl.
+// save writes the objects that a command renders to objects.yaml, for kubectl.
 func (b bench) save(line string) {
 	check(os.WriteFile(filepath.Join(b.work, "objects.yaml"), []byte(b.output(line+" --dry-run=client -o yaml")), 0o600))
 }
 
-// inNewNamespace is the flag for a namespace that was just made.
+// inNewNamespace creates a namespace, and returns the flag that selects it.
 func (b bench) inNewNamespace() string {
 	name := fmt.Sprint("bench-", strings.Count(b.output("kubectl get namespaces -o name"), "\n"))
 	b.run("kubectl create namespace " + name)
-	// The controllers rest. The server would wait more than a second for this
-	// account of theirs when a pod is tried.
+	// Create the default ServiceAccount, because the controllers are paused. Without it, the API server
+	// waits more than a second in the dry run of a pod.
 	b.run("kubectl create serviceaccount default -n " + name)
 	return " -n " + name
 }
 
-// besideApply lets both tools create the same chain. kubectl finds it rendered.
+// besideApply compares creating a chain with `kubectl apply` of the same objects, which are rendered
+// in advance.
 func (b bench) besideApply(work string, rounds int, line string) figure {
 	ours, theirs := inTurn(rounds, func() sample { return b.run(line + b.inNewNamespace()) }, func() sample {
 		b.save(line + b.inNewNamespace())
@@ -62,7 +63,7 @@ func addon(b bench) []figure {
 	return []figure{timed("`create` of 50 Besu nodes with an add-on", with, "no add-on", without)}
 }
 
-// create has the controllers at work, each time on a control plane that is empty.
+// create measures creating a chain with running controllers, each time on an empty control plane.
 func create(b bench) []figure {
 	const work, line = "`create` of 100 GoQuorum nodes", createChain + "--stack quorum --nodes 100"
 	onEmptyPlane := func(do func(bench)) {

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// delay passes every connection on to target, and holds back what clients send
-// for a while, as a longer line would: each request waits, many in flight wait
-// side by side, and bandwidth stays. TLS passes through unread.
+// delay forwards every connection to target, and delays the data from clients, as a slow network
+// would. Concurrent requests wait in parallel, and the bandwidth is unchanged. TLS passes through
+// without being decrypted.
 func delay(listener net.Listener, target string, latency time.Duration) {
 	for {
 		client, err := listener.Accept()
@@ -29,7 +29,7 @@ func pass(client net.Conn, target string, latency time.Duration) {
 
 	go func() {
 		_, _ = io.Copy(client, server)
-		// The server is done: nothing more to wait for.
+		// The server has closed the connection, so close the client's side too.
 		_ = client.Close()
 	}()
 
@@ -57,7 +57,7 @@ func pass(client net.Conn, target string, latency time.Duration) {
 			break
 		}
 	}
-	// Whatever is still on its way has nowhere to go.
+	// Discard the data that is still queued, because the server no longer accepts it.
 	_ = client.Close()
 	for range line {
 	}

@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// page holds the reference figures.
+// page is the file with the reference figures.
 const page = "tests/bench/README.md"
 
 const tableHead = "| Group | Benchmark | Result | Baseline | Ratio |\n| --- | --- | --- | --- | --- |"
 
-// A figure may be this much worse than on the page.
+// tolerance is the factor by which a figure may be worse than the reference.
 const tolerance = 1.15
 
 // A figure is one row of the table. Less is better.
@@ -22,11 +22,11 @@ type figure struct {
 	work  string
 	value float64
 	unit  string
-	// What was measured in turn with it, in the same unit; "" for a figure that
-	// is the same on every machine.
+	// peer names the baseline that was measured alternately with this figure, in the same unit. It is ""
+	// for a figure that is the same on every computer.
 	peer      string
 	peerValue float64
-	// Of a figure that varies too much for the tolerance: the most that is allowed.
+	// limit is the highest allowed score of a figure that varies too much for the tolerance.
 	limit float64
 	// These follow the two values in the table, and are not checked.
 	note, peerNote string
@@ -54,7 +54,7 @@ func timed(work string, ours sample, peer string, theirs sample) figure {
 	return figure{work: work, value: ours.ms, unit: "ms", peer: peer, peerValue: theirs.ms}
 }
 
-// score is what is held against the page.
+// score returns the number that is compared with the reference.
 func (f figure) score() float64 {
 	if f.peer != "" {
 		return f.value / f.peerValue
@@ -98,7 +98,7 @@ func (f figure) cell(value float64, note string) string {
 	return rounded(value) + " " + f.unit + note
 }
 
-// rounded has three digits, or all before the point.
+// rounded formats a value with three significant digits, or as an integer from 100 upward.
 func rounded(value float64) string {
 	if value >= 100 {
 		return fmt.Sprintf("%.0f", value)
@@ -106,7 +106,7 @@ func rounded(value float64) string {
 	return fmt.Sprintf("%.3g", value)
 }
 
-// scores by the name of their work.
+// scores maps the name of each benchmark to its score.
 type scores map[string]float64
 
 // keptFigures returns the scores of each group in the table. A row without a number has the score 0.
@@ -153,7 +153,7 @@ func (kept scores) isWorse(f figure) bool {
 	return known && f.score() > most
 }
 
-// complaint says why a figure fails the run; "" if it does not.
+// complaint returns why a figure fails the run, or "" if it passes.
 func (kept scores) complaint(f figure) string {
 	most, known := kept.most(f)
 	switch {

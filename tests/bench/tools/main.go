@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// A group is figures that are measured together.
+// A group is a set of figures that are measured together.
 type group struct {
 	name    string
 	measure func(bench) []figure
@@ -26,12 +26,12 @@ var groups = []group{
 	onRealNodes("load-evm"), onRealNodes("load-quorum"), onRealNodes("load-fabric", "node"),
 }
 
-// A group that looks worse than the page is measured up to so many times: a
-// machine that was busy for a moment is no regression.
+// attempts is the maximum number of measurements of a group that is worse than the reference. A
+// briefly busy computer must not count as a regression.
 const attempts = 3
 
 func main() {
-	// Whatever fails ends the run, by a panic, so that what was started is stopped.
+	// Every failure ends the run with a panic, so that deferred calls stop the started processes.
 	defer func() {
 		if fault := recover(); fault != nil {
 			fmt.Fprintln(os.Stderr, "bench:", fault)
@@ -81,7 +81,7 @@ func unknownGroups(table map[string]scores) (complaints []string) {
 	return complaints
 }
 
-// chosen is the groups of these names, all for none.
+// chosen returns the groups with these names, or all groups if there are no names.
 func chosen(names []string) []group {
 	var known []string
 	var wanted []group
@@ -97,7 +97,7 @@ func chosen(names []string) []group {
 	return wanted
 }
 
-// run measures in a folder of its own, with a kubeconfig that names no cluster.
+// run measures the group in a temporary folder, with a kubeconfig that names no cluster.
 func (g group) run() []figure {
 	work := must(os.MkdirTemp("", "kubectl-chain-bench."))
 	defer func() { _ = os.RemoveAll(work) }()

@@ -2,5 +2,5 @@
 
 package main
 
-// kilobytes of what getrusage reports: kilobytes here.
+// kilobytes returns the maxrss of getrusage, which is already in kilobytes on this system.
 func kilobytes(maxrss int64) int64 { return maxrss }

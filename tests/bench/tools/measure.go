@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// A bench is where commands run. Copies of it have another home or cluster.
+// A bench is the environment in which commands run. Copies can have another home folder or cluster.
 type bench struct {
 	program, components    string
 	work, home, kubeconfig string
 }
 
-// A sample is what a whole process took.
+// A sample is the duration and peak memory of one process.
 type sample struct{ ms, megabytes float64 }
 
-// command is a line of words without quotes, in which `chain` is the program.
+// command parses a line of unquoted words, in which `chain` means the program under test.
 func (b bench) command(line string) *exec.Cmd {
 	words := strings.Fields(line)
 	if words[0] == "chain" {
@@ -38,7 +38,7 @@ func (b bench) withEmptyHome() bench {
 	return b
 }
 
-// runInto runs a command to its end; its output goes through a pipe.
+// runInto runs a command until it exits, and sends its output to out through a pipe.
 func (b bench) runInto(out io.Writer, line string) sample {
 	cmd := b.command(line)
 	var complaints strings.Builder
@@ -46,7 +46,7 @@ func (b bench) runInto(out io.Writer, line string) sample {
 	begun := time.Now()
 	err := cmd.Run()
 	took := time.Since(begun)
-	// That something differs is no failure.
+	// `diff` exits with 1 if it finds differences, which is not a failure.
 	if differs := slices.Index(cmd.Args, "diff") == 1 && cmd.ProcessState.ExitCode() == 1; err != nil && !differs {
 		panic(fmt.Sprintf("%s: %v\n%s", line, err, &complaints))
 	}
@@ -61,24 +61,24 @@ func (b bench) output(line string) string {
 	return out.String()
 }
 
-// running is a command for inTurn.
+// running returns a function that runs the command, for inTurn.
 func (b bench) running(line string) func() sample {
 	return func() sample { return b.run(line) }
 }
 
-// peakMemory of a process that has ended, in MB: what `time -v` reports.
+// peakMemory returns the peak memory of a finished process in MB, as `time -v` reports it.
 func peakMemory(cmd *exec.Cmd) float64 {
 	return float64(kilobytes(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss)) * 1024 / 1e6
 }
 
-// end ends a process that would go on for ever.
+// end kills a process that does not exit by itself.
 func end(cmd *exec.Cmd) {
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
 }
 
-// inTurn runs two things one after the other, so that both meet the same
-// machine, and gives the median of each.
+// inTurn runs two measurements alternately, so that both see the same load, and returns the median of
+// each.
 func inTurn(rounds int, ours, theirs func() sample) (sample, sample) {
 	var own, other []sample
 	for range rounds {
@@ -88,7 +88,7 @@ func inTurn(rounds int, ours, theirs func() sample) (sample, sample) {
 	return median(own), median(other)
 }
 
-// median is the middle time, with the highest memory.
+// median returns the median time, together with the highest peak memory.
 func median(samples []sample) sample {
 	var times []float64
 	var peak float64
@@ -96,6 +96,6 @@ func median(samples []sample) sample {
 		times, peak = append(times, one.ms), max(peak, one.megabytes)
 	}
 	slices.Sort(times)
-	// Of an even number the lower of the two in the middle would flatter.
+	// For an even count, take the upper middle value, so that the result is not too optimistic.
 	return sample{times[len(times)/2], peak}
 }

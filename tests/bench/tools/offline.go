@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// besideVersion measures something in turn with the least that kubectl does.
+// besideVersion measures a command alternately with `kubectl version --client`, the cheapest kubectl
+// command.
 func (b bench) besideVersion(work string, rounds int, ours func() sample) (figure, sample) {
 	version := b.running("kubectl version --client")
 	own, other := inTurn(rounds, ours, func() sample { return median([]sample{version(), version(), version()}) })
@@ -19,7 +20,7 @@ func (b bench) time(work string, rounds int, line string) figure {
 	return figure
 }
 
-// render is the command that makes a whole chain on paper, from keys to objects.
+// render returns the command that renders a whole chain, including its keys, without a cluster.
 func render(flags string) string { return "chain create bench --dry-run=client -o yaml " + flags }
 
 func start(b bench) []figure {
@@ -46,7 +47,7 @@ func growth(b bench) []figure {
 
 func quorum(b bench) []figure {
 	const goquorum = "--stack quorum --consensus istanbul --privacy tessera --nodes "
-	// The first run makes the keys, the others find them.
+	// The first run generates the keys, and later runs reuse them.
 	const folder = "chain create bench --output-dir folder " + goquorum + "100"
 	b.run(folder)
 	return []figure{
@@ -66,7 +67,7 @@ func fabric(b bench) []figure {
 }
 
 func plugins(b bench) []figure {
-	// With an empty custom section `x` it is another build than the one that is built in.
+	// Append an empty custom section `x`, so that the build differs from the built-in plugin.
 	component := append(must(os.ReadFile(filepath.Join(b.components, "kms_sm.wasm"))), 0, 2, 1, 'x')
 	check(os.WriteFile(filepath.Join(b.work, "kms_sm.wasm"), component, 0o600))
 	var user bench
@@ -99,8 +100,8 @@ func templates(b bench) []figure {
 	}
 }
 
-// listHundredPlugins writes the list of installed plugins, each as large as one
-// that is built in. Their components are not there, since nobody calls them.
+// listHundredPlugins writes an index of 100 installed plugins, each with a descriptor as large as a
+// built-in plugin's. It writes no components, because the plugins are never called.
 func (b bench) listHundredPlugins() {
 	about := b.output("chain plugin info kms_sm -o json")
 	var entries []string

@@ -14,12 +14,12 @@ import (
 	"time"
 )
 
-// withPlane starts a control plane, whose admin is the user of the bench that
-// comes back. It ends with stopPlane, or with this process.
+// withPlane starts a control plane, and returns a bench that uses its admin. The control plane stops
+// with stopPlane, or when this process exits.
 func (b bench) withPlane() bench {
 	b.controlPlane("start")
 	b.kubeconfig = b.inPlane("kubeconfig")
-	// The server has finished its own start.
+	// Wait until the API server has finished its startup work.
 	time.Sleep(5 * time.Second)
 	return b
 }
@@ -38,8 +38,8 @@ func (b bench) controlPlane(verb string) {
 
 func (b bench) inPlane(path string) string { return filepath.Join(b.work, "plane", path) }
 
-// restControllers stops what would else react to new objects, on the very cores
-// on which the API server runs.
+// restControllers pauses the controllers. Otherwise they would react to new objects, and compete with
+// the API server for CPU time.
 func (b bench) restControllers() { b.signalControllers(syscall.SIGSTOP) }
 
 func (b bench) signalControllers(signal syscall.Signal) {
@@ -51,7 +51,7 @@ func (b bench) signalControllers(signal syscall.Signal) {
 
 var serverLine = regexp.MustCompile(`server: https://(\S+)`)
 
-// withServer is the same user, who reaches the API server at another URL.
+// withServer returns a bench with the same user and another API server URL.
 func (b bench) withServer(url string) bench {
 	config := serverLine.ReplaceAllLiteral(must(os.ReadFile(b.kubeconfig)), []byte("server: "+url))
 	b.kubeconfig = filepath.Join(must(os.MkdirTemp(b.work, "server")), "kubeconfig")
@@ -66,8 +66,8 @@ func (b bench) delayed() bench {
 	return b.withServer("https://" + listener.Addr().String())
 }
 
-// requests counts those of one command, and none of the controllers: it goes
-// through `kubectl proxy`, which logs each.
+// requests counts the API requests of one command. The command connects through `kubectl proxy`, which
+// logs each request, so requests of the controllers are not counted.
 func (b bench) requests(work, line string) figure {
 	proxy := b.command("kubectl proxy --port 0 -v 3")
 	var log strings.Builder
@@ -83,14 +83,14 @@ func (b bench) requests(work, line string) figure {
 	return figure{work: work + ": API requests", value: float64(count), unit: "requests"}
 }
 
-// started starts a command, and gives its output.
+// started starts a command, and returns a reader for its output.
 func started(cmd *exec.Cmd) *bufio.Reader {
 	out := must(cmd.StdoutPipe())
 	check(cmd.Start())
 	return bufio.NewReader(out)
 }
 
-// serverSeconds is how much processor time the API server takes meanwhile.
+// serverSeconds returns the CPU time that the API server uses while meanwhile runs.
 func (b bench) serverSeconds(meanwhile func()) float64 {
 	total := func() float64 {
 		_, rest, _ := strings.Cut(b.output("kubectl get --raw /metrics"), "\nprocess_cpu_seconds_total ")

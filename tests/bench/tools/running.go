@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// status is what is done with a chain of 100 nodes that runs.
+// status measures commands on a running chain of 100 nodes.
 func status(b bench) []figure {
 	b = b.withPlane()
 	defer b.stopPlane()
@@ -37,8 +37,8 @@ func status(b bench) []figure {
 		besideGet(b, "add a node to 100 nodes", 5, func() sample { return b.run(oneMore()) }))
 }
 
-// dashboardLoad is what an open page adds to the processor time of the API
-// server, as a share of the machine.
+// dashboardLoad measures the CPU time that an open dashboard page adds to the API server, as a share
+// of the computer.
 func (b bench) dashboardLoad() figure {
 	// The dashboard probes a chain of 100 nodes once in this time.
 	const period, pause = 6 * time.Minute, 5 * time.Second
@@ -46,7 +46,7 @@ func (b bench) dashboardLoad() figure {
 	const df = "#!/bin/sh\nshift; echo header; for path; do echo \"disk 1000 10 990 1% $path\"; done\n"
 	check(os.MkdirAll(b.inPlane("exec"), 0o700))
 	check(os.WriteFile(b.inPlane("exec/df"), []byte(df), 0o700))
-	// The server comes to rest.
+	// Wait until the API server is idle.
 	time.Sleep(pause)
 	idle := 6 * b.serverSeconds(func() { time.Sleep(period / 6) })
 	dashboard := b.command("chain dashboard")
@@ -69,7 +69,7 @@ func (b bench) dashboardLoad() figure {
 	return figure{work: "`dashboard` of 100 nodes: load on the API server", value: share, unit: "%", limit: 1}
 }
 
-// followLogs lets 50 pods that are followed write 100,000 lines at once.
+// followLogs follows 50 pods that write 100,000 lines at once.
 func (b bench) followLogs() []figure {
 	const pods, each, work = 50, 2000, "`logs -f` of 50 pods, 100,000 lines"
 	line := "chain logs -f"
@@ -85,7 +85,7 @@ func (b bench) followLogs() []figure {
 			must(out.ReadString('\n'))
 		}
 	}
-	// Each has one line from its start.
+	// Each pod has logged one line at its start.
 	read(pods)
 	begun := time.Now()
 	var text []byte

@@ -19,20 +19,18 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// api speaks with the API server about the few kinds that the runner deals
-// with. client-go's clientset would do, too; it knows every kind of Kubernetes,
-// and takes longer to compile than all the rest of this program.
+// api is a client for the few kinds that the runner uses. client-go's clientset would work too, but it
+// includes every Kubernetes kind, and takes longer to compile than the rest of this program.
 type api struct{ core, storage, coordination *rest.RESTClient }
 
-// client speaks as one of the identities; callers bound each request by a
-// context.
+// client returns a client for one of the identities. Callers limit each request with a context.
 func (d folder) client(who string) (*api, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", d.pki(who+".kubeconfig"))
 	if err != nil {
 		return nil, err
 	}
 	config.QPS, config.Burst = 500, 1000
-	// Takes either side a fraction of the work that JSON does.
+	// Protobuf needs far less CPU time than JSON, in the client and in the server.
 	config.ContentType = runtime.ContentTypeProtobuf
 
 	scheme := runtime.NewScheme()
@@ -59,12 +57,12 @@ func (d folder) client(who string) (*api, error) {
 	return &api{core, storage, coordination}, err
 }
 
-// ready is nil when the API server says that it is.
+// ready returns nil if the API server reports that it is ready.
 func (a *api) ready(ctx context.Context) error {
 	return a.core.Get().AbsPath("/readyz").Do(ctx).Error()
 }
 
-// version is that of the API server, such as v1.36.3.
+// version returns the version of the API server, such as v1.36.3.
 func (a *api) version(ctx context.Context) (string, error) {
 	answer, err := a.core.Get().AbsPath("/version").Do(ctx).Raw()
 	if err != nil {
@@ -82,7 +80,7 @@ func (a *api) claims(in string) objects { return objects{a.core, "persistentvolu
 func (a *api) classes() objects         { return objects{a.storage, "storageclasses", ""} }
 func (a *api) leases(in string) objects { return objects{a.coordination, "leases", in} }
 
-// objects are those of one kind; of one namespace, where the kind has them.
+// objects accesses the objects of one kind, in one namespace if the kind is namespaced.
 type objects struct {
 	client    *rest.RESTClient
 	resource  string
@@ -105,7 +103,7 @@ func (o objects) create(ctx context.Context, object runtime.Object) error {
 	return o.on(o.client.Post()).Body(object).Do(ctx).Error()
 }
 
-// update replaces an object, or with a part such as "status" that part of it.
+// update replaces an object, or a subresource such as "status".
 func (o objects) update(ctx context.Context, name string, object runtime.Object, part ...string) error {
 	return o.on(o.client.Put()).Name(name).SubResource(part...).Body(object).Do(ctx).Error()
 }
@@ -114,7 +112,7 @@ func (o objects) patchStatus(ctx context.Context, name string, patch []byte) err
 	return o.on(o.client.Patch(types.StrategicMergePatchType)).Name(name).SubResource("status").Body(patch).Do(ctx).Error()
 }
 
-// apply makes the object what the text says, as `kubectl apply --server-side` does.
+// apply applies an object, as `kubectl apply --server-side` does.
 func (o objects) apply(ctx context.Context, name string, object []byte) error {
 	return o.on(o.client.Patch(types.ApplyYAMLPatchType)).Name(name).
 		Param("fieldManager", nodesName).Param("force", "true").Body(object).Do(ctx).Error()
@@ -124,7 +122,7 @@ func (o objects) remove(ctx context.Context, name string, options *metav1.Delete
 	return o.on(o.client.Delete()).Name(name).Body(options).Do(ctx).Error()
 }
 
-// follow keeps a copy of all objects of a kind; run starts it.
+// follow returns an informer that caches all objects of a kind. The caller must run it.
 func (o objects) follow(kind runtime.Object) cache.SharedIndexInformer {
 	all := cache.NewListWatchFromClient(o.client, o.resource, metav1.NamespaceAll, fields.Everything())
 	return cache.NewSharedIndexInformer(all, kind, 0, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})

@@ -9,7 +9,7 @@ import (
 // ports are the loopback ports of one control plane.
 type ports struct{ etcd, etcdPeer, apiserver, kubelet int }
 
-// Addresses inside the cluster; no packet ever goes to them.
+// The address ranges inside the cluster. No packet is ever sent to them.
 const (
 	serviceRange = "10.96.0.0/16"
 	podRange     = "10.244.0.0/16"
@@ -36,7 +36,7 @@ func (d folder) etcdFlags(p ports) []string {
 		"--peer-cert-file=" + d.pki("inner.crt"),
 		"--peer-key-file=" + d.pki("inner.key"),
 		"--peer-trusted-ca-file=" + d.pki("inner-ca.crt"),
-		// The data is thrown away: nothing is lost when the machine dies.
+		// Skip fsync, because the data is disposable.
 		"--unsafe-no-fsync",
 		"--logger=zap",
 		"--log-level=warn",
@@ -48,8 +48,8 @@ func (d folder) apiserverFlags(p ports) []string {
 		"--bind-address=127.0.0.1",
 		"--advertise-address=127.0.0.1",
 		fmt.Sprintf("--secure-port=%d", p.apiserver),
-		// A loopback address is not allowed as an endpoint of the
-		// `kubernetes` Service, which therefore has none.
+		// Disable the reconciler, because the `kubernetes` Service cannot have a loopback address as an
+		// endpoint.
 		"--endpoint-reconciler-type=none",
 		fmt.Sprintf("--etcd-servers=https://127.0.0.1:%d", p.etcd),
 		"--etcd-cafile=" + d.pki("inner-ca.crt"),
@@ -68,8 +68,8 @@ func (d folder) apiserverFlags(p ports) []string {
 		"--service-cluster-ip-range=" + serviceRange,
 		"--authorization-mode=Node,RBAC",
 		"--allow-privileged=true",
-		// All of these are on by default. They are named because tests rest
-		// on them, so that a release that drops one is refused at start.
+		// These plugins are enabled by default. Tests depend on them, so they are listed to make a release
+		// that drops one fail at startup.
 		"--enable-admission-plugins=ServiceAccount,PodSecurity,ResourceQuota,LimitRanger,NamespaceLifecycle,DefaultStorageClass,StorageObjectInUseProtection,TaintNodesByCondition",
 		"--profiling=false",
 	}
@@ -93,7 +93,7 @@ func (d folder) controllerManagerFlags(ports) []string {
 		"--service-cluster-ip-range=" + serviceRange,
 		"--flex-volume-plugin-dir=" + d.path("flex"),
 		"--pvclaimbinder-sync-period=1s",
-		// Chains of a thousand nodes are made here.
+		// Raise the limits, because tests create chains with a thousand nodes.
 		"--kube-api-qps=500",
 		"--kube-api-burst=1000",
 		"--concurrent-statefulset-syncs=20",
@@ -116,8 +116,8 @@ func (d folder) schedulerFlags(ports) []string {
 	}
 }
 
-// program finds a program: the two of KUBEBUILDER_ASSETS there when both are,
-// all others in the build's bin beside this one.
+// program returns the path of a program. etcd and kube-apiserver come from KUBEBUILDER_ASSETS if it
+// has both. All other programs are in the build's bin folder, next to this program.
 func program(name string) (string, error) {
 	if assets := os.Getenv("KUBEBUILDER_ASSETS"); assets != "" && (name == etcd || name == apiserver) {
 		_, first := os.Stat(filepath.Join(assets, etcd))

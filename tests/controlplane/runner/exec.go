@@ -19,8 +19,8 @@ import (
 	utilexec "k8s.io/utils/exec"
 )
 
-// ExecInContainer runs a command on this machine, in the pod's folder. A stub
-// of that name in the pod's bin/ or in DIR/exec/ is run before a real program.
+// ExecInContainer runs a command on this computer, in the pod's folder. A stub with the same name in
+// the pod's bin/ or in DIR/exec/ takes precedence over the real program.
 func (p *pods) ExecInContainer(ctx context.Context, name, _, container string, command []string, in io.Reader, out, errOut io.WriteCloser, tty bool, resize <-chan remotecommand.TerminalSize, _ time.Duration) error {
 	namespace, podName, _ := strings.Cut(name, "/")
 	pod, err := p.find(namespace, podName, container)
@@ -70,14 +70,14 @@ func (p *pods) ExecInContainer(ctx context.Context, name, _, container string, c
 }
 
 func runPlain(cmd *exec.Cmd, in io.Reader, out, errOut io.Writer) error {
-	// A group of its own, so that what a shell started ends with it.
+	// Use a separate process group, so that the children of a shell are killed with it.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Stdout, cmd.Stderr = out, errOut
 	if in == nil {
 		return cmd.Run()
 	}
-	// Not cmd.Stdin: Wait would wait for the caller's input to end.
+	// Use a pipe instead of cmd.Stdin, because Wait would otherwise block until the caller's input ends.
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func runPlain(cmd *exec.Cmd, in io.Reader, out, errOut io.Writer) error {
 func runTerminal(cmd *exec.Cmd, in io.Reader, out io.Writer, resize <-chan remotecommand.TerminalSize) error {
 	cmd.Env = append(cmd.Env, "TERM=xterm")
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	// Starts a session, and so a group, of its own.
+	// pty.Start creates a new session, and therefore a separate process group.
 	terminal, err := pty.Start(cmd)
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func runTerminal(cmd *exec.Cmd, in io.Reader, out io.Writer, resize <-chan remot
 	}
 	drained := make(chan struct{})
 	go func() {
-		// Ends with an error when the last program has closed the terminal.
+		// The copy ends with an error when the last program has closed the terminal.
 		_, _ = io.Copy(out, terminal)
 		close(drained)
 	}()
@@ -123,7 +123,7 @@ func runTerminal(cmd *exec.Cmd, in io.Reader, out io.Writer, resize <-chan remot
 	return err
 }
 
-// lookPath is exec.LookPath for a path that is not this process's own.
+// lookPath is like exec.LookPath, but searches the given path instead of this process's PATH.
 func lookPath(name, path string) (string, error) {
 	if strings.ContainsRune(name, os.PathSeparator) {
 		return name, nil
@@ -137,7 +137,7 @@ func lookPath(name, path string) (string, error) {
 	return "", fmt.Errorf("exec: %q: executable file not found in $PATH", name)
 }
 
-// record notes what was asked for, so that tests can look it up.
+// record logs a requested command, so that tests can check it.
 func record(path, container string, command []string) {
 	line, err := json.Marshal(map[string]any{"container": container, "command": command})
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// folder is the DIR of one control plane; it knows where everything lies.
+// folder is the DIR of one control plane. Its methods return the paths inside it.
 type folder string
 
 func (d folder) path(elem ...string) string {
@@ -18,18 +18,17 @@ func (d folder) path(elem ...string) string {
 
 func (d folder) kubeconfig() string { return d.path("kubeconfig") }
 
-// pod is the folder of one pod: its logs, its stubs and its ports.
+// pod returns the folder of one pod, with its logs, stubs and ports.
 func (d folder) pod(namespace, name string) string { return d.path("pods", namespace, name) }
 
-// marker says that a folder is ours, so that an earlier run may be wiped. A
-// folder with other things in it is refused.
+// marker is the file that marks a folder as the runner's, so that the files of an earlier run may be
+// deleted. A nonempty folder without the marker is refused.
 const marker = ".controlplane"
 
-// owned is what a start wipes. `exec` and `ports` are left: tests write them.
+// owned lists the entries that a start deletes. `exec` and `ports` are kept, because tests write them.
 var owned = []string{"etcd", "flex", "pki", "pids", "pods", "volumes", "kubeconfig"}
 
-// claim makes the folder ours and locks it until the returned function is
-// called.
+// claim marks the folder as the runner's, and locks it until the returned function is called.
 func (d folder) claim() (release func(), err error) {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return nil, err
@@ -46,8 +45,7 @@ func (d folder) claim() (release func(), err error) {
 	return d.lock(20 * time.Second)
 }
 
-// lock keeps a start, a stop and the watchdog from working on one folder at
-// the same time.
+// lock prevents a start, a stop and the watchdog from working on one folder at the same time.
 func (d folder) lock(patience time.Duration) (release func(), err error) {
 	file, err := os.OpenFile(d.path(marker), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -67,7 +65,7 @@ func (d folder) lock(patience time.Duration) (release func(), err error) {
 	}
 }
 
-// wipe removes what an earlier run left.
+// wipe deletes the files of an earlier run.
 func (d folder) wipe() error {
 	for _, name := range owned {
 		if err := os.RemoveAll(d.path(name)); err != nil {

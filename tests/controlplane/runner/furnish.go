@@ -12,11 +12,10 @@ import (
 
 const nodeCount = 3
 
-// provisioner is what the storage classes name; volumes.go does its work.
+// provisioner is the provisioner of the storage classes. volumes.go implements it.
 const provisioner = "chain.test/none"
 
-// furnish makes the nodes and storage classes, and waits for what a test may
-// rely on from the first moment.
+// furnish creates the Kubernetes nodes and storage classes, and waits until tests can use them.
 func furnish(s *starting, client *api) error {
 	for _, class := range storageClasses() {
 		if err := s.until("storage classes can be made", func() error {
@@ -55,8 +54,7 @@ func nodesReady(ctx context.Context, client *api) error {
 	ready := 0
 	for _, node := range nodes.Items {
 		for _, condition := range node.Status.Conditions {
-			// The taint goes a moment after the condition; only then do pods
-			// come to the node.
+			// The taint is removed shortly after the condition is set. Pods are scheduled on the node only then.
 			if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue && len(node.Spec.Taints) == 0 {
 				ready++
 			}
@@ -75,7 +73,7 @@ func node(name string) corev1.Node {
 			corev1.LabelHostname:   name,
 			corev1.LabelOSStable:   "linux",
 			corev1.LabelArchStable: "amd64",
-			// One zone a node, for spread constraints.
+			// Each node has a separate zone, for spread constraints.
 			corev1.LabelTopologyZone: "zone-" + name,
 		},
 	}}

@@ -15,9 +15,8 @@ import (
 
 var errOrphaned = errors.New("the process that wanted this control plane is gone")
 
-// helper is the process that answers as the kubelets (logs, exec, attach,
-// port-forward), makes volumes, and stops everything when the process that
-// wanted it is gone.
+// helper is the process that serves the kubelet API (logs, exec, attach, port-forward) and creates
+// volumes. It also stops the control plane when the parent process has exited.
 func helper(ctx context.Context, dir folder, args []string) error {
 	if len(args) != 3 {
 		return usageError{}
@@ -40,7 +39,7 @@ func helper(ctx context.Context, dir folder, args []string) error {
 				time.Sleep(200 * time.Millisecond)
 			}
 			log.Printf("the process %d is gone: stopping", pid)
-			// Ends the watches, for which the API server would wait.
+			// End the watches, because the API server would wait for them.
 			rest(errOrphaned)
 			stopOrphan(dir)
 			close(stopped)
@@ -58,9 +57,9 @@ func helper(ctx context.Context, dir folder, args []string) error {
 	return err
 }
 
-// answer does the work until its context ends.
+// answer serves requests until its context ends.
 func answer(ctx context.Context, dir folder, logEvery time.Duration) error {
-	// The socket that `start` bound; its port stands in the nodes' status.
+	// Use the socket that `start` has bound. Its port is published in the status of the nodes.
 	socket := os.NewFile(3, "kubelet")
 	listener, err := net.FileListener(socket)
 	if err != nil {
@@ -104,15 +103,14 @@ func untilReady(ctx context.Context, client *api) error {
 	return errors.New("the API server never became ready")
 }
 
-// stopOrphan stops the control plane for a parent that was killed and could
-// clean up nothing itself.
+// stopOrphan stops the control plane of a parent process that was killed before it could clean up.
 func stopOrphan(dir folder) {
 	_ = os.Remove(dir.kubeconfig())
 	if err := dir.kill(); err != nil {
 		log.Print(err)
 	}
-	// A start that was still under way sees its processes die and lets go of
-	// the folder; what it may have started meanwhile goes now.
+	// A start that was still running sees its processes exit, and releases the folder. Kill any processes
+	// that it has started in the meantime.
 	release, err := dir.lock(20 * time.Second)
 	if err == nil {
 		_ = os.Remove(dir.kubeconfig())

@@ -16,9 +16,8 @@ import (
 
 const idle = time.Hour
 
-// serveKubelets answers for all nodes at once what an API server asks of a
-// kubelet. Only the API server's own certificate is let in: exec runs commands
-// on this machine.
+// serveKubelets serves the kubelet API for all nodes. It accepts only the API server's certificate,
+// because exec runs commands on this computer.
 func serveKubelets(ctx context.Context, dir folder, pods *pods, listener net.Listener) error {
 	roots := x509.NewCertPool()
 	authority, err := os.ReadFile(dir.pki("inner-ca.crt"))
@@ -78,7 +77,7 @@ func serveKubelets(ctx context.Context, dir folder, pods *pods, listener net.Lis
 	return server.ServeTLS(listener, "", "")
 }
 
-// podName is how the streaming functions hand a pod through.
+// podName returns the pod as NAMESPACE/NAME, the form that the streaming functions pass on.
 func podName(r *http.Request) string { return r.PathValue("namespace") + "/" + r.PathValue("pod") }
 
 func stream(w http.ResponseWriter, r *http.Request, serve func(string, *remotecommand.Options)) {

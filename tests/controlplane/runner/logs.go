@@ -19,8 +19,8 @@ import (
 	"k8s.io/cri-streaming/pkg/streaming/remotecommand"
 )
 
-// serveLogs answers GET /containerLogs with the reader that the real kubelet
-// uses, over files that tests write.
+// serveLogs serves GET /containerLogs from files that tests write. It uses the log reader of the real
+// kubelet.
 func (p *pods) serveLogs(w http.ResponseWriter, r *http.Request) {
 	namespace, name, container := r.PathValue("namespace"), r.PathValue("pod"), r.PathValue("container")
 	pod, err := p.find(namespace, name, container)
@@ -54,7 +54,7 @@ func (p *pods) serveLogs(w http.ResponseWriter, r *http.Request) {
 	_ = crilogs.ReadLogs(r.Context(), file, string(pod.UID), options, state{pods: p, pod: pod}, stdout, stderr)
 }
 
-// logFile is where the log lies, or why there is none, in a kubelet's words.
+// logFile returns the path of the log, or an error with the kubelet's message if there is no log.
 func (p *pods) logFile(pod *corev1.Pod, container string, previous bool) (string, error) {
 	path := p.log(pod.Namespace, pod.Name, container)
 	if previous {
@@ -73,7 +73,7 @@ func (p *pods) logFile(pod *corev1.Pod, container string, previous bool) (string
 		}
 		return "", fmt.Errorf("container %q in pod %q is waiting to start: %s", container, pod.Name, reason)
 	}
-	// The folder follows the pod's status by a moment.
+	// Wait briefly, because the pod's folder is created shortly after its status changes.
 	for range 50 {
 		if _, err := os.Stat(path); err == nil {
 			return path, nil
@@ -116,8 +116,7 @@ func logOptions(query url.Values) (*crilogs.LogOptions, error) {
 	return options, nil
 }
 
-// AttachContainer shows what the container writes from now on; what is typed
-// goes nowhere.
+// AttachContainer streams the container's new output. It discards the input.
 func (p *pods) AttachContainer(ctx context.Context, name, _, container string, _ io.Reader, out, errOut io.WriteCloser, tty bool, _ <-chan remotecommand.TerminalSize) error {
 	namespace, podName, _ := strings.Cut(name, "/")
 	pod, err := p.find(namespace, podName, container)
@@ -137,7 +136,7 @@ func (p *pods) AttachContainer(ctx context.Context, name, _, container string, _
 	return crilogs.ReadLogs(ctx, file, string(pod.UID), options, state{pods: p, pod: pod}, out, stderr)
 }
 
-// flushing sends each line at once.
+// flushing is a writer that sends each line immediately.
 type flushing struct {
 	io.Writer
 	flush *http.ResponseController
@@ -151,8 +150,8 @@ func (f flushing) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// state tells the log reader whether a container still runs: a follow ends
-// with its pod.
+// state reports to the log reader whether a container still runs, so that following a log ends with
+// its pod.
 type state struct {
 	criapi.RuntimeService
 	pods *pods

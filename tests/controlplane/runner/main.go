@@ -1,9 +1,8 @@
-// Command runner starts and stops a throwaway Kubernetes control plane for the
-// cluster tests and the demo.
+// Command runner starts and stops a disposable Kubernetes control plane for the cluster tests and the
+// demo.
 //
-// Everything listens on 127.0.0.1 only, every wait is bounded, and every
-// process that is signalled was started here: it is known by its id and its
-// start time, never by its name.
+// All servers listen only on 127.0.0.1, and every wait has a time limit. The runner signals only
+// processes that it started. It identifies them by process ID and start time, never by name.
 package main
 
 import (
@@ -53,7 +52,7 @@ func run(args []string) error {
 		return start(ctx, dir)
 	case verb == "stop" && len(args) == 2:
 		return stop(dir)
-	// How `start` calls itself for what kubelets and storage drivers would do.
+	// `start` runs this program with these verbs to simulate kubelets and storage drivers.
 	case verb == nodesName:
 		return playNodes(ctx, dir, args[2:])
 	case verb == helperName:

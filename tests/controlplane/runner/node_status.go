@@ -9,19 +9,19 @@ import (
 )
 
 const (
-	// nodeAddress is that of all nodes: their kubelets are the helper.
+	// nodeAddress is the address of all nodes, because the helper acts as their kubelet.
 	nodeAddress = "127.0.0.1"
-	// The leases say that a node is there; its status need only be fresh enough.
+	// The leases show that a node is alive, so its status needs only occasional updates.
 	nodeStatusEvery = 2 * time.Minute
 )
 
-// nodeInfo is what differs from one control plane to another.
+// nodeInfo holds the node settings that differ between control planes.
 type nodeInfo struct {
 	port    int32
 	version string
 }
 
-// nodeConditions are those of a node that is well.
+// nodeConditions are the conditions of a healthy node.
 var nodeConditions = []corev1.NodeCondition{
 	{Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "KubeletReady", Message: "kubelet is posting ready status"},
 	{Type: corev1.NodeMemoryPressure, Status: corev1.ConditionFalse, Reason: "KubeletHasSufficientMemory", Message: "kubelet has sufficient memory available"},
@@ -35,9 +35,9 @@ func isOff(node *corev1.Node) bool {
 	return node.Labels["chain.test/power"] == "off"
 }
 
-// status is what to report of a node: everything of one that is not ready, the
-// conditions now and then of one that is, and otherwise nil. So what a test
-// changes of a ready node, such as its capacity, stays.
+// status returns the status to report for a node: the whole status if the node is not ready, only the
+// conditions if they are due for a refresh, and otherwise nil. A test's changes to a ready node, such
+// as its capacity, are therefore kept.
 func (i nodeInfo) status(node *corev1.Node, now metav1.Time) any {
 	before := map[corev1.NodeConditionType]corev1.NodeCondition{}
 	for _, condition := range node.Status.Conditions {

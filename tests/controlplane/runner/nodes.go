@@ -20,14 +20,13 @@ import (
 
 const (
 	leaseDuration = 40 * time.Second
-	// leaseEvery is a quarter of it, as with a kubelet.
+	// leaseEvery is a quarter of the lease duration, as in a kubelet.
 	leaseEvery = 10 * time.Second
 	podWorkers = 8
 )
 
-// nodes reports, for all nodes, what kubelets report to the API server: that
-// each node is there, and how its pods fare. It runs no pod, and is a process
-// of its own so that it can be stopped alone.
+// nodes reports node heartbeats and pod status to the API server, as kubelets do. It runs no pods. It
+// is a separate process, so that it can be stopped alone.
 type nodes struct {
 	client    *api
 	info      nodeInfo
@@ -46,7 +45,7 @@ type podTask struct {
 
 func (t podTask) String() string { return fmt.Sprintf("%s: %s", t.pod, t.step) }
 
-// playNodes is the process `nodes`; its argument is the port of the kubelets.
+// playNodes runs the process `nodes`. Its argument is the port of the kubelets.
 func playNodes(ctx context.Context, dir folder, args []string) error {
 	if len(args) != 1 {
 		return usageError{}
@@ -83,7 +82,7 @@ func playNodes(ctx context.Context, dir folder, args []string) error {
 	}
 	go ofNodes.RunWithContext(ctx)
 	go ofPods.RunWithContext(ctx)
-	// The addresses of all pods that are there are known before one is given.
+	// Wait until the addresses of all existing pods are known, before assigning a new address.
 	if !cache.WaitForCacheSync(ctx.Done(), seen...) {
 		return nil
 	}
@@ -95,8 +94,8 @@ func playNodes(ctx context.Context, dir folder, args []string) error {
 	return nil
 }
 
-// watch puts into the queues what changes. The functions that it returns say
-// whether all that was there at the beginning has been seen.
+// watch adds changed nodes and pods to the queues. The returned functions report whether all objects
+// of the initial list have been seen.
 func (n *nodes) watch(ofNodes, ofPods cache.SharedIndexInformer) ([]cache.InformerSynced, error) {
 	nodesSeen, err := ofNodes.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: func(obj any) {
@@ -135,7 +134,7 @@ func (n *nodes) enqueue(pod *corev1.Pod) {
 	}
 }
 
-// node renews the lease of a node and, where that is due, its status.
+// node renews the lease of a node, and updates its status if that is due.
 func (n *nodes) node(ctx context.Context, name string) error {
 	node, err := n.nodes.Get(name)
 	if err != nil {
@@ -153,7 +152,7 @@ func (n *nodes) node(ctx context.Context, name string) error {
 	return err
 }
 
-// pod takes a step, unless the pod has meanwhile gone past it.
+// pod applies a step to a pod, unless the pod has already passed that step.
 func (n *nodes) pod(ctx context.Context, task podTask) error {
 	pod, err := n.pods.Pods(task.pod.Namespace).Get(task.pod.Name)
 	if err != nil {
@@ -162,7 +161,7 @@ func (n *nodes) pod(ctx context.Context, task podTask) error {
 	if step, _ := nextStep(pod); step != task.step {
 		return nil
 	}
-	// One on a node that does not exist is left to the garbage collector.
+	// Leave a pod on a missing node to the garbage collector.
 	node, err := n.nodes.Get(pod.Spec.NodeName)
 	if err != nil {
 		return ignoreMissing(err)
@@ -171,8 +170,8 @@ func (n *nodes) pod(ctx context.Context, task podTask) error {
 		n.podQueue.AddAfter(task, time.Second)
 		return nil
 	}
-	// Each request names the UID: a StatefulSet makes a pod of the same name
-	// as soon as the old one is gone.
+	// Each request includes the UID, because a StatefulSet creates a pod with the same name as soon as the
+	// old pod is deleted.
 	client := n.client.pods(pod.Namespace)
 	if task.step == stepDelete {
 		options := metav1.NewPreconditionDeleteOptions(string(pod.UID))
@@ -188,7 +187,7 @@ func (n *nodes) pod(ctx context.Context, task podTask) error {
 	return client.patchStatus(ctx, pod.Name, statusPatch(pod.UID, podStatus(pod, task.step, address, metav1.Now())))
 }
 
-// lease says that a node is there.
+// lease returns the Lease that shows that a node is alive.
 func lease(node *corev1.Node) []byte {
 	return encode(map[string]any{
 		"apiVersion": "coordination.k8s.io/v1",
@@ -212,7 +211,7 @@ func statusPatch(uid types.UID, status any) []byte {
 func encode(object map[string]any) []byte {
 	text, err := json.Marshal(object)
 	if err != nil {
-		// Only types of Kubernetes' own API are in it.
+		// This cannot happen, because the value contains only Kubernetes API types.
 		log.Fatal(err)
 	}
 	return text
@@ -223,8 +222,7 @@ func newQueue[T comparable]() workqueue.TypedRateLimitingInterface[T] {
 		workqueue.NewTypedItemExponentialFailureRateLimiter[T](20*time.Millisecond, 5*time.Second))
 }
 
-// work does what is in a queue until that is shut down. What fails comes back,
-// each time later.
+// work processes a queue until the queue is shut down. A failed item is retried with a growing delay.
 func work[T comparable](ctx context.Context, queue workqueue.TypedRateLimitingInterface[T], do func(context.Context, T) error) {
 	for {
 		item, over := queue.Get()

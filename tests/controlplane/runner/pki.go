@@ -27,16 +27,15 @@ type authority struct {
 // pair is a certificate and its key, in PEM.
 type pair struct{ cert, key []byte }
 
-// identities are the certificates and keys of a control plane; the files lie
-// in pki/ under the names that components.go gives to the flags.
+// identities are the certificates and keys of a control plane. Their files are in pki/, under the
+// names that components.go passes as flags.
 type identities struct {
 	cluster authority
 	clients map[string]pair
 }
 
-// makeIdentities writes everything that proves who is who. etcd and the
-// kubelets trust an authority of their own, so that a certificate that the
-// cluster signs for a test opens neither.
+// makeIdentities writes all certificates and keys. etcd and the kubelets trust a separate CA, so that
+// a certificate that the cluster signs for a test cannot access them.
 func (d folder) makeIdentities() (*identities, error) {
 	cluster, err := newAuthority("cluster")
 	if err != nil {
@@ -113,7 +112,7 @@ func newAuthority(name string) (authority, error) {
 	return authority{cert, key, certPEM(der)}, nil
 }
 
-// issue makes a certificate that serves on loopback and may also be a client.
+// issue creates a certificate for a server on loopback. It also works as a client certificate.
 func (a authority) issue(subject pkix.Name) (pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -171,7 +170,7 @@ users:
     client-key-data: {{.Key}}
 `))
 
-// writeKubeconfig writes one whole file at once, so that nobody reads half.
+// writeKubeconfig writes the file atomically, so that readers never see a partial file.
 func (ids *identities) writeKubeconfig(path, who, name string, port int) error {
 	encode := base64.StdEncoding.EncodeToString
 	var text bytes.Buffer

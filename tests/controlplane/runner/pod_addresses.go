@@ -8,8 +8,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// addresses gives each pod one of its own. They are given in turn, so that one
-// that came free is not soon somebody else's.
+// addresses assigns a unique address to each pod. It assigns them round-robin, so that a released
+// address is not reused soon.
 type addresses struct {
 	from netip.Prefix
 
@@ -29,7 +29,7 @@ func newAddresses(from string) *addresses {
 	}
 }
 
-// take returns the address of a pod, always the same until it is released.
+// take returns the address of a pod. The address stays the same until it is released.
 func (a *addresses) take(pod cache.ObjectName) (string, error) {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
@@ -39,7 +39,7 @@ func (a *addresses) take(pod cache.ObjectName) (string, error) {
 	for range 1 << (a.from.Addr().BitLen() - a.from.Bits()) {
 		a.last = a.last.Next()
 		if !a.from.Contains(a.last) {
-			// The first is that of the network.
+			// Skip the first address, which is the network address.
 			a.last = a.from.Addr().Next()
 		}
 		if _, found := a.taken[a.last]; !found {
@@ -50,7 +50,7 @@ func (a *addresses) take(pod cache.ObjectName) (string, error) {
 	return "", fmt.Errorf("all addresses of %s are in use", a.from)
 }
 
-// keep notes the address that a pod has, maybe from an earlier process.
+// keep records the existing address of a pod, which an earlier process may have assigned.
 func (a *addresses) keep(pod cache.ObjectName, text string) {
 	address, err := netip.ParseAddr(text)
 	if err != nil || !a.from.Contains(address) {

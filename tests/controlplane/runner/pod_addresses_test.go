@@ -14,7 +14,7 @@ func TestAddresses(t *testing.T) {
 			t.Errorf("%s: got %q (%v), want %q", name, got, err, want)
 		}
 	}
-	// Of an earlier process, and of a pod in the network of its node.
+	// One address from an earlier process, and one of a pod in the host network.
 	a.keep(cache.NewObjectName("default", "old"), "10.0.0.2")
 	a.keep(cache.NewObjectName("default", "host"), nodeAddress)
 
@@ -23,7 +23,7 @@ func TestAddresses(t *testing.T) {
 	take("a", "10.0.0.1")
 	take("old", "10.0.0.2")
 
-	// What came free is given again last.
+	// A released address is reused last.
 	a.release(cache.NewObjectName("default", "a"))
 	a.release(cache.NewObjectName("default", "never seen"))
 	take("c", "10.0.0.4")

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Words in the name of a container's image that decide how its pod fares.
+// Words in the name of a container's image that select the simulated behavior of its pod.
 const (
 	imageMissing    = "nosuch"     // cannot be pulled
 	imageNeverReady = "neverready" // runs and is never ready
@@ -18,13 +18,13 @@ const (
 	imageJobFails   = "jobfails"   // fails, in the pod of a Job
 )
 
-// runtimeName is what container ids begin with.
+// runtimeName is the prefix of container IDs.
 const runtimeName = "none://"
 
 // jobDuration is how long the pod of a Job runs.
 const jobDuration = 300 * time.Millisecond
 
-// podStep is what happens next to a pod.
+// podStep is the next change in the life of a pod.
 type podStep string
 
 const (
@@ -35,15 +35,14 @@ const (
 	stepDelete   podStep = "delete"
 )
 
-// nextStep is the step that a pod on a node waits for, and how much later it
-// comes.
+// nextStep returns the next step of a scheduled pod, and the delay before that step.
 func nextStep(pod *corev1.Pod) (podStep, time.Duration) {
 	switch {
 	case pod.Spec.NodeName == "":
 		return stepNone, 0
 	case pod.DeletionTimestamp != nil:
 		if grace := pod.DeletionGracePeriodSeconds; grace != nil && *grace == 0 {
-			// It goes with its last finalizer.
+			// The pod is deleted when its last finalizer is removed.
 			return stepNone, 0
 		}
 		return stepDelete, 0
@@ -57,8 +56,8 @@ func nextStep(pod *corev1.Pod) (podStep, time.Duration) {
 	return stepNone, 0
 }
 
-// lost tells a pod that was declared unready because its node was not heard of
-// for a while, as when this machine slept.
+// lost reports whether a pod was marked unready because its node missed heartbeats, for example while
+// this computer slept.
 func lost(pod *corev1.Pod) bool {
 	has := func(kind corev1.PodConditionType, status corev1.ConditionStatus) bool {
 		return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
@@ -72,8 +71,8 @@ func ofJob(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.OwnerReferences, func(owner metav1.OwnerReference) bool { return owner.Kind == "Job" })
 }
 
-// podStatus is what changes in the status of a pod with a step; conditions that
-// it does not name stay.
+// podStatus returns the changes that a step makes to the status of a pod. Conditions that it omits are
+// kept.
 func podStatus(pod *corev1.Pod, step podStep, address string, now metav1.Time) corev1.PodStatus {
 	switch {
 	case step == stepReturn:
@@ -186,7 +185,7 @@ func anyImage(pod *corev1.Pod, word string) bool {
 	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return strings.Contains(c.Image, word) })
 }
 
-// condition holds, unless there is a reason why not.
+// condition returns a condition that is true unless whyNot gives a reason.
 func condition(kind corev1.PodConditionType, whyNot string, now metav1.Time) corev1.PodCondition {
 	status := corev1.ConditionTrue
 	if whyNot != "" {
@@ -195,8 +194,7 @@ func condition(kind corev1.PodConditionType, whyNot string, now metav1.Time) cor
 	return corev1.PodCondition{Type: kind, Status: status, Reason: whyNot, LastTransitionTime: now}
 }
 
-// containerStatus is that of a container whose image was pulled and that does
-// not run.
+// containerStatus returns the status of a container whose image was pulled, but that is not running.
 func containerStatus(container corev1.Container) corev1.ContainerStatus {
 	return corev1.ContainerStatus{
 		Name:        container.Name,

@@ -10,7 +10,7 @@ import (
 
 var noon = metav1.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
 
-// pod is one on a node, with a container for each image.
+// pod returns a scheduled pod with one container for each image.
 func pod(images ...string) *corev1.Pod {
 	p := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: "test", Namespace: "default"},
@@ -72,7 +72,7 @@ func TestPodStatus(t *testing.T) {
 		step  podStep
 		phase corev1.PodPhase
 		ready corev1.ConditionStatus
-		// containers are the reasons why they do not run, "" for one that does.
+		// containers has the reason why each container is not running, or "" for a running container.
 		containers []string
 	}{
 		"good":           {pod("geth", "tessera"), stepStart, corev1.PodRunning, "True", []string{"", ""}},

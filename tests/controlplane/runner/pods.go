@@ -14,8 +14,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// pods knows the cluster's pods and keeps the folder of each: made when the
-// pod runs, removed with it.
+// pods tracks the cluster's pods and their folders. A folder is created when its pod runs, and is
+// removed with the pod.
 type pods struct {
 	dir    folder
 	lister listers.PodLister
@@ -30,7 +30,7 @@ func newPods(dir folder, client *api, every time.Duration) (*pods, cache.SharedI
 		UpdateFunc: func(before, after any) {
 			was, is := before.(*corev1.Pod), after.(*corev1.Pod)
 			if was.UID != is.UID {
-				// Deleted and made again under the same name, seen as one.
+				// The pod was deleted and recreated with the same name, and the informer reports both as one update.
 				p.vanished(was)
 			}
 			p.appeared(is)
@@ -67,8 +67,8 @@ func (p *pods) appeared(pod *corev1.Pod) {
 	}
 }
 
-// begin makes the log of a container, with one line, unless there is one: a
-// test may have written it beforehand.
+// begin creates the log of a container with one line. It keeps an existing log, because a test may
+// have written it in advance.
 func (p *pods) begin(pod *corev1.Pod, container, line string) {
 	file, err := os.OpenFile(p.log(pod.Namespace, pod.Name, container),
 		os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -83,7 +83,7 @@ func (p *pods) vanished(pod *corev1.Pod) {
 	if err := os.RemoveAll(p.dir.pod(pod.Namespace, pod.Name)); err != nil {
 		log.Print(err)
 	}
-	// Goes only when it was the last.
+	// Remove the namespace's folder too. This succeeds only if the folder is empty.
 	_ = os.Remove(filepath.Dir(p.dir.pod(pod.Namespace, pod.Name)))
 }
 
@@ -91,13 +91,13 @@ func (p *pods) log(namespace, pod, container string) string {
 	return filepath.Join(p.dir.pod(namespace, pod), container+".log")
 }
 
-// logLine is a line as container runtimes write them to disk.
+// logLine formats a line as container runtimes write it to disk.
 func logLine(text string) string {
 	return time.Now().UTC().Format("2006-01-02T15:04:05.000000000Z07:00") + " stdout F " + text + "\n"
 }
 
-// writeLogs adds a line to each running container's log now and then, for
-// demos; off unless asked for.
+// writeLogs periodically adds a line to the log of each running container, for demos. It is disabled
+// by default.
 func (p *pods) writeLogs(ctx context.Context) {
 	if p.every <= 0 {
 		return
@@ -134,8 +134,7 @@ func (p *pods) add(pod *corev1.Pod, container, line string) {
 	_, _ = file.WriteString(logLine(line))
 }
 
-// find returns the pod and checks that it has that container; an empty
-// container name is not looked for.
+// find returns the pod, and checks that it has the container. An empty container name skips the check.
 func (p *pods) find(namespace, name, container string) (*corev1.Pod, error) {
 	pod, err := p.lister.Pods(namespace).Get(name)
 	if err != nil {

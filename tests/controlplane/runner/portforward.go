@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// PortForward connects a port of a pod to the loopback port that a test named
-// for it, in ports/PORT of the pod's folder or of the control plane's. A port
-// that nobody named is closed: there is no container that could listen.
+// PortForward connects a port of a pod to the loopback port that a test has written to ports/PORT, in
+// the folder of the pod or of the control plane. Any other port is closed, because no real container
+// listens on it.
 func (p *pods) PortForward(ctx context.Context, name, _ string, port int32, stream io.ReadWriteCloser) error {
 	defer func() { _ = stream.Close() }()
 	namespace, podName, _ := strings.Cut(name, "/")
@@ -36,10 +36,10 @@ func (p *pods) PortForward(ctx context.Context, name, _ string, port int32, stre
 
 	go func() {
 		_, _ = io.Copy(conn, stream)
-		// The other side may still answer.
+		// Close only the write side, because the server may still answer.
 		_ = conn.(*net.TCPConn).CloseWrite()
 	}()
-	// Over when the server has said all.
+	// The copy ends when the server closes the connection.
 	_, err = io.Copy(stream, conn)
 	return err
 }

@@ -13,8 +13,7 @@ import (
 	"time"
 )
 
-// The names of the processes, which are also those of their logs and pid
-// files.
+// The names of the processes. Their logs and PID files have the same names.
 const (
 	etcd              = "etcd"
 	apiserver         = "kube-apiserver"
@@ -26,8 +25,8 @@ const (
 	processCount = 6
 )
 
-// process is one process of ours. The start time tells it from a later one
-// that was given the same id.
+// process is a process that the runner started. The start time distinguishes it from a later process
+// with the same ID.
 type process struct {
 	name    string
 	pid     int
@@ -38,12 +37,12 @@ func (p process) alive() bool {
 	return p.started != "" && startTime(p.pid) == p.started
 }
 
-// startTime is an opaque mark of when a process began, "" when there is none
-// or it has ended and only waits to be reaped.
+// startTime returns an opaque value for the start time of a process. It returns "" if the process does
+// not exist or is a zombie.
 func startTime(pid int) string {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err == nil {
-		// The name in parentheses may hold anything; fields count after it.
+		// The name in parentheses may contain any character, so count the fields after it.
 		_, rest, found := bytes.Cut(stat[bytes.LastIndexByte(stat, ')')+1:], []byte(" "))
 		fields := strings.Fields(string(rest))
 		if !found || len(fields) < 20 || fields[0] == "Z" || fields[0] == "X" {
@@ -54,7 +53,7 @@ func startTime(pid int) string {
 	if _, err := os.Stat("/proc/self/stat"); err == nil {
 		return ""
 	}
-	// Where there is no /proc.
+	// Fall back to ps on systems without /proc.
 	out, err := exec.Command("ps", "-o", "stat=,lstart=", "-p", strconv.Itoa(pid)).Output()
 	state, began, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
 	if err != nil || strings.HasPrefix(state, "Z") {
@@ -63,8 +62,8 @@ func startTime(pid int) string {
 	return strings.Join(strings.Fields(began), "-")
 }
 
-// spawn starts a program in a session of its own, so that it outlives this one
-// and holds none of its streams, and records it under pids/.
+// spawn starts a program in a new session, and records it under pids/. The program outlives this
+// process, and inherits none of its streams.
 func (d folder) spawn(name, program string, args []string, files ...*os.File) (process, <-chan error, error) {
 	log, err := os.OpenFile(d.path(name+".log"), os.O_CREATE|os.O_WRONLY|os.O_TRUNC|os.O_APPEND, 0o600)
 	if err != nil {
@@ -74,7 +73,7 @@ func (d folder) spawn(name, program string, args []string, files ...*os.File) (p
 
 	cmd := exec.Command(program, args...)
 	cmd.Dir = string(d)
-	// No proxy, kubeconfig or other setting of the caller reaches them.
+	// Do not pass on the caller's proxy, kubeconfig or other settings.
 	cmd.Env = []string{"HOME=" + string(d), "PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir()}
 	if os.Getenv("CHAIN_CONTROLPLANE_LEAN") != "" {
 		cmd.Env = append(cmd.Env, "GOGC=400", fmt.Sprintf("GOMAXPROCS=%d", max(1, runtime.NumCPU()/2)))
@@ -98,7 +97,7 @@ func (d folder) spawn(name, program string, args []string, files ...*os.File) (p
 	return p, exited, nil
 }
 
-// recorded reads the process of that name; one that never was is not alive.
+// recorded reads the record of the named process. Without a record, the process counts as not alive.
 func (d folder) recorded(name string) process {
 	text, err := os.ReadFile(d.path("pids", name))
 	if err != nil {
@@ -115,9 +114,9 @@ func (d folder) recorded(name string) process {
 	return process{name: name, pid: pid, started: fields[1]}
 }
 
-// stopOrder lists the waves in which recorded processes go: whoever asks before
-// whoever answers, so that none hangs waiting for a peer that is gone. It goes
-// by what is recorded, which another version of this program may have started.
+// stopOrder returns the recorded processes in the order in which they stop. Clients stop before their
+// servers, so that no process hangs while it waits for a stopped server. The order is based on the
+// records, because another version of this program may have started the processes.
 func (d folder) stopOrder() [][]string {
 	records, _ := os.ReadDir(d.path("pids"))
 	var clients []string
@@ -129,7 +128,7 @@ func (d folder) stopOrder() [][]string {
 	return [][]string{clients, {apiserver}, {etcd}}
 }
 
-// alive names the recorded processes that still run.
+// alive returns the names of the recorded processes that still run.
 func (d folder) alive() (names []string) {
 	for _, wave := range d.stopOrder() {
 		for _, name := range wave {
@@ -141,8 +140,8 @@ func (d folder) alive() (names []string) {
 	return names
 }
 
-// kill ends all recorded processes but this one: TERM, and KILL for whoever is
-// still there a little later.
+// kill stops all recorded processes except this one. It sends SIGTERM, and later SIGKILL to the
+// processes that still run.
 func (d folder) kill() error {
 	var failed []error
 	for _, wave := range d.stopOrder() {
@@ -155,7 +154,7 @@ func (d folder) kill() error {
 		}
 		if left = wait(left, 3*time.Second); len(left) > 0 {
 			for _, p := range left {
-				// Each leads a group of its own, see spawn.
+				// Each process leads a separate process group; see spawn.
 				_ = syscall.Kill(-p.pid, syscall.SIGKILL)
 			}
 			left = wait(left, 5*time.Second)
@@ -172,7 +171,7 @@ func (d folder) kill() error {
 	return errors.Join(failed...)
 }
 
-// wait returns those that are still alive after that time.
+// wait returns the processes that are still alive after the timeout.
 func wait(processes []process, patience time.Duration) []process {
 	deadline := time.Now().Add(patience)
 	for {

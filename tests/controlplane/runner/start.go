@@ -13,11 +13,11 @@ import (
 
 // settings come from the environment.
 type settings struct {
-	// name is what the kubeconfig calls context, cluster and user.
+	// name is the name of the context, cluster and user in the kubeconfig.
 	name string
-	// parent, when its id is set, is the process whose end stops everything.
+	// parent, if its ID is set, is the process whose exit stops the control plane.
 	parent process
-	// logEvery is how often each container writes a log line; 0 is never.
+	// logEvery is how often each container writes a log line; 0 means never.
 	logEvery time.Duration
 	patience time.Duration
 }
@@ -63,7 +63,8 @@ func start(ctx context.Context, dir folder) error {
 	}
 	defer release()
 	if alive := dir.alive(); len(alive) > 0 {
-		// All of them are a control plane in use; some are a wreck.
+		// If all processes run, the control plane is in use. If only some run, they are left over from a
+		// failed run.
 		if len(alive) == processCount {
 			return fmt.Errorf("a control plane already runs in %s\nhint: run stop %s", dir, dir)
 		}
@@ -76,7 +77,7 @@ func start(ctx context.Context, dir folder) error {
 		fmt.Errorf("not ready within %s", set.patience))
 	defer cancel()
 	begun := time.Now()
-	// A free port can be taken by somebody else before the server has it.
+	// Retry, because another process can take a free port before the server binds it.
 	for attempt := 1; ; attempt++ {
 		err = startOnce(ctx, dir, set)
 		if err == nil {
@@ -101,7 +102,8 @@ func stop(dir folder) error {
 		return err
 	}
 	defer release()
-	// Gone first, so that nobody takes it for that of a running one.
+	// Remove the kubeconfig first, so that no client mistakes it for the kubeconfig of a running control
+	// plane.
 	_ = os.Remove(dir.kubeconfig())
 	return dir.kill()
 }
@@ -142,7 +144,7 @@ func startOnce(parent context.Context, dir folder, set settings) error {
 	defer died(nil)
 	s := &starting{ctx, died, dir}
 
-	// The helper comes first: it watches over the caller from the beginning.
+	// Start the helper first, so that it monitors the parent process from the beginning.
 	socket, err := kubelet.(*net.TCPListener).File()
 	if err != nil {
 		return err
@@ -224,7 +226,7 @@ func (s *starting) run(name, path string, args []string, files ...*os.File) erro
 	return nil
 }
 
-// until asks again and again, until it holds or the attempt is over.
+// until polls until the condition holds or the attempt ends.
 func (s *starting) until(what string, holds func() error) error {
 	for {
 		err := holds()
@@ -239,8 +241,7 @@ func (s *starting) until(what string, holds func() error) error {
 	}
 }
 
-// freePorts finds free ports. All are held until the last is found, so that
-// they differ.
+// freePorts finds free ports. It keeps each port bound until all are found, so that they differ.
 func freePorts() (p ports, err error) {
 	for _, into := range []*int{&p.etcd, &p.etcdPeer, &p.apiserver} {
 		listener, err := net.Listen("tcp4", "127.0.0.1:0")
@@ -261,7 +262,7 @@ func dial(port int) error {
 	return conn.Close()
 }
 
-// tail is the last of a log, for a message.
+// tail returns the end of a log, for a message.
 func tail(path string) string {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -16,15 +16,15 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// What external provisioners and the scheduler tell each other on objects.
+// The annotations through which the scheduler and external provisioners communicate.
 const (
 	selectedNode  = "volume.kubernetes.io/selected-node"
 	provisionedBy = "pv.kubernetes.io/provisioned-by"
 )
 
-// volumes does for the classes of this cluster what a storage driver does:
-// makes a volume for each claim, lets it grow, deletes what was released. The
-// binding itself is that of the real controller and scheduler.
+// volumes simulates a storage driver for the classes of this cluster. It creates a volume for each
+// claim, expands volumes, and deletes released volumes. The real controller and scheduler do the
+// binding.
 type volumes struct {
 	dir     folder
 	client  *api
@@ -67,9 +67,8 @@ func newVolumes(dir folder, client *api, pods corelisters.PodLister) (*volumes, 
 	return v, followed
 }
 
-// work goes through everything at each change, and once in a while for what
-// failed. What it has not seen yet of its own writes it asks for again, and
-// the server refuses it.
+// work reconciles all claims and volumes after each change, and periodically to retry failures. It may
+// repeat a write that its cache does not show yet, and the server then refuses that write.
 func (v *volumes) work(ctx context.Context) {
 	for {
 		select {
@@ -177,7 +176,7 @@ func (v *volumes) provision(ctx context.Context, claim *corev1.PersistentVolumeC
 	return v.client.volumes().create(ctx, pv)
 }
 
-// grow follows a claim that asks for more than it has.
+// grow expands the volume of a claim that requests more than its capacity.
 func (v *volumes) grow(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
 	wanted := claim.Spec.Resources.Requests[corev1.ResourceStorage]
 	if wanted.Cmp(claim.Status.Capacity[corev1.ResourceStorage]) <= 0 {
