@@ -394,7 +394,7 @@ async fn with_snapshots_no_node_is_stopped() {
     let status = saving_is_served(&home, &mut saving).await;
     assert!(status.success());
     assert_eq!(pods().await, before, "nobody was stopped");
-    // Without a controller, the backup falls back to a stop, which this chain cannot afford.
+    // Without a snapshot controller, the backup falls back to stopping nodes, which this chain cannot tolerate.
     let stderr = home.fails("backup demo -o demo.age -R backup.pub --timeout 1s");
     stderr.assert_contains("cannot copy node0 from a snapshot");
     stderr.assert_contains("--allow-quorum-loss");

@@ -514,8 +514,8 @@ fn a_node_less_and_a_node_more_in_a_folder_is_the_same_node() {
     place.run("create x --nodes 3 --output-dir out");
     let again = files(&place.path().join("out"));
     for (path, bytes) in &before {
-        // Two things may change: the records count revisions, and from the second revision on, the GitOps manifests restart pods one by
-        // one.
+        // Only two things may change: the revision number in the records, and the GitOps manifests, which restart pods one at a time
+        // after the first revision.
         let is_record = path.starts_with("state/") || path.starts_with("gitops/");
         let changes = is_record && !path.contains("vaults/");
         assert!(changes || again.get(path) == Some(bytes), "{path}");

@@ -245,7 +245,7 @@ fn the_architecture_page_names_existing_files_and_every_crate() {
     let page = std::fs::read_to_string(root.join("docs/contributing/architecture.md")).unwrap();
     let mut named = 0;
     for row in page.lines().filter(|line| line.starts_with('|')) {
-        // `merge.rs` after `manifest/assemble.rs` is in the same folder.
+        // If a page names `merge.rs` after `manifest/assemble.rs`, both files are in the same folder.
         let mut folder = PathBuf::new();
         for code in row.split('`').skip(1).step_by(2) {
             let is_path = code.contains('/')

@@ -322,7 +322,7 @@ fn needs_root_an_ordinary_user_can_seed_only_a_writable_volume() {
 
 #[test]
 fn on_a_shared_pvc_nothing_is_written_into_the_folder_of_another_tool() {
-    // With the second key, the user has imported the key of the other tool.
+    // `KEY-ONE` equals the pod's key, as if the user had imported the key from the other tool.
     for key in ["OTHER-KEY", "KEY-ONE"] {
         let pod = Pod::new();
         pod.source("seed.sh", CHECKING_SCRIPT);

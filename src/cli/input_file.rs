@@ -31,7 +31,7 @@ pub(crate) fn text(path: &Path) -> anyhow::Result<String> {
 /// Reads a file that may be binary. Text becomes UTF-8 without a byte order mark.
 pub(crate) fn text_or_binary(path: &Path) -> anyhow::Result<Vec<u8>> {
     let bytes = read(path)?;
-    // Binary data can start like UTF-16 by chance, but then has almost no ASCII.
+    // Binary data can start like UTF-16 by chance, but it then contains almost no ASCII characters.
     let is_text = |text: &String| {
         text.matches(|c: char| c.is_ascii_graphic()).count() * 4 > text.chars().count()
     };

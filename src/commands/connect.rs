@@ -183,7 +183,7 @@ impl Connect {
         let (engine, printer, progress) = (&context.engine, &context.printer, &context.progress);
         let endpoints = engine.endpoints(chain, self.user.as_deref()).await?;
         let forwarder = Forwarder::open(chain, endpoints, self.timeout, progress).await?;
-        // From here on, a signal must not end the process before the folder is deleted.
+        // Listen for signals now, so that a signal cannot end the process before the folder is deleted.
         let mut signals = Signals::listen()?;
         let folder = self.dir.as_deref();
         let folder = folder.map_or_else(Folder::temporary, Folder::at)?;

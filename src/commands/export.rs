@@ -20,7 +20,7 @@ use chain_render::manifest::yaml;
 use chain_render::parties::update::MAX_NAME;
 use chain_runtime::contract::Subject;
 
-/// The name under which a stack returns a warning about the files that it has written.
+/// The name of the pseudo-file in which a stack returns a warning about the exported files.
 const WARNING_FILE: &str = ".warning";
 
 /// Export the data that another party needs to join a chain
@@ -151,7 +151,8 @@ impl Export {
     }
 }
 
-/// Explains how to give the peer ports an external address. `of_option` is the hint from a stack that needs an option for this.
+/// Explains how to give the peer ports an external address. If the stack needs an option for such an address, `of_option` is the
+/// stack's hint.
 fn publish_hint(chain: &ChainContext, of_option: Option<&str>) -> String {
     let stack = &chain.resolved.stack.plugin;
     if stack.is_template() {
@@ -190,7 +191,7 @@ fn check_host(host: &str, last: Option<&str>, context: &Context) -> anyhow::Resu
     Ok(())
 }
 
-/// Prints the digest, which covers the whole bundle. Files of other tools have none.
+/// Prints the digest, which covers the whole bundle. Files of other tools have no digest.
 pub(super) fn print_digest(bundle: &Bundle, context: &Context) {
     if !bundle.digest.is_empty() {
         context.printer.note(&format!(

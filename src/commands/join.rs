@@ -124,7 +124,8 @@ impl Join {
         flags.release = flags.release.or(spec.and_then(|spec| spec.release.clone()));
         settings.options.verb = Verb::Create;
         let stored = locked_file(&chain, &settings, context).await?;
-        // An existing chain in a folder keeps its stored spec, and only compares the fingerprint.
+        // Drop the file options for an existing chain in a folder. That chain keeps its stored spec, and only the fingerprint is
+        // compared.
         file_options.retain(|_| stored.is_none() || settings.folder.is_none());
         if let Some(file) = stored {
             if let Some(stack) = &file.spec.stack {
@@ -155,7 +156,7 @@ impl Join {
         {
             *typed = stack_name(typed, &context.engine.catalog);
         } else {
-            // The other party's file says how to install its stack.
+            // The other party's file names the source from which to install its stack.
             outside::stack(
                 &bundle.spec.stack,
                 &bundle.spec.plugins,
@@ -173,7 +174,7 @@ impl Join {
         ) {
             flags.release.get_or_insert(bundle.spec.release.clone());
         }
-        // A path in the file is relative to that file.
+        // Resolve a stack path in the file relative to that file.
         flags.stack.take_if(|_| file_stack.is_some());
         settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
         let input = Input {
@@ -185,14 +186,14 @@ impl Join {
     }
 }
 
-/// An option of a service that gets the text of a file.
+/// A service option whose value is the text of a file.
 struct FileOption {
     role: String,
     name: String,
     text: String,
 }
 
-/// Returns the options in which the converter has placed the user's `files`, and removes that fact from the bundle.
+/// Returns the options that the converter assigned to the user's `files`, and removes the fact `chain.dev/files` from the bundle.
 fn take_file_options(bundle: &mut Bundle, files: &[RawFile]) -> Vec<FileOption> {
     let first = bundle.spec.subjects.first_mut();
     let fact = first.and_then(|subject| subject.facts.remove("chain.dev/files"));
@@ -309,7 +310,7 @@ async fn locked_file(
     let engine = &context.engine;
     if let Some(folder) = &settings.folder {
         let target = in_folder(folder, Some(chain)).await?;
-        // Only a chain with a revision has a namespace.
+        // The target has a namespace only if the folder holds a revision of the chain.
         return Ok(target.namespace.map(|_| target.file));
     }
     if settings.changes_cluster() {

@@ -253,7 +253,7 @@ async fn accept(listener: TcpListener, client: kube::Client, to: PodPort, printe
     loop {
         let accepted: io::Result<(TcpStream, SocketAddr)> = listener.accept().await;
         let Ok((stream, _)) = accepted else {
-            // For example, too many files are open. Wait for other connections to close.
+            // Accepting can fail temporarily, for example if too many files are open. Wait for other connections to close.
             tokio::time::sleep(std::time::Duration::from_millis(100)).await;
             continue;
         };

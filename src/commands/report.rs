@@ -91,7 +91,7 @@ impl Report {
             }
         };
 
-        // All secrets must be known before the first file is written.
+        // Collect all secrets before the first file is written, so that they can be redacted.
         let mut secrets = Redactor::default();
         for namespace in &namespaces {
             problems.extend(namespace.add_secrets(head.as_ref(), &mut secrets).await);
@@ -135,7 +135,7 @@ impl Report {
         let mut connections = vec![(String::new(), home.clone())];
         let subjects = head.iter().flat_map(|head| head.subjects.values());
         let clusters: BTreeSet<&String> = subjects.map(|subject| &subject.cluster).collect();
-        // One cluster at a time, so that a timeout loses only that cluster.
+        // Read one cluster at a time, so that a timeout affects only that cluster.
         for (head, cluster) in head.into_iter().cycle().zip(clusters) {
             let mut part = head.clone();
             part.subjects

@@ -172,7 +172,7 @@ fn find<'a, 'w>(
 
 /// Returns the hint for an unknown operation: a similar name, or else the command that lists the operations.
 fn unknown_hint(known: &[ServiceOperation<'_>], name: &str, list: &Suggestion) -> String {
-    // Stacks have different nouns for the same task, but the same verb.
+    // Match by verb, because stacks use different nouns but the same verb for a task.
     let same_task = || {
         let verb = name
             .split('-')

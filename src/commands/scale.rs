@@ -100,7 +100,7 @@ impl Scale {
         }
         context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
-        // The change prints the note about the primary namespace itself.
+        // Print no progress here, because the change prints the same note about the primary namespace later.
         let silent = Progress::default();
         let found = home_connection::find(&connection, self.chain.as_deref(), &silent).await?;
         let name = found.head.chain;

@@ -161,7 +161,7 @@ async fn look(
         chain.fault_tolerance.clone_from(&survey.tolerance);
         command.show_program(chain, survey.program.clone());
         surveys.insert((chain.namespace.clone(), chain.name.clone()), survey);
-        // Drop these warnings, because the status already lists what the chain is waiting for.
+        // Drop the warnings about other parties, because the status already lists what the chain is waiting for.
         probe
             .warnings
             .retain(|warning| warning.code != Code::WaitingForParty);

@@ -165,7 +165,7 @@ pub(crate) fn plain(text: &str) -> String {
     }
 }
 
-/// Removes secrets and control characters, and shortens each line that exceeds `limit`. All messages pass here.
+/// Removes secrets and control characters, and shortens each line that exceeds `limit`. Every message passes through this function.
 pub(super) fn printable(lines: &Lines, limit: usize) -> String {
     let text = lines.render(|line| {
         let line = known::hide(&sanitize::text(line), Author::Host);

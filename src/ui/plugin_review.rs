@@ -16,7 +16,7 @@ pub fn show_line(label: &str, value: &str, printer: &Printer) {
     }
 }
 
-/// One thing that a plugin can do, as a line of the review.
+/// One capability of a plugin, shown as a line of the review.
 struct Access {
     label: &'static str,
     /// The key for comparing builds. A line counts as new if the earlier build has no line with this key.
@@ -73,7 +73,7 @@ pub fn show_access(plugin: &Plugin, printer: &Printer) {
     show_changes(plugin, None, printer);
 }
 
-/// Like [`show_access`], and marks what an earlier build could not do. Returns whether anything is new.
+/// Like [`show_access`], but also marks the lines that are new since an earlier build. Returns whether any line is new.
 pub(crate) fn show_changes(plugin: &Plugin, before: Option<&Plugin>, printer: &Printer) -> bool {
     let known = before.map(accesses);
     let mut has_news = false;
@@ -117,7 +117,7 @@ pub fn review(offer: &Offer<'_>, printer: &Printer) -> bool {
     is_accepted
 }
 
-/// At a terminal, asks before a change with effects that the user has not granted. The plan has already listed them.
+/// Asks for confirmation at a terminal if a change has effects that the user has not granted. The plan has already listed the effects.
 pub(crate) fn confirm_effects(prepared: &Prepared, printer: &Printer) -> anyhow::Result<()> {
     let mut notes = prepared.outcome.notes.iter();
     if prepared.changed

@@ -136,7 +136,7 @@ impl Printer {
         parts.iter().try_for_each(|part| out.write_all(part))
     }
 
-    /// Writes a status line, such as `statefulset.apps/test-chain-0 created`, and flushes it. Foreign text in it is escaped.
+    /// Writes a status line, such as `statefulset.apps/test-chain-0 created`, and flushes it. Untrusted text in the line is escaped.
     pub fn line(&self, text: &str) -> io::Result<()> {
         self.document(&plain(text))
     }
@@ -157,12 +157,12 @@ impl Printer {
     }
 
     /// Flushes stdout, and then writes one line to stderr. Substitutes the program's invoked name into the text. Ignores write errors.
-    /// Foreign text is escaped, and secrets are removed.
+    /// Untrusted text is escaped, and secrets are removed.
     pub fn note(&self, text: &str) {
         self.styled_note(&plain(text));
     }
 
-    /// Like [`Self::note`], for text with colors. The caller must have escaped its foreign parts.
+    /// Like [`Self::note`], for text with colors. The caller must have escaped the untrusted parts.
     pub(crate) fn styled_note(&self, text: &str) {
         let text = program::localized(text);
         self.without_live_lines(|| {

@@ -47,7 +47,7 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
         wait_until_gone(&home.admin, &format!("q-node{index}-0")).await;
     }
 
-    // The newest copy has fewer blocks than the backup recorded.
+    // The newest copy has fewer blocks than the height that the backup recorded.
     for node in &nodes {
         node.set_height(7);
         node.connect();
@@ -356,7 +356,7 @@ async fn a_node_with_a_truncated_copy_stays_stopped() {
     for index in 0..4 {
         Node::serve(&pods.join(format!("q-node{index}-0")), 9).await;
     }
-    // The end marker hides the loss, so the backup is like one from a release without markers.
+    // The end marker makes the truncated stream look complete, as in a backup from a release that had no markers.
     let pod = pods.join("q-node1-volumes");
     replace_tar(&pod, r#"command -p tar "$@" | head -c 515"#);
     home.run("backup q -o q.age -R backup.pub");

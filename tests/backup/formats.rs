@@ -45,7 +45,7 @@ async fn stopped_nodes_that_are_copied_in_parallel_get_their_own_data_back() {
     user.run("delete demo -y --purge");
     std::fs::remove_dir_all(&folder).unwrap();
 
-    // A file in place of one volume fails that node while the others are being filled.
+    // Replace one volume with a file, so that its node fails while the other volumes are being restored.
     let broken = folder.join("demo-node1-data");
     std::fs::create_dir(&folder).unwrap();
     std::fs::write(&broken, "").unwrap();

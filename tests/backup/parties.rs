@@ -125,7 +125,7 @@ async fn commands_name_the_absent_validator_of_another_party() {
         "down"
     );
 
-    // Only node0 sees beta, so beta disappears whenever node0 stops.
+    // Only node0 is connected to beta, so beta appears to be down whenever node0 stops.
     alpha.set_beta(Some(9));
     for results in &alpha.results[1..] {
         results.lock().unwrap()["admin_peers"] = json!([]);
@@ -148,7 +148,7 @@ async fn commands_name_the_absent_validator_of_another_party() {
     assert_eq!(hours, ["2", "6"]);
 }
 
-/// With node0 stopped, the quorum depends on beta.
+/// Checks the health reports while node0 is stopped, so that the quorum depends on beta.
 fn check_health_reports(alpha: &Alpha) {
     let user = &alpha.user;
     user.run("status q")
@@ -188,7 +188,8 @@ async fn a_restored_quorum_starts_only_when_no_other_party_is_ahead() {
         .env("CHAIN_CRASH_AT", "4,after,statefulset")
         .assert()
         .code(chain_process::crash::EXIT_CODE);
-    // The node whose copy finished last observes beta. Stopped nodes are copied in parallel, so that can be any node.
+    // The restore observes beta through the node whose copy finished last. Stopped nodes are copied in parallel, so that can be any
+    // node.
     let [observer]: [String; 1] = running(user).await.try_into().unwrap();
     user.output("doctor q --fix --force-unlock")
         .1

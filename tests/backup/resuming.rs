@@ -16,7 +16,7 @@ use super::{volumes, write_data, write_keys};
 
 const SIZE: u64 = 80 << 20;
 
-/// Forwards connections to the API server, and drops all of them after each eleventh of [`SIZE`].
+/// Forwards connections to the API server, and drops all connections each time it has forwarded 1/11 of [`SIZE`].
 #[derive(Default)]
 struct Relay {
     bytes: AtomicU64,

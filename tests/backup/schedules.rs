@@ -1,4 +1,4 @@
-//! Schedules, run with the permissions of their own Roles. The test control plane runs no containers.
+//! Tests schedules, using only the permissions of each schedule's Role. The test control plane runs no containers.
 
 use super::*;
 
@@ -28,7 +28,7 @@ async fn a_schedule_renews_only_certificates_that_are_due_and_finishes_an_interr
     user.run("apply -f chain.yaml");
     let before = user.of_chain("apps", "StatefulSet").await;
 
-    // This Role lets the run store new certificates, but not prune the old files.
+    // This Role lets the scheduled run store new certificates, but not prune the old files.
     let role = |verb: &str| {
         let patch = json!([{"op": "replace", "path": "/rules/0/verbs/5", "value": verb}]);
         user.kubectl(

@@ -56,7 +56,7 @@ async fn holes_are_preserved() {
     user.run("delete demo -y --purge");
     std::fs::remove_file(&in_volume).unwrap();
 
-    // BusyBox 1.35 answers a sparse entry with this message.
+    // BusyBox 1.35 prints this message for a sparse entry.
     let busybox = pods.join("demo-0-volumes/bin/tar");
     std::fs::create_dir_all(busybox.parent().unwrap()).unwrap();
     let script = "#!/bin/sh\necho 'tar: unknown typeflag: 0x53' >&2; exit 1\n";

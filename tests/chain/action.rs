@@ -100,7 +100,7 @@ impl Drop for Job {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_action_creates_a_chain_and_exports_its_masked_settings() {
     let job = Job::new("action").await;
-    // The exported URL must have the port that `connect` chose instead.
+    // Occupy the default port. The exported URL must then have the port that `connect` chose instead.
     let _occupied = TcpListener::bind("127.0.0.1:18999");
     let mut files = BTreeMap::new();
     guests::collect(

@@ -127,7 +127,7 @@ async fn the_data_of_a_removed_addon_can_be_purged() {
     user.run("apply demo --remove-addon cache");
     user.run(&format!("{purge} --dry-run"))
         .assert_contains("demo-cache-db-cache-data");
-    // A command that is killed after it has updated the state leaves only the key Secret.
+    // If the command is killed after it has updated the state, only the key Secret is left behind.
     user.command(purge)
         .env("CHAIN_CRASH_AT", "1,before,DELETE,secret/")
         .assert()

@@ -55,7 +55,7 @@ impl Client {
         for name in ["HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY", "NO_PROXY"] {
             command.env_remove(name).env_remove(name.to_lowercase());
         }
-        // With no attempts, glibc asks no name server for `REMOTE`.
+        // With `attempts` set to 0, glibc sends no DNS query for `REMOTE`.
         command.env("RES_OPTIONS", "attempts:0");
         command
             .env("KUBECONFIG", path)
@@ -386,7 +386,7 @@ async fn errors_of_streams_have_no_debug_dump() {
     let errors = client.errors("version --tls-server-name other.test", &[]);
     errors.assert_contains("not valid for the name other.test");
 
-    // The server has no reason to refuse the log before the pod is scheduled.
+    // The API server refuses the log request only after the pod is scheduled.
     let deadline = Instant::now() + Duration::from_mins(1);
     while !client
         .errors("logs node0 -c controller", &[])

@@ -1,4 +1,4 @@
-//! A run that is stopped at any write is finished by the next, and nothing is lost. `make test-all` tries every write.
+//! Interrupts a run at a write, and checks that the next run finishes without data loss. `make test-all` tries every write.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;

@@ -1,4 +1,4 @@
-//! A plugin that names a built-in plugin as its base, and changes nothing, behaves like that plugin.
+//! Checks that a plugin that names a built-in plugin as its base, and changes nothing, behaves like that plugin.
 
 use chain_authoring::sample_chain::SampleChain;
 use chain_model::state::Store as _;
@@ -115,7 +115,7 @@ async fn a_derived_plugin_behaves_like_its_base() {
         else {
             continue;
         };
-        // An older version would need its own flags, so only the registry differs.
+        // An older version of the image would need different flags, so change only the registry.
         let resolved = user.run("create -f mine.json -o spec");
         let resolved: Value = serde_yaml::from_str(&resolved).unwrap();
         let image = resolved["spec"]["services"][&about.role]["image"].as_str();

@@ -25,7 +25,7 @@ async fn a_template_client_has_the_quorum_check_votes_and_funded_accounts() {
     user.run("doctor demo --no-probe -o json")
         .assert_contains("with plugin client_custom, the chain lacks: a ban on");
 
-    // Another party gets the same genesis file, and no accounts that the file does not fund.
+    // Another party gets the same genesis file. It gets no accounts unless that file funds them.
     let partner = Operator::new(plane(), "inherit-partner").await;
     partner.run(&format!("plugin install {CLIENT} -y"));
     partner.write_file(

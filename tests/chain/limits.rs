@@ -287,7 +287,7 @@ fn a_folder_warns_when_a_change_breaks_quorum() {
 async fn a_quota_on_limits_accepts_a_chain_and_backup_checks_its_pod_before_a_node_stops() {
     let admin = plane().namespace("limits-quota").await;
     let tool = Tool::new(&admin.namespace);
-    // The limits of Besu and of the RPC proxy.
+    // The quota is the sum of the limits of Besu and the RPC proxy.
     add_quota(&admin, "memory", json!({"limits.memory": "1792Mi"})).await;
     tool.run("create demo --stack evm --nodes 1 --expose-type ClusterIP --wait");
 

@@ -1,8 +1,9 @@
-//! A stack, a service and an add-on put a marker into every string that they control. No command may then change the user's
-//! files, read them, run a program, or let the marker start a line. The plugins also quote their secrets, which no command may print.
+//! Tests for injection by plugins. A stack, a service and an add-on put a marker into every string that they control. No command may
+//! then read or change the user's files, run a program, or print the marker at the start of a line. The plugins also put their secrets
+//! in messages, and no command may print those secrets.
 //!
-//! The host refuses many markers, and a refusal hides all other strings. So the test bisects: each string is tried either alone, or
-//! with strings that the host has accepted.
+//! The host refuses many markers, and after a refusal the other strings are never used. So the test bisects: each string is tried
+//! either alone, or with strings that the host has accepted.
 
 mod plugins;
 mod workstation;
@@ -103,7 +104,7 @@ async fn mark_phases(plugin: &str, marker: &str) {
         user.succeeds(&format!("{} {files} --output-dir .", *CREATE))
     };
     let mut marked = accepted(&strings, &mut works);
-    // These strings select the code that the other strings must reach.
+    // These strings select the code under test. If they were marked, the other strings would never reach that code.
     let selectors = [
         "/hook",
         "/kind",

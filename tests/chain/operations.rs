@@ -50,7 +50,7 @@ async fn an_operation_amends_the_spec_and_the_whole_pipeline_runs_for_it() {
     let listed = tool.run(&with_plugins("run --chain brook"));
     listed.assert_contains("invite");
 
-    // The change that the operation triggers needs the grant again, because `--grant` applies to one run only.
+    // The operation triggers a change, which needs the permission again, because `--grant` applies to only one run.
     let refused = tool.fails(&with_plugins("run invite guests=1 --chain brook"), 1);
     refused.assert_contains("mounts seed of talker");
     refused.assert_contains("seed is a secret");

@@ -1,4 +1,4 @@
-//! Chains keep working when their plugins are updated, moved, or lose their name to a built-in plugin.
+//! Tests that chains keep working when their plugins are updated or moved, or when a new built-in plugin takes the same name.
 
 use std::path::Path;
 
@@ -250,7 +250,7 @@ async fn a_file_takes_precedence_over_a_built_in_plugin_with_its_name() {
 
 #[test]
 fn the_sdk_is_still_at_the_path_that_the_first_release_documented() {
-    // The features, and the names of the dependencies.
+    // Returns the features of a crate, and the names of its dependencies.
     let interface = |folder: &str| -> Vec<String> {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
         let manifest = std::fs::read_to_string(path.join("Cargo.toml")).unwrap();

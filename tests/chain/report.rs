@@ -54,7 +54,7 @@ async fn a_report_has_the_whole_chain_and_no_key() {
         .join(&pod)
         .join("controller.log");
     let mut log = std::fs::File::options().append(true).open(path).unwrap();
-    // A node that logs its keys. A line of the container runtime cannot contain a newline or exceed 16 KiB.
+    // Simulate a node that logs its keys. A log line of the container runtime cannot contain a newline or exceed 16 KiB.
     let forms = keys.values().flat_map(|key| encodings(key));
     for form in forms.filter(|form| !form.contains(&b'\n') && form.len() < 16_000) {
         let line = [

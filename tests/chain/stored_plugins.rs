@@ -98,7 +98,8 @@ async fn a_schedule_runs_only_approved_builds_and_does_not_block_the_role_edit()
     editor.run("doctor demo --no-probe --as eddie --accept-plugin plain_client");
 
     author.kubectl(&["create", "job", "manual"], "--from=cronjob/demo-task");
-    // The simulated Job succeeds. Kubernetes records seconds, so the failure must come a second later.
+    // The simulated Job succeeds. Kubernetes timestamps have a resolution of one second, so the failure must come at least a second
+    // later.
     author.kubectl(
         &["wait", "--for=condition=Complete", "--timeout=2m"],
         "job/manual",

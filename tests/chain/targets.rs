@@ -87,7 +87,7 @@ async fn a_forgotten_namespace_creates_no_chain() {
     assert!(!succeeded && printed.contains(&hint), "{printed}");
     assert!(of_chain(&current, "", "ConfigMap").await.is_empty());
 
-    // With -n, a script continues.
+    // With -n, a script gets only a warning and continues.
     let (succeeded, printed) =
         shell.paste(&format!("apply {name} {flags} -n {}", current.namespace));
     assert!(succeeded, "{printed}");

@@ -36,7 +36,7 @@ struct Network {
     height: u64,
     is_halted: bool,
     isolated: Option<usize>,
-    /// A node that stays at block 1.
+    /// The index of a node that stays at block 1.
     behind: Option<usize>,
 }
 
@@ -86,7 +86,7 @@ async fn the_declared_requests_feed_every_check() {
         servers.push(server.await);
     }
     let routing = route(&user, servers, 26657);
-    // A halt is reported after this time.
+    // Shorten the time after which a halt is reported.
     install(&user, "cometbft", &[("blockTime + 20", "blockTime + 1")]);
     user.run("create demo --stack cometbft --wait");
     let status = user.run("status demo --probe");
@@ -205,7 +205,7 @@ async fn requests_authenticate_and_never_show_their_keys() {
         servers.push(server.await);
     }
     let routing = route(&user, servers, 19443);
-    // The nodes quote only the key of this parameter.
+    // The nodes' errors quote only the key, not the whole parameter.
     let wrapped = [
         ("{{ (payload ~ (payload", "key({{ (payload ~ (payload"),
         ("b58encode }}", "b58encode }})"),

@@ -201,8 +201,8 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
         }
         other => panic!("{other:?}"),
     };
-    // The owner's primary namespace is first this one (live, then deleted), and then another one (with and without a reference
-    // ConfigMap here).
+    // Cover each case of the owning chain: its primary namespace is this namespace (with the chain live, then deleted), or another
+    // namespace (with and without a reference ConfigMap here).
     let store = ClusterStore::new(&connection, "other", "u-other", &connection.namespace);
     let HeadCreation::Created(mut version) =
         store.create_head(&head("other", "u-other")).await.unwrap()

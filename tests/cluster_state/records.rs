@@ -386,7 +386,7 @@ async fn a_signpost_stands_in_each_place_but_the_home_and_is_mended() {
             .await
             .unwrap()
     );
-    // A store that read the reference earlier writes according to the current content.
+    // Even if a store has read the reference earlier, its write is based on the reference's current content.
     first
         .write_home_references(&head, &of(&["Service"]))
         .await

@@ -112,7 +112,7 @@ fn only_new_nodes_on_a_shared_pvc_get_the_checking_init_script() {
     };
     place.run("create x --nodes 2 --storage-claim shared --output-dir out");
     assert_eq!(checking(), 2);
-    // The state of earlier releases has no such mark.
+    // Simulate the state of an earlier release, which lacks the `chain.dev/checks-claim` mark.
     let head = "out/state/x/head.json";
     let text = std::fs::read_to_string(place.path().join(head)).unwrap();
     place.write(

@@ -117,7 +117,7 @@ fn a_chaincode_folder_with_a_wallet_is_refused() {
     place.refused(CREATE, 1).assert_contains("`clerk.id`");
     place.write("code/.chainignore", "!clerk.id");
     place.run(CREATE);
-    // The chain now stores this version of the folder.
+    // The chain already stores this version of the folder, so the exposed key causes only a warning.
     place.write("code/.chainignore", "");
     messages(&place, CREATE).assert_contains("`clerk.id` are exposed");
 }

@@ -39,13 +39,13 @@ pub struct Shared {
     parties: Mutex<BTreeMap<String, String>>,
 }
 
-/// The request log and the faults to inject.
+/// The request log and the failures to inject.
 #[derive(Default)]
 struct Trouble {
     /// The node and request line of each request.
     asked: Vec<(String, String)>,
     faults: Faults,
-    /// The process that a kill fault terminates.
+    /// The process to terminate when a kill is injected.
     victim: Option<Arc<Mutex<Child>>>,
 }
 
@@ -66,7 +66,7 @@ pub fn now_ms() -> u64 {
 }
 
 impl Shared {
-    /// Passes a request to a simulated node, and injects any fault that is scheduled for it.
+    /// Passes a request to a simulated node, and injects any failure that is scheduled for it.
     pub fn answer(&self, node: &str, port: &str, http: &Http) -> Reply {
         let fault = {
             let mut trouble = self.trouble.lock().unwrap();
@@ -297,7 +297,7 @@ impl Front {
         self.shared.trouble.lock().unwrap().asked.clone()
     }
 
-    /// Schedules `faults`, numbered from the next request. A kill fault terminates `victim`.
+    /// Schedules `faults`, numbered from the next request. An injected kill terminates `victim`.
     pub fn goes_wrong(&self, faults: &Faults, victim: Option<Arc<Mutex<Child>>>) {
         let mut trouble = self.shared.trouble.lock().unwrap();
         let so_far = trouble.asked.len();

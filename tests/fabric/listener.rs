@@ -189,7 +189,7 @@ impl Port {
         stream.get_mut().shutdown().await
     }
 
-    /// Serves the requests of one connection concurrently, until the connection closes or a fault drops it.
+    /// Serves the requests of one connection concurrently, until the connection closes or an injected failure drops it.
     async fn http2(
         &self,
         stream: tokio_rustls::server::TlsStream<TcpStream>,

@@ -185,7 +185,7 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
     let done = command.env("CHAIN_CRASH_COUNT", &counted).output().unwrap();
     assert!(done.status.success(), "{done:?}");
     let wanted = picture(&whole, &["cwp", "cwo"]).await;
-    // The writes are the namespaces, the state ConfigMap, the reference ConfigMaps, and then the first key Secret.
+    // The writes are, in order: the namespaces, the state ConfigMap, the reference ConfigMaps, and the first key Secret.
     let points = std::fs::read_to_string(&counted).unwrap();
     let posts: Vec<usize> = points
         .lines()

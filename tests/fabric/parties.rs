@@ -68,7 +68,8 @@ fn carry(from: &Operator, to: &Operator, part: &str, sent: &mut Vec<Vec<u8>>) ->
     name.clone()
 }
 
-/// A peer rejects a proposal while it processes another proposal with the same ID. The probe then cannot observe other parties.
+/// Asserts that probes use unique IDs. A peer rejects a proposal while it processes another with the same ID, and the rejected probe
+/// could then not observe other parties.
 fn assert_probes_use_unique_ids(front: &Front, party: &Operator) {
     front.ledger().audit.proposals = Some(Vec::new());
     for _ in 0..2 {
@@ -147,7 +148,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     from_alpha.assert_lacks("PRIVATE");
     from_alpha.assert_contains("orderer0.porder.svc:7050");
 
-    // The joining party receives the channel's block, and runs no orderers of its own.
+    // The joining party receives the channel's block, and runs no orderers.
     beta.write_file("alpha.yaml", &from_alpha);
     let (code, out, said) = beta.output(&format!(
         "join -f alpha.yaml {base} --orgs ptwo --orderer-org pordb"
@@ -212,7 +213,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         assert_eq!(said.trim(), "1");
     }
 
-    // Beta replaces its own key alone. A script that repeats the command finds the latest update each time.
+    // Beta replaces its key without alpha's signature. A script that repeats the command finds the latest update each time.
     let update = beta.home.path().join("shared-update.pb");
     for _ in 0..2 {
         beta.run("rotate User1@ptwo");
@@ -253,7 +254,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     assert_eq!(code, Some(0), "{said}");
     said.assert_contains("shared-update.pb was not replaced");
     out.assert_contains(&format!("--file shared-config-{}-", sequence + 2));
-    // From now on one endorsement is enough.
+    // After this update, one endorsement is enough.
     alpha.run(r#"run chaincode-invoke kv --chain pair call=["add","n","1"]"#);
     let said = beta.run(r#"run chaincode-query kv --chain pair call=["get","n"]"#);
     assert_eq!(said.trim(), "2");

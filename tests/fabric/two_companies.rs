@@ -15,7 +15,7 @@ async fn the_guide_leads_to_a_shared_transaction() {
         Operator::new(plane(), "guidebeta").await,
     );
     let page = std::fs::read_to_string("docs/guides/fabric-two-companies.md").unwrap();
-    // The last section needs a file name and a confirmation, so its commands follow the loop.
+    // The page's last section needs a file name and a confirmation, so the test runs its commands after the loop.
     let (page, _) = page.split_once("## Leave the channel").unwrap();
     let mut printed = String::new();
     for (language, block) in pages::fenced(page) {
@@ -103,7 +103,7 @@ async fn a_new_member_gets_the_chaincode_definition_and_needs_its_own_msp_id() {
         stored.assert_contains(expected);
     }
 
-    // The founder refuses the ID of its own organization too.
+    // The founding party also refuses a bundle that uses the ID of the founder's own organization.
     alpha.write_file(
         "beta.yaml",
         &beta.run("export --party beta --reach cluster"),

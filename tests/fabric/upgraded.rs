@@ -40,7 +40,7 @@ async fn apply_completes_an_upgrade_and_rollback_reverts_it() {
     write("image: 'example/kv:1'");
     operator.run("create -f chain.yaml --wait");
 
-    // A new server that cannot start leaves the old one in service, and does not block the rollback.
+    // If the new server cannot start, the old server stays in service, and the rollback is not blocked.
     write("image: 'example/nosuch:2', version: '2.0'");
     operator.fails("apply -f chain.yaml --wait --timeout 1s");
     assert_eq!(servers(&operator).await, ["up-kv--b-a", "up-kv-a"]);
@@ -63,7 +63,8 @@ async fn apply_completes_an_upgrade_and_rollback_reverts_it() {
     assert_eq!(sequences(&front), [1, 2, 3, 4]);
 }
 
-/// Older versions recorded no `extra` in the chain's state. No hooks run for a folder, so its chain file determines what is committed.
+/// Older versions did not record `extra` in the chain's state. Hooks do not run for an output folder, so the chain file determines
+/// which definition counts as committed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_chain_of_an_older_version_keeps_its_server_during_the_first_upgrade() {
     let operator = Operator::new(plane(), "fabricolder").await;

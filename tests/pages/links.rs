@@ -42,7 +42,7 @@ fn targets(text: &str) -> Vec<String> {
     static LINK: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#"`[^`]*`|(?:\]\(|^\[[^\]^]+\]: +|(?:src|href)=")([^\s)"]+)"#).unwrap()
     });
-    // A code span matches without a target, which skips the text inside it.
+    // The pattern also matches code spans, without capturing a target. That skips link-like text inside them.
     let matches = prose(text).flat_map(|line| LINK.captures_iter(line));
     matches
         .filter_map(|captures| Some(captures.get(1)?.as_str().to_owned()))
@@ -82,7 +82,7 @@ fn relative_links_and_anchors_resolve() {
 
 #[test]
 fn documentation_paths_in_the_code_exist() {
-    // A slash before the path means that it is part of a URL or of a path that the compiler checks.
+    // Skip paths that follow a slash. They are part of a URL, or of a longer path that the compiler checks.
     let mention = Regex::new(r"(?:^|[^\w/-])(docs/[\w/.-]+\.md(?:#[\w-]+)?)").unwrap();
     let top_level = Path::new(ROOT).join("README.md");
     let (mut checked, mut problems) = (0, Vec::new());

@@ -1,4 +1,4 @@
-//! The inventory lists exactly the code that accesses files, processes, variables or the network.
+//! Checks that the documented inventory lists exactly the code that accesses files, processes, variables or the network.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,4 @@
-//! Rules that cover a whole chain, whichever plugin has produced its parts: the memory budget, the limits of defaults, and
-//! `sourceRanges`.
+//! Tests the rules that apply to a whole chain, regardless of plugin: the memory budget, the limits of defaults, and `sourceRanges`.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +8,7 @@ use super::*;
 const POD: &str =
     "kind: Pod\nspec:\n  containers:\n    - name: node\n      image: {{ images.node }}\n";
 
-/// Writes the stack `./mine`. `fields` continue its `plugin.yaml`, and `pod` continues the container.
+/// Writes the stack `./mine`. `fields` is appended to its `plugin.yaml`, and `pod` to its container.
 fn stack(user: &User, fields: &str, pod: &str) {
     let manifest = format!(
         "name: mine\nversion: 1.0.0\nrole: stack\nports: [{{name: rpc, number: 80, reach: clients}}]\n{fields}"

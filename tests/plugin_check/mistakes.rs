@@ -100,7 +100,7 @@ fn the_name_of_a_built_in_plugin_is_taken() {
         "error: qbft: /name: `qbft` is the name of a built-in plugin of stack quorum\nhint: ";
     said.assert_contains(taken);
 
-    // A newer version of a plugin may use the same name.
+    // With `--against`, the plugin counts as a newer version of `qbft`, so it may use that name.
     let words = ["plugin", "check", &path, "--against", "qbft"];
     let (_, out, said) = run(&words, home.path());
     assert!(out.contains("plugin/qbft identity passed"), "{out}\n{said}");

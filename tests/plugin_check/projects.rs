@@ -10,7 +10,7 @@ use super::installed::User;
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Name, stack and role of the projects that are built. The bases of the first two have a container, and the last has no base.
+/// The name, stack and role of each project to build. The first two projects have a base plugin with a container. The last has no base.
 const PROJECTS: [(&str, &str, &str); 5] = [
     ("my_storage", "cita-cloud", "storage"),
     ("my_kms", "cita-cloud", "kms"),
@@ -60,7 +60,7 @@ fn new_projects_pass_their_tests_without_a_warning() {
         .args(["test", "--workspace", "--lib"])
         .env("CARGO_TARGET_DIR", project_target())
         .current_dir(built());
-    // These variables may be set for the build of this repository.
+    // Remove these variables, which may be set for the build of this repository.
     for name in ["CARGO_ENCODED_RUSTFLAGS", "RUSTC_WRAPPER", "RUSTFLAGS"] {
         cargo.env_remove(name);
     }

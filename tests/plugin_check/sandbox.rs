@@ -4,7 +4,7 @@
 use super::installed::User;
 use super::*;
 
-/// Writes a version of the add-on `./v`. `fields` continue its `plugin.yaml`.
+/// Writes a version of the add-on `./v`. `fields` is appended to its `plugin.yaml`.
 fn publish(user: &User, version: u32, fields: &str) {
     let manifest = format!(
         "name: v\nversion: {version}.0.0\nstack: '*'\nrole: addon\nimages: {{web: 'nginx:{version}'}}\n{fields}"
@@ -122,7 +122,7 @@ fn a_saved_default_never_becomes_a_reference_by_itself() {
                 .assert_contains(&format!("plugin v would receive your {object}"));
         }
         user.run(&format!("{apply} --grant v=read:{permission}"));
-        // The consent outlasts the next build.
+        // The user's consent also applies to the next build.
         publish(&user, 4, &format!("options: {last}"));
         user.run("plugin update v -y");
         user.fails(apply, 0)

@@ -25,7 +25,7 @@ pub fn built() -> &'static Path {
         }
         let manifest = b"[workspace]\nresolver = \"3\"\nmembers = [\"brook\"]\n";
         put(&workspace.join("Cargo.toml"), manifest);
-        // This repository has all dependencies of the project.
+        // Reuse this repository's lock file, which covers all dependencies of the project.
         let lock = std::fs::read(checkout.join("Cargo.lock")).unwrap();
         put(&workspace.join("Cargo.lock"), &lock);
         build_plugins(std::slice::from_ref(&project), &project);
@@ -90,7 +90,7 @@ fn disruption_budgets_follow_the_rule_and_the_weights() {
 fn only_settings_without_effect_are_reported() {
     let user = user();
     user.run("plugin install brook.wasm");
-    // The default value of an option is not a mistake.
+    // Setting an option to its default value must not cause the warning.
     let nodes = json!([{"options": {"power": 1}}]);
     let effective = json!({"stack": "brook", "nodes": nodes, "expose": {"type": "NodePort"}});
     render(&user, &effective).1.assert_lacks("has no effect");

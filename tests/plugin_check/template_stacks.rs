@@ -130,7 +130,7 @@ fn a_changed_genesis_fails_the_comparison_with_the_earlier_version() {
     user.write("mine/once/second.json", b"{}");
     user.fails(check, 1).assert_contains("`second.json` is new");
 
-    // In files/, the genesis is rendered again for existing chains.
+    // A genesis template in `files/` is rendered again for existing chains.
     std::fs::remove_dir_all(user.path("mine/once")).unwrap();
     user.write("mine/files/genesis.json", b"{}");
     user.run("plugin build ./mine");

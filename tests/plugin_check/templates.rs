@@ -120,7 +120,7 @@ fn the_built_file_is_reproducible_and_runs_without_the_hosts_engine() {
     let built = user.run("plugin build mine");
     assert_eq!(user.run("plugin build ./mine/"), built);
     let mut component = std::fs::read(user.path("mine.wasm")).unwrap();
-    // With another section, the host no longer recognizes its engine, and compiles the component.
+    // With an extra section, the host no longer recognizes the component as its template engine, so it compiles the component.
     section::append(&mut component, "other", b"");
     user.write("mine.wasm", &component);
     user.run("plugin check ./mine.wasm");

@@ -1,4 +1,5 @@
-//! An add-on without permissions reads no local file, and the user sees what it renders beyond its descriptor.
+//! Tests that an add-on without permissions reads no local file, and that the user is shown any output that its descriptor does not
+//! declare.
 
 use super::installed::User;
 use super::*;

@@ -95,7 +95,7 @@ async fn besu_refuses_a_removed_party_until_it_joins_again() {
     alpha.write_file("beta.yaml", &bundle);
     alpha.run("join -f beta.yaml");
 
-    // An export for a second partner in this cluster keeps the protection of the outside addresses.
+    // Exporting for a second partner in the same cluster must keep the external addresses protected.
     alpha.run("export --reach cluster");
     alpha
         .fails("apply ban --expose-type ClusterIP")

@@ -108,7 +108,7 @@ async fn a_bundle_has_a_digest_and_the_shared_rules() {
 async fn exported_ports_survive_rollback_and_restore() {
     let alpha = Operator::new(second_plane(), "ports-a").await;
     let beta = Operator::new(second_plane(), "ports-b").await;
-    // Kubernetes assigns these low ports to no other test, and keeps them when the spec no longer sets them.
+    // Kubernetes does not assign these low ports to other tests. The Services keep the ports when the spec no longer sets them.
     alpha.write_file(
         "chain.yaml",
         "spec: {stack: evm, nodes: 1, expose: {type: NodePort}}",

@@ -1,4 +1,5 @@
-//! A node that lost its volume is reported as broken until `repair` has run, and no command counts a dying pod as a voter.
+//! Tests that a node that lost its volume is reported as broken until `repair` has run, and that no command counts a terminating pod as
+//! a voter.
 
 use super::Operator;
 use super::plane::{plane, wait_until_gone};
@@ -10,7 +11,7 @@ async fn lose_volumes(operator: &Operator, workload: &str) {
     for claim in claims.keys().filter(|name| name.starts_with(workload)) {
         operator.kubectl(&["delete", "pvc", "--wait=false"], claim);
     }
-    // kubectl may wait forever for a pod that its StatefulSet recreates. The PVCs are deleted only after the old pod is gone.
+    // kubectl may wait forever for a pod that its StatefulSet recreates. The PVCs are deleted only after the old pod has terminated.
     operator.kubectl(&["delete", "pod", "--wait=false"], &format!("{workload}-0"));
     for claim in claims.keys().filter(|name| name.starts_with(workload)) {
         operator.kubectl(&["delete", "pvc", "--ignore-not-found"], claim);

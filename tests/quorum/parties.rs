@@ -79,8 +79,7 @@ async fn parties_join_each_other_by_one_file_each_way() {
     gamma.run(&format!("join -f beta.yaml {flags} --nodes 1"));
     assert_eq!(gamma.file("genesis.json").await, genesis);
 
-    // Errors name the path of an edited field, the fingerprint of a different chain, or the fact that the file is the chain's own
-    // export.
+    // The errors name the edited field's path, show the other chain's fingerprint, or explain that the file is this chain's own export.
     let port = node_port(&beta, "node0", "p2p").await;
     let edited = from_beta.replacen(&format!(":{port}"), ":30000", 1);
     assert_ne!(edited, from_beta);

@@ -47,8 +47,8 @@ impl Besu {
         !self.has_flag || self.is_from([26, 6])
     }
 
-    /// Returns whether the node is in each of the groups that can produce blocks: the nodes that read both encodings, those that write
-    /// the legacy encoding, and those that write the current one.
+    /// Returns whether the node belongs to each of three groups that can produce blocks together: nodes that read both encodings, nodes
+    /// that write the legacy encoding, and nodes that write the current encoding.
     pub fn groups(&self) -> [bool; 3] {
         let writes_legacy = self.has_flag || !self.is_from([26, 1]);
         [self.is_from([26, 6]), writes_legacy, !writes_legacy]

@@ -27,10 +27,10 @@ pub enum Stack {
 pub enum Origin {
     /// `create` with these entries of `spec`.
     Created(&'static str),
-    /// The running objects of an earlier release, in `tests/fixtures/released`. Their names and namespaces are fixed, so a
-    /// scenario holds the mutex.
+    /// A chain that an earlier release created, loaded from `tests/fixtures/released`. Its names and namespaces are fixed, so a
+    /// scenario holds the mutex while it uses the chain.
     Released(Mutex<()>),
-    /// `join` with these flags. The ID of such a chain is the name of its party.
+    /// A chain created by `join` with these flags. The chain's ID is the name of its party.
     Joined(&'static str),
 }
 
@@ -71,7 +71,7 @@ pub static OLD_BESU: Chain = created("besu-24", Stack::Qbft, FOUR, "stack: evm, 
 /// Networks with several parties. The first chain belongs to the party alpha, and its ID names the network.
 pub static NETWORKS: [&[Chain]; 3] = [&GOQUORUM_PARTIES, &FABRIC_PARTIES, &BESU_PARTIES];
 
-/// No party has a quorum alone.
+/// A GoQuorum network in which no party has a quorum alone.
 #[rustfmt::skip]
 static GOQUORUM_PARTIES: [Chain; 3] = [
     created("goquorum-parties", Stack::Qbft, "node0 node1", "stack: quorum, nodes: 2, services: {consensus: {plugin: qbft}}, expose: {type: NodePort}"),
@@ -79,7 +79,7 @@ static GOQUORUM_PARTIES: [Chain; 3] = [
     joined("gamma", Stack::Qbft, "node0", "--nodes 1 --consensus qbft --expose-type NodePort --expose-peers-only"),
 ];
 
-/// Alpha has all orderers.
+/// A Fabric network in which alpha has all orderers.
 #[rustfmt::skip]
 static FABRIC_PARTIES: [Chain; 2] = [
     created("fabric-parties", Stack::Fabric(Release::V2_5), "peer0.org1 orderer0.orderer orderer1.orderer orderer2.orderer",
@@ -87,7 +87,7 @@ static FABRIC_PARTIES: [Chain; 2] = [
     joined("beta", Stack::Fabric(Release::V2_5), "peer0.org3 peer1.org3", "--orgs org3 --peers 2 --channel ch --namespaces one"),
 ];
 
-/// Alpha can commit without beta.
+/// A Besu network in which alpha can commit without beta.
 #[rustfmt::skip]
 static BESU_PARTIES: [Chain; 2] = [
     created("besu-parties", Stack::Qbft, THREE, "stack: evm, nodes: 3, expose: {type: NodePort}"),

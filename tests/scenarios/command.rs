@@ -80,7 +80,7 @@ impl Command {
         }
     }
 
-    /// Returns whether the command's own change may reach the pod template of a node.
+    /// Returns whether the command may change the pod template of `node`.
     pub fn configures(&self, node: &str) -> bool {
         match self.words()[..] {
             _ if self.scope() == Scope::Query => false,
@@ -110,7 +110,7 @@ impl Command {
         (stops_all && !is_shared) || self.has("--allow-quorum-loss") || self.has("--consistent")
     }
 
-    /// Returns whether the command may fail although the chain is healthy, current and completely running.
+    /// Returns whether the command may fail even if the chain is healthy, up to date and fully running.
     pub fn may_fail(&self, chain: &Snapshot) -> bool {
         let nodes = chain.settings()["count nodes"].parse::<u64>().ok();
         let removes_voter =

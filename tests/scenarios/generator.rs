@@ -12,7 +12,8 @@ use super::chains::{CHAINS, Chain, NETWORKS, OLD_BESU, Stack, TEMPLATE};
 use super::invariants::Violation;
 use super::world::parties::Parties;
 
-/// A weight, the chains to which a template applies, and the template. [`Generator::expand`] replaces its placeholders.
+/// A step template with its weight and a filter for the chains to which it applies. [`Generator::expand`] replaces the template's
+/// placeholders.
 type Choice = (usize, fn(&Chain) -> bool, &'static str);
 
 const ALL: fn(&Chain) -> bool = |_| true;
@@ -20,9 +21,9 @@ const CREATED: fn(&Chain) -> bool =
     |chain| matches!(chain.origin, super::chains::Origin::Created(_));
 const FABRIC: fn(&Chain) -> bool = Chain::is_fabric;
 const QBFT: fn(&Chain) -> bool = |chain| chain.stack == Stack::Qbft;
-/// The simulated Fabric nodes always reach each other.
+/// Selects the chains whose connections a step can break. The simulated Fabric nodes always reach each other.
 const BREAKS: fn(&Chain) -> bool = |chain| !chain.is_fabric();
-/// Template stacks and the simulated CITA-Cloud nodes cannot change their validators.
+/// Selects the chains that can change their validators. Template stacks and the simulated CITA-Cloud nodes cannot.
 const VOTES: fn(&Chain) -> bool = |chain| !matches!(chain.stack, Stack::Cita | Stack::Template);
 
 #[rustfmt::skip]
@@ -105,10 +106,10 @@ const FIRST_SHARED_SEED: usize = 1_000_000;
 /// The first seed whose chain has a template stack.
 const FIRST_TEMPLATE_SEED: usize = 2_000_000;
 
-/// The first seed that upgrades Besu across the change of its message encoding.
+/// The first seed that upgrades Besu to a version with the new message encoding.
 const FIRST_UPGRADE_SEED: usize = 3_000_000;
 
-/// Many of these upgrades are refused. None may halt the chain.
+/// The upgrade steps. Many of these upgrades are refused, but none may halt the chain.
 #[rustfmt::skip]
 const UPGRADE_STEPS: &[Choice] = &[
     (4, ALL, "try {upgrade}"),
@@ -141,7 +142,8 @@ const KEY_STEPS: &[Choice] = &[
     (2, ALL, "{command}"),
 ];
 
-/// The steps of a network with several parties. `{party}` and `{other}` select the party to which the following placeholders refer.
+/// The steps for a network with several parties. `{party}` and `{other}` each select a party, and the placeholders after them refer to
+/// that party.
 #[rustfmt::skip]
 const SHARED_STEPS: &[Choice] = &[
     (10, ALL, "{party} {disruption}"),
@@ -186,7 +188,8 @@ struct Generator {
     first: &'static Chain,
     /// The chain of the party that acts.
     chain: &'static Chain,
-    /// A hash chain, so that a seed gives the same steps on every platform and with every version of the dependencies.
+    /// The random state. It is a hash chain, so that a seed gives the same steps on every platform and with every version of the
+    /// dependencies.
     state: [u8; 32],
     last_node: &'static str,
 }
@@ -364,7 +367,8 @@ impl Scenario {
         }
     }
 
-    /// Shrinks the sequence by removing ever smaller runs of steps, as long as the rest breaks the same rule. Keeps the failing step.
+    /// Shrinks a failing sequence. Removes smaller and smaller groups of steps, as long as the remaining steps violate the same rule.
+    /// Keeps the failing step.
     fn reduce(&mut self, rule: &str) {
         let mut size = self.steps.len().saturating_sub(1);
         while size > 0 {

@@ -109,7 +109,7 @@ fn a_pod_is_replaced_only_when_its_kubernetes_node_is_known_to_be_off() {
         .unwrap();
     assert_eq!(world.read().pod_uid("node1"), world.now.pod_uid("node1"));
 
-    // With this effect, Kubernetes does not delete the pod itself.
+    // With the effect `NoSchedule`, Kubernetes does not delete the pod itself.
     kubectl(
         &format!("taint node {host} node.kubernetes.io/out-of-service:NoSchedule"),
         String::new(),

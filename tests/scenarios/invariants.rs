@@ -127,7 +127,8 @@ impl Transition<'_> {
             }
             for outcome in self.outcomes {
                 let value = value_of(&outcome.command);
-                // `repair` starts a stopped node only if the node needs a repair, and `rotate` only if its plan has a start.
+                // After `repair` or `rotate`, the earlier values stay allowed. `repair` starts a stopped node only if it needs a
+                // repair, and `rotate` only if its plan includes a start.
                 if value.is_some()
                     && outcome.succeeded()
                     && !["repair", "rotate"].contains(&outcome.command.verb())

@@ -1,4 +1,4 @@
-//! Runs sequences of commands and faults through the binary, and checks invariants after each step.
+//! Runs sequences of commands and injected failures against the binary, and checks invariants after each step.
 //! `docs/contributing/testing.md` describes the notation and the settings.
 
 mod besu;
@@ -34,9 +34,9 @@ use crate::support::plane::{self, ControlPlane};
 /// Runs the simulated nodes and the API requests. The scenarios themselves are synchronous.
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().unwrap());
 
-/// The `sh` of every pod. Scripts run on this computer, so only those that copy or discard volume data run at all: others
-/// would signal processes. Volumes are the folders `store/NAMESPACE/CLAIM`, and the claim is a script's last argument. A node's
-/// container has an empty checkpoint if the file `store/NAMESPACE/links` exists.
+/// The `sh` of every pod. It runs on this computer, so it executes only scripts that copy or discard volume data. Other scripts would
+/// send signals to local processes. Volumes are the folders `store/NAMESPACE/CLAIM`, and the claim is a script's last argument. A
+/// node's container has an empty checkpoint if the file `store/NAMESPACE/links` exists.
 const SHELL: &str = r#"#!/bin/sh
 store=${0%/exec/sh}/store/$POD_NAMESPACE
 if [ "$CONTAINER_NAME" != volumes ]; then
@@ -60,7 +60,7 @@ static PLANE: LazyLock<ControlPlane> = LazyLock::new(|| {
     ControlPlane { kubeconfig }
 });
 
-/// The limit for anything that is expected to finish.
+/// The timeout for anything that is expected to finish.
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 fn plane_folder(name: &str) -> PathBuf {

@@ -31,20 +31,20 @@ pub struct Network {
     lost_logs: BTreeMap<String, u16>,
     /// The public key with which each EVM node connects.
     node_keys: BTreeMap<String, String>,
-    /// The public keys that nodes report instead of their own.
+    /// The wrong public keys that some nodes report.
     pub wrong_keys: BTreeMap<String, String>,
     /// The text of the bundles that each party has received.
     pub bundles: BTreeMap<&'static str, String>,
-    /// The hosts of the parties that have moved. A bundle without that host has an address that leads nowhere.
+    /// The new host of each party that has moved. A bundle without the new host contains an unreachable address.
     pub hosts: BTreeMap<&'static str, String>,
-    /// The party whose link to the others is cut.
+    /// The party that is disconnected from the other parties.
     pub cut: Option<String>,
-    /// The nodes that still ran when the network lost its quorum. The scenario takes the value after each step.
+    /// The nodes that were still running when the network lost its quorum. The scenario reads and clears the value after each step.
     pub quorum_loss: Option<BTreeSet<String>>,
     had_quorum: bool,
     /// The nodes that were restored from an old backup, and have not fetched the later blocks.
     pub behind: BTreeSet<String>,
-    /// Whether such nodes have formed a quorum, and so could replace blocks that another party has.
+    /// Whether the nodes in `behind` have formed a quorum. They could then replace blocks that another party has.
     pub has_forked: bool,
     pub ledger: Ledger,
     /// The nodes that run without peers, until their pods are replaced.

@@ -13,7 +13,7 @@ use crate::support::operator::Operator;
 const PRODUCTION: &str =
     "stack: evm, options: {profile: production}, storage: {class: local, size: 1Gi}";
 
-/// Has a constraint that version 0.2.0 rendered.
+/// A chain with a placement constraint that version 0.2.0 rendered.
 static CONSTRAINED: Chain = created(
     "constrained",
     Stack::Qbft,

@@ -21,7 +21,7 @@ pub struct Outcome {
     pub code: Option<i32>,
     /// Stdout and stderr.
     pub output: String,
-    /// The crash points that it passed.
+    /// The crash points that the process passed.
     pub points: Vec<String>,
 }
 

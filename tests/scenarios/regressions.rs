@@ -370,7 +370,8 @@ fn an_upgrade_starts_a_repaired_raft_node_that_was_stopped() {
     let mut world = start("qr-22a52ba");
     world.expect("lose-volume node1", &[]);
     world.expect("stop node1", &[0]);
-    // The first attempt stores a revision with the pending upgrade. The second attempt must not roll it out as its own.
+    // The first attempt stores a revision that includes the pending upgrade. The second attempt must not roll out that revision as part
+    // of the repair.
     for _ in 0..2 {
         world
             .expect("repair node1", &[1])
@@ -530,7 +531,7 @@ fn a_minimal_backup_copies_a_node_that_agrees_with_the_voters() {
     output.assert_contains("warning: node4 has forked");
     output.assert_contains("skipping node4");
 
-    // With one validator on each branch, no branch may be lost.
+    // Each validator is now on a different branch, so the backup must copy every node.
     network.lock().unwrap().ledger.forked = ["node0", "node1", "node2"]
         .map(|node| (node.into(), 1))
         .into();

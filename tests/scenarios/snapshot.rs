@@ -225,7 +225,7 @@ impl Snapshot {
         let spec = &self.revision["spec"];
         let mut settings = BTreeMap::new();
         for (role, service) in entries(&spec["services"]) {
-            // Older Fabric 3.1 chains store the image that runs under another key.
+            // Older Fabric 3.1 chains store their image under a key that includes the release.
             let of_release =
                 service["images"][format!("{role}-{}", text(&spec["release"]))].as_str();
             let image = of_release.unwrap_or(text(&service["image"]));

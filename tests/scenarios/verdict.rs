@@ -1,4 +1,4 @@
-//! Chains whose pods are ready although something is wrong. Each step also checks the invariants.
+//! Tests chains that are unhealthy although their pods are ready. Each step also checks the invariants.
 
 use chain_rehearsal::TextAssertions as _;
 

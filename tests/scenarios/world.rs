@@ -45,13 +45,13 @@ pub struct World {
     pub now: Snapshot,
     /// The steps and the output of their commands.
     pub log: String,
-    /// How often each command had each result, and how often each fault was injected.
+    /// How often each command had each result, and how often each failure was injected.
     pub counts: BTreeMap<String, usize>,
     chain: &'static Chain,
     nodes: Arc<tokio::sync::Mutex<Nodes>>,
     simulation: JoinHandle<()>,
     unfinished: Vec<Command>,
-    /// The nodes that lost their volumes, until `doctor` is clean again.
+    /// The nodes that lost their volumes, until `doctor` reports nothing again.
     lost: Vec<String>,
     is_outdated: bool,
     started: Instant,

@@ -157,7 +157,7 @@ pub fn build_plugins(crates: &[PathBuf], out: &Path) {
             ..guest::find(path).unwrap()
         })
         .collect();
-    // Two workspaces have a crate of the same name, whose modules overwrite each other.
+    // Two workspaces have a crate with the same name. Take a lock, so that their modules do not overwrite each other.
     let lock = std::fs::File::create(target().join("test-plugins.lock")).unwrap();
     lock.lock().unwrap();
     let paths = guest::build(&guests, Some(&folder)).unwrap();
@@ -172,7 +172,7 @@ pub fn build_plugins(crates: &[PathBuf], out: &Path) {
     }
 }
 
-/// Wraps a module into a component. That compiles it, so the result is kept until the module or the toolchain changes.
+/// Wraps a module into a component. Wrapping compiles the module, so the result is cached until the module or the toolchain changes.
 fn componentize_once(name: &str, module: &[u8]) -> Vec<u8> {
     // The fingerprint of any built-in plugin covers the source of the toolchain.
     let built_in =

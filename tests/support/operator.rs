@@ -136,7 +136,7 @@ impl Operator {
     /// Panics unless the API server accepts the YAML that `line` prints, without any warning.
     pub async fn validate_output(&self, line: &str) {
         let mut command = self.command(line);
-        // With the same keys, objects repeat between calls.
+        // A fixed seed gives the same keys in each call, so many objects repeat and need to be validated only once.
         let result = command.env("CHAIN_TEST_SEED", "v").assert().success();
         hints::check(line, result.get_output());
         let yaml = String::from_utf8_lossy(&result.get_output().stdout);
@@ -144,9 +144,10 @@ impl Operator {
         assert!(complaints.is_empty(), "{line}\n{complaints:#?}");
     }
 
-    /// Creates each object in a strict dry run, and returns the errors and warnings. kubectl needs far more CPU time for that.
+    /// Creates each object in a strict dry run, and returns the errors and warnings. kubectl would need far more CPU time for the same
+    /// check.
     pub async fn validate(&self, yaml: &str) -> Vec<String> {
-        // Most objects are the same in many combinations of plugins.
+        // Cache the accepted objects, because most are the same in many combinations of plugins.
         static ACCEPTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
         let mut complaints = Vec::new();
         for document in serde_yaml::Deserializer::from_str(yaml) {

@@ -22,7 +22,7 @@ pub fn fenced(page: &str) -> Vec<(&str, String)> {
     all
 }
 
-/// Returns the blocks that a reader pastes or saves: those in `sh` and `yaml`.
+/// Returns the `sh` and `yaml` blocks, which a reader pastes or saves.
 pub fn blocks(page: &str) -> Vec<String> {
     fenced(page)
         .into_iter()

@@ -33,8 +33,8 @@ pub struct Rules {
     pub minimal: bool,
     /// A minimal backup copies one node of each group.
     pub replicas: Vec<Replicas>,
-    /// A restore fills all nodes of each group from the group's newest copy. List the voters that do not fetch blocks that only
-    /// one other voter has.
+    /// A restore fills all nodes of each group from the group's newest copy. List the voters here if they cannot fetch a block that
+    /// only one other voter has.
     pub restore_from_newest: Vec<Replicas>,
     /// Volume names in the order in which the snapshots of a running node are taken.
     pub snapshot_order: Vec<String>,

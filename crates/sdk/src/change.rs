@@ -62,7 +62,7 @@ impl NodeArguments {
     }
 }
 
-/// What a change means for the service of one node.
+/// The effect of a change on the service of one node.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]

@@ -8,7 +8,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The code of an error that waiting cannot fix, such as an expired certificate. `--wait` fails at once on such an error.
+/// The code of an error that does not resolve by itself, such as an expired certificate. `--wait` fails at once on such an error.
 pub const PERMANENT: &str = "permanent";
 
 /// The arguments that the host passes to the operation.
@@ -39,7 +39,8 @@ impl Arguments {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Answer {
-    /// The messages of the errors that keep the chain from committing. Without this key, any error makes that unknown.
+    /// The messages of the errors that stop the chain from committing. If this key is absent and the report has an error, the host
+    /// cannot tell whether the chain commits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outages: Option<Vec<String>>,
 }

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The kind of the step that stops the node and waits until its pod is gone.
+/// The step kind that stops the node and waits until its pod is deleted.
 pub const STOP_NODE: &str = "stop-node";
-/// The kind of the step that starts the node with the state that the operation has remembered. It does not wait for the pod.
+/// The step kind that starts the node with the state that the operation has remembered. The step does not wait for the pod.
 pub const START_NODE: &str = "start-node";
-/// The kind of the step that takes data out of use; see [`DiscardData`].
+/// The step kind that moves data aside; see [`DiscardData`].
 pub const DISCARD_DATA: &str = "discard-data";
 
 /// The arguments that the host passes to the operation.
@@ -61,7 +61,7 @@ pub fn start_node() -> crate::Act {
     crate::Act::Other((START_NODE.to_owned(), "{}".to_owned()))
 }
 
-/// The act that takes paths of a volume of the node under repair out of use.
+/// Returns the act that discards paths on a volume of the node under repair.
 ///
 /// ```
 /// let act = chain_plugin_sdk::repair::discard_data("data", &["raft-wal", "raft-snap"]);

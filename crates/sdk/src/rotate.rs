@@ -39,7 +39,7 @@ pub fn previous(item: &str) -> String {
     format!("@previous/{item}")
 }
 
-/// Kept items that are replaced together. Keys of several plugins that have the same name are one key.
+/// Kept items that are replaced together. If several plugins declare a key with the same name, they share one key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -54,7 +54,7 @@ pub struct Key {
 }
 
 impl Key {
-    /// A key for which a restart of the pods that use it is enough.
+    /// Creates a key whose replacement only requires a restart of the pods that use it.
     pub fn new(items: &[&str]) -> Self {
         Self {
             items: items.iter().map(|item| (*item).to_owned()).collect(),

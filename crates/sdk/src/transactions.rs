@@ -75,7 +75,7 @@ pub struct Transaction {
     /// Set if this entry is a group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<Group>,
-    /// When it was committed, in milliseconds since the Unix epoch.
+    /// When the transaction was committed, in milliseconds since the Unix epoch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_ms: Option<u64>,
     /// The sender.
@@ -94,6 +94,6 @@ pub struct Transaction {
 pub struct Group {
     /// The number of transactions.
     pub count: u64,
-    /// The first block that can contain one of them.
+    /// The first block that can contain one of the group's transactions.
     pub first_block: u64,
 }

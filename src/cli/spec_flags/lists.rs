@@ -22,7 +22,7 @@ type Kinds = BTreeMap<String, Value>;
 /// and may omit the name while there is only one.
 const REFERS_TO: &str = "x-chain-refers-to";
 
-/// Makes the implicit references of `stored` entries explicit, if a flag has made them ambiguous.
+/// If a flag has made the implicit references of `stored` entries ambiguous, makes those references explicit.
 pub(super) fn pin_references(kinds: &mut Kinds, stored: &Kinds, stack: &Descriptor) {
     for (key, before) in stored {
         let target = text(&stack.options, &[REFERS_TO, key]);
@@ -62,8 +62,8 @@ fn only_name(kinds: &Kinds, kind: &Kind) -> Option<String> {
     }
 }
 
-/// Refuses a flag that removes `stored` entries, although the user probably meant to add or change one: a list that keeps no entry,
-/// or `NAME=VALUE` in place of a count.
+/// Refuses a flag that would remove `stored` entries when the user probably meant to add or change one. That is a list that keeps no
+/// existing entry, or `NAME=VALUE` in place of a count.
 pub(crate) fn check(stored: &Kinds, resolved: &Resolved, engine: &Engine) -> anyhow::Result<()> {
     for kind in &resolved.stack.plugin.descriptor.kinds {
         let wanted = listed(&resolved.spec.kinds, kind).unwrap_or_default();
@@ -148,7 +148,7 @@ fn generated_names(
     is_wanted: impl Fn(&str) -> bool,
 ) -> Option<Vec<String>> {
     let (runtime, mut chain) = (engine.runtime().ok()?, resolved.clone());
-    // The new list may be invalid because of the entries that it lacks. The plan reports that.
+    // The new list may be invalid because it lacks some entries. The plan reports that error later.
     let after = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;
     chain.spec.kinds.clone_from(stored);
     let before = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;

@@ -1,4 +1,4 @@
-//! Recognizes the different words that plugins use for one setting.
+//! Recognizes the different names that plugins use for the same setting.
 
 const SYNONYMS: [&[&str]; 2] = [
     &[

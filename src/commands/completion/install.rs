@@ -148,7 +148,7 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
         .open(file)
         .with_context(|| cannot_write(file))?;
     made.write_all(text.as_bytes())
-        // The umask may have cleared some bits of the mode passed to `open`.
+        // Set the mode again, because the umask may have cleared some bits of the mode passed to `open`.
         .and_then(|()| made.set_permissions(std::fs::Permissions::from_mode(MODE)))
         .with_context(|| cannot_write(file))?;
     Ok(Outcome::Written)

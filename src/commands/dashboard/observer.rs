@@ -74,7 +74,7 @@ pub struct Observer<'a> {
 struct Observed {
     /// `None` if the nodes cannot be queried or have not been queried yet.
     nodes: Option<ObservedChain>,
-    /// The endpoints, or why they are unknown. None until `nodes` is read.
+    /// The endpoints, or the reason why they are unknown. `None` until `nodes` is read.
     endpoints: Option<Result<Vec<ShownEndpoint>, String>>,
     turns: Turns,
     survey: Survey,

@@ -51,7 +51,7 @@ pub async fn serve(listener: TcpListener, guard: Guard, board: Arc<Board>) {
     let guard = Arc::new(guard);
     loop {
         let Ok((stream, _)) = listener.accept().await else {
-            // For example, too many files are open.
+            // Accepting can fail temporarily, for example if too many files are open. Wait and retry.
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };

@@ -64,7 +64,7 @@ fn rule(chain: &Watched<'_>, alert: &Alert, query: &str) -> Value {
     })
 }
 
-/// Returns a query for the time until which successful renewal schedules guarantee that no certificate expires.
+/// Returns a query for the time before which no certificate expires, based on the last success of each renewal schedule.
 fn renewed_until(chain: &str, home: &str, schedules: &Schedules) -> String {
     let times = schedules.iter().filter_map(|(name, schedule)| {
         let (days, job) = (schedule.renew.as_ref()?.days_before, object_name(chain, name));

@@ -233,7 +233,7 @@ impl<'c> Installer<'c> {
         if missing.is_empty() && !must_ask {
             return Ok(missing);
         }
-        // The plugin also works without its variables, so a script need not confirm them.
+        // The plugin also works without its variables, so a script can install it without granting them.
         let only_variables = missing
             .iter()
             .all(|permission| permission.starts_with(chain_render::connect::variables::PERMISSION));

@@ -147,7 +147,8 @@ fn add_row(table: &mut Table, stacks: &[&Descriptor], plugin: &Plugin, origin: &
         .copied()
         .filter(|stack| is_made_for(&plugin.descriptor, stack))
         .collect();
-    // Show `all` in this case, because the name of a stack's only release would look like the version of the plugin's program.
+    // Show `all` if the plugin supports every release. The name of a stack's only release would look like the version of the plugin's
+    // program.
     let fits_all = |stack: &&Descriptor| {
         stack
             .releases

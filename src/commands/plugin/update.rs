@@ -87,7 +87,7 @@ impl Update {
         let mut location = plugin.source.clone();
         let http = HttpClient::new(self.plain_http)?;
         if let Source::Oci(reference) = Source::parse(&location)? {
-            // A digest stays pinned, but the user learns about later versions.
+            // A source with a digest is not updated, but the user is told about newer versions.
             let mut tagged = reference.clone();
             let is_pinned = tagged.digest.take().is_some();
             tagged

@@ -39,7 +39,7 @@ pub(super) async fn run(
     let printer = context.printer.clone();
     let mut shown = Shown::new(look(command, context, connection).await?);
     shown.draw(command, &printer)?;
-    // The error of the last refresh. It explains a stale table better than a pending retry does.
+    // The error of the last refresh. It is shown instead of a pending retry, because it explains better why the table is stale.
     let mut failure: Option<String> = None;
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -79,7 +79,7 @@ pub(super) async fn run(
             Err(error) => {
                 let reason = one_line(error.as_ref());
                 if failure.as_ref() != Some(&reason) {
-                    // A pipe gets one warning for each new reason.
+                    // Reset the flag, so that a pipe gets one warning for each new reason.
                     shown.is_stale = false;
                 }
                 shown.mark_stale(command, &printer, &reason)?;

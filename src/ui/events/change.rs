@@ -24,7 +24,7 @@ use crate::ui::{
 /// How much of a change is printed. The default suits a command that changes a few of many objects.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Style {
-    /// Also print unchanged objects, and the informational notes of plugins when no node is added.
+    /// Also print unchanged objects. Also print the informational notes of plugins even if no node is added.
     pub show_unchanged: bool,
     /// Print no line for objects, because `-o` prints the objects instead.
     pub hide_objects: bool,

@@ -11,7 +11,7 @@ pub(super) fn show(event: OperationEvent<'_>, printer: &Printer) {
             printer.note(&format!("{}: {}", subject.name, sanitize::one_line(text)));
         }
         OperationEvent::Hook { hook, call, name } => printer.note(&match hook {
-            // This hook is called often, for many nodes: only its answer is printed.
+            // Print no progress line for this hook, because it is called often and for many nodes. Only its answer is printed.
             BEFORE_RESTART => return,
             GATE => format!("waiting for {name} to catch up"),
             READY => format!("waiting for {name} to be ready"),

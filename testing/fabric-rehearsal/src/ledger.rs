@@ -75,7 +75,7 @@ pub struct Ledger {
     pub release: Release,
     /// Whether Gateways fail to reach other peers.
     pub gateways_are_isolated: bool,
-    /// Whether users may not run the CLI in the container of a peer.
+    /// Whether users are forbidden to run the CLI in a peer's container.
     pub forbids_cli: bool,
     /// The time at which each node was restarted, by node ID.
     restarted: BTreeMap<String, u64>,

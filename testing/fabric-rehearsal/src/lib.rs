@@ -1,7 +1,8 @@
 //! Tests the `fabric` stack without Kubernetes.
 //!
 //! [`network`] describes a chain, and [`pod`] reads its rendered pods. [`driver`] runs operations against real nodes, or against the
-//! models of Fabric nodes ([`ledger`]) and of Fabric CA servers ([`registry`]). [`sweep`] tries operations with faults.
+//! models of Fabric nodes ([`ledger`]) and of Fabric CA servers ([`registry`]). [`sweep`] runs an operation once for each failure that
+//! can be injected.
 
 pub mod ledger;
 pub mod network;

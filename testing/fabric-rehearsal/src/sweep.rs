@@ -1,5 +1,5 @@
-//! Fault injection sweeps. At each request in turn, a sweep drops a message or kills the process. The operation must still reach the
-//! same final state.
+//! Failure injection tests, called sweeps. At each request in turn, a sweep drops a message or kills the process. The operation must
+//! still reach the same final state.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -10,9 +10,9 @@ use crate::driver::{Fault, Faults, Log, run};
 use crate::ledger::Ledger;
 use crate::network::Network;
 
-/// Returns the faults that could lead to different outcomes, each with the index of its request.
+/// Returns the failures that could lead to different outcomes, each with the index of its request.
 ///
-/// Call this after a fault-free run on a [watched](Ledger::watch) ledger. It omits faults that are equivalent to another fault:
+/// Call this after an undisturbed run on a [watched](Ledger::watch) ledger. Equivalent failures are listed only once:
 ///
 /// - Losing the response to a request that changed nothing is equivalent to losing the request.
 /// - Two kills are equivalent if neither the network nor the operation's saved state changed between them, because nothing else
@@ -70,10 +70,10 @@ pub fn sweep<S: Clone + Send, C: Sync>(
     })
 }
 
-/// Runs an operation without faults, and then once from the same initial state for each of its [`distinct_faults`].
+/// Runs an operation undisturbed, and then once from the same initial state for each of its [`distinct_faults`].
 ///
-/// Each run must end successfully, and a rerun must leave the same state as the fault-free run. Returns a description of each
-/// violation. Fails if the fault-free run fails.
+/// Each run must end successfully, and a rerun must leave the same state as the undisturbed run. Returns a description of each
+/// violation. Fails if the undisturbed run fails.
 pub fn stands(
     network: &mut Network,
     ledger: &mut Ledger,
@@ -105,7 +105,7 @@ pub fn stands(
             if let Err(why) = ended {
                 failed.push(format!("{told}: {why:?}"));
             }
-            // Skip the rerun if the state already matches. The fault-free case tests a rerun from that state.
+            // Skip the rerun if the state already matches. The case without injected failures already tests a rerun from that state.
             if !faults.0.is_empty() && end(network, ledger) == wanted {
                 break;
             }

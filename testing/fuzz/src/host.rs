@@ -56,7 +56,7 @@ fn check_quantity(text: &str) -> bool {
 
 const TAG: &str = r"\w[\w.-]{0,127}";
 
-/// An accepted image matches the grammar of references, and a name without a registry is accepted if it matches.
+/// Every accepted image matches the grammar of image references. A name without a registry is accepted whenever it matches the grammar.
 pub const IMAGE_REFERENCE: Parser = Parser {
     seeds: || {
         let pinned = format!("[::1]:5000/a@sha256:{}", "0a".repeat(32));

@@ -1,4 +1,4 @@
-//! Runs operations against the model, and sweeps them with faults. Every step except a sleep counts as a request.
+//! Runs operations against the model, and injects a failure at each request in turn. Every step except a sleep counts as a request.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -11,7 +11,7 @@ use crate::network::Network;
 
 pub use chain_rehearsal::driver::{FAULTS, Fault};
 
-/// The maximum distance between two faults in one run, in requests.
+/// The maximum distance between two injected failures in one run, in requests.
 const MAX_FAULT_DISTANCE: usize = 3;
 
 /// An operation with its subject and arguments, as a user runs it.
@@ -45,7 +45,7 @@ pub struct RunResult {
     pub sent: usize,
 }
 
-/// Runs an operation to completion, and restarts it if a fault kills its process.
+/// Runs an operation to completion, and restarts it if an injected failure kills its process.
 pub fn run(
     network: &mut Network,
     call: &OperationCall,
@@ -68,12 +68,13 @@ pub fn run(
     }
 }
 
-/// Runs an operation once for each fault at each request. With `pairs`, it also tries each second fault shortly after the first.
+/// Runs an operation once for each kind of failure at each request. With `pairs`, it also injects each second failure shortly after the
+/// first.
 ///
-/// An operation that a fault causes to fail is rerun without faults. `snapshot` must then return the same value as after a fault-free
-/// run. Only `make test-all` runs every case; other runs use a sample.
+/// If the operation fails, it is rerun undisturbed. `snapshot` must then return the same value as after a run without any failure. Only
+/// `make test-all` runs every case; other runs use a sample.
 ///
-/// Returns the number of possible runs, or an error that lists the faults after which the result differs.
+/// Returns the number of possible runs, or an error that lists the failures after which the result differs.
 pub fn sweep<S: PartialEq + std::fmt::Debug>(
     fresh: &Network,
     call: &OperationCall,

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 
 use crate::pool::{Pool, quantity};
 
-/// The number of failed attempts at one block after which the running validators back off into rounds that others take long to reach.
+/// After this many failed attempts at one block, the running validators have backed off to a late round, which the other validators
+/// need a long time to reach.
 const ATTEMPTS_UNTIL_BACKOFF: u32 = 30;
 
 /// The blocks of a chain, and how each node deviates from them. Nodes are identified by ID.
@@ -25,7 +26,7 @@ pub struct Ledger {
     pub extra_data: BTreeMap<u64, String>,
     /// Whether only transactions trigger a block.
     pub on_demand: bool,
-    /// Whether transactions other than those of `pool` are waiting.
+    /// Whether other transactions are pending, in addition to the transactions in `pool`.
     pub pending: bool,
     /// The signed transactions.
     pub pool: Pool,

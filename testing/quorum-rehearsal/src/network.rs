@@ -59,7 +59,8 @@ pub struct Network {
     pub restarts: Vec<String>,
     /// The transaction that the start script of each node removes from the saved pool.
     drop_files: BTreeMap<String, String>,
-    /// The nodes that have restarted without that transaction. Any other running node sends it to them again.
+    /// The nodes that have restarted and dropped the transaction in `drop_files`. They receive it again from any running node that has
+    /// not dropped it.
     dropped: BTreeSet<String>,
     /// Raft members without their logs, with the Raft IDs under which they crash.
     lost_logs: BTreeMap<String, u16>,
@@ -309,7 +310,7 @@ impl Network {
         })
     }
 
-    /// Records a vote by the proposer of the newest block in that block.
+    /// If the proposer of the newest block has a pending vote, records the vote in that block.
     fn record_vote(&mut self) {
         let proposer = self.ledger.proposers.get(&self.ledger.height);
         let ballot = self.ballots().find(|(voter, ..)| Some(*voter) == proposer);

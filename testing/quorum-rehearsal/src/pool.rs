@@ -69,7 +69,7 @@ pub struct Pool {
     pub min_price: u64,
     /// The balances in wei.
     pub balances: BTreeMap<String, u64>,
-    /// The accounts that may send. If there are none, all accounts may send.
+    /// The accounts that may send. If the list is empty, all accounts may send.
     pub allowed: BTreeSet<String>,
     /// Whether the validators commit nothing, for a reason that no node reports.
     pub ignored: bool,
@@ -148,7 +148,7 @@ impl Pool {
                     .filter(|tx| tx.block.is_some())
                     .map(Transaction::to_json)
             ),
-            // The hash stands in for the raw transaction.
+            // The hash is a placeholder for the raw transaction.
             "eth_getRawTransactionByHash" if !self.is_besu => json!(key),
             "txpool_besuPendingTransactions" if self.is_besu => {
                 let sender = params.pointer("/1/from/eq")?;

@@ -273,7 +273,7 @@ impl Applied {
         renewal: Renewal,
         party: Option<&PartyChange>,
     ) -> Result<Arc<Self>, Error> {
-        // The cache keeps each result alive, so an address identifies it.
+        // The cache never drops a result, so the memory address of a result is a unique key.
         let base = previous.map(|chain| (Arc::as_ptr(&chain.applied), &chain.head));
         let key = format!("{definition:?} {base:?} {renewal:?} {party:?}");
         let cache = || CACHE.lock().expect("no thread panics with the lock");

@@ -82,7 +82,7 @@ pub trait Responder {
     }
 }
 
-/// A fault that a test injects at a request.
+/// A failure that a test injects at a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     /// The connection is lost before the request is sent.
@@ -95,7 +95,7 @@ pub enum Fault {
     KilledAfter,
 }
 
-/// All kinds of faults.
+/// All kinds of injected failures.
 pub const FAULTS: [Fault; 4] = [
     Fault::LostBefore,
     Fault::LostAfter,
@@ -103,17 +103,17 @@ pub const FAULTS: [Fault; 4] = [
     Fault::KilledAfter,
 ];
 
-/// The faults to inject, by zero-based request index. The count continues after a process is killed.
+/// The failures to inject, by zero-based request index. The count continues after a process is killed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Faults(pub BTreeMap<usize, Fault>);
 
 impl Faults {
-    /// Returns an empty set of faults.
+    /// Returns an empty set, which injects no failure.
     pub fn none() -> Self {
         Self::default()
     }
 
-    /// Returns a set with a single fault at request index `at`.
+    /// Returns a set with a single failure at request index `at`.
     pub fn one(at: usize, fault: Fault) -> Self {
         Self([(at, fault)].into())
     }
@@ -136,12 +136,12 @@ pub struct Log {
     pub amended: Vec<Value>,
     /// The items to renew, with their subject.
     pub renewed: Vec<(String, Vec<String>)>,
-    /// The numbers of the requests that directly follow a change of the stored state or of a pod. The first request is 0.
+    /// The zero-based indexes of the requests that directly follow a change to the stored state or to a pod.
     pub acted: BTreeSet<usize>,
 }
 
-/// Runs an operation to its end, and starts it again whenever a fault kills the process. Returns the plugin's report or errors.
-/// Any other failure, such as a trap, is a panic.
+/// Runs an operation to its end, and starts it again whenever the process is killed. Returns the plugin's report or errors. Panics on
+/// any other problem, such as a trap.
 pub fn run(
     chain: &mut Chain,
     responder: &mut dyn Responder,
@@ -302,7 +302,7 @@ impl Driver<'_> {
     fn turn(&mut self, steps: &[Step]) -> Option<Vec<Answer>> {
         self.chain.log.turns += 1;
         let lost = || Err(failure("broken", "the connection was lost"));
-        // The answers of `calls` are `None` until all calls are sent together.
+        // The results of `calls` stay `None` until all calls are sent together.
         let (mut results, mut calls, mut killed) = (Vec::new(), Vec::new(), false);
         for step in steps {
             let fault = self.count_request(step);
@@ -327,7 +327,7 @@ impl Driver<'_> {
         (!killed).then(|| answers.collect())
     }
 
-    /// Logs a step that counts as a request, and returns its fault.
+    /// Logs a step that counts as a request, and returns the failure to inject there.
     fn count_request(&mut self, step: &Step) -> Option<Fault> {
         let (port, request) = match &step.action {
             Action::Http(http, _) => (http.port.clone(), format!("{} {}", http.method, http.path)),

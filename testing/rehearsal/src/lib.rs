@@ -1,7 +1,7 @@
 //! Runs the host's pipeline and the built-in plugins without Kubernetes.
 //!
 //! A [`Chain`] is stored in memory. [`driver::run`] runs an operation on it, sends the requests to simulated or local nodes, and
-//! injects faults.
+//! injects failures.
 #![allow(
     clippy::expect_used,
     clippy::missing_panics_doc,

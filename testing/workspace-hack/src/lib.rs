@@ -1,6 +1,7 @@
-//! Cargo selects the features of a dependency from the packages on its command line, and compiles each selection separately.
-//! This crate has all dependencies of the workspace, and is a dev-dependency of every other crate. So `cargo test -p CRATE`
-//! reuses what other test builds compiled. Plugins, `make build` and `cargo install` do not use it.
+//! Unifies dependency features across the workspace, to speed up test builds. Cargo enables a dependency's features based on the
+//! packages on its command line, and compiles each feature set separately. This crate has all dependencies of the workspace, and is a
+//! dev-dependency of every other crate. So `cargo test -p CRATE` reuses what other test builds compiled. Plugins, `make build` and
+//! `cargo install` do not use it.
 //!
 //! We do not use `cargo hakari`, because it would also enable our optional features and compile Cranelift for every CPU architecture.
 #![cfg(test)]

@@ -1,4 +1,4 @@
-//! A home and a working folder full of the user's files, which is checked after each command.
+//! A home folder and a working folder that contain the user's files. The test checks both after each command.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -116,7 +116,7 @@ impl Workstation {
             &self.path("work/marked.txt"),
             plugins.script("mark").as_bytes(),
         );
-        // All builds have the same code, which would take a second to compile.
+        // Reuse the compiled code, which is the same for all builds and would take a second to compile.
         let (code, suffix) = compiled();
         for name in NAMES {
             let component = plugins.component(name);
@@ -129,7 +129,7 @@ impl Workstation {
         }
     }
 
-    /// Removes the files that would keep a command from writing its results again.
+    /// Removes the output files of earlier commands, which would prevent a command from writing them again.
     pub fn remove_results(&self) {
         let results = files(&self.path("work")).into_keys();
         for name in
@@ -196,7 +196,7 @@ impl Workstation {
         }
     }
 
-    /// Completes a command line, and expands the candidates in Bash, as the script of kubectl before 1.34 does.
+    /// Completes a command line, and expands the candidates in Bash. The completion script of kubectl before 1.34 does the same.
     pub fn candidates(&self, line: &str) -> Vec<String> {
         let words = ["__complete"].into_iter().chain(line.split(' '));
         let answer = self.command(&words.collect::<Vec<_>>()).output().unwrap();

@@ -1,4 +1,4 @@
-//! The steps that are more than one plain command.
+//! The scenario steps that inject failures, or that run more than one command.
 
 use std::path::PathBuf;
 
@@ -82,7 +82,7 @@ impl World {
             );
         } else if is_locked && takes_over {
             require!("lock", !is_refused, "the takeover was refused");
-            // The former holder may find out through an update of the state that the API server rejects.
+            // The previous lock holder may notice the takeover only when the API server rejects its update of the state.
             let state = format!(
                 "PUT {} configmap/chain-{}",
                 self.user.admin.namespace, self.name
@@ -188,7 +188,7 @@ impl World {
             metadata.retain(|key, _| !["uid", "resourceVersion"].contains(&key.as_str()));
             metadata["name"] = format!("{}x", text(&metadata["name"])).into();
             if copy["kind"] == "Service" {
-                // The original still has its addresses.
+                // Remove the cluster IPs, which the original Service still uses.
                 copy["spec"]
                     .as_object_mut()
                     .unwrap()
@@ -243,7 +243,7 @@ impl World {
             .values()
             .flat_map(claims_of)
             .filter(|_| purges);
-        // BFT orderers are all restored from the newest copy.
+        // Skip the volumes of BFT orderers, because all of them are restored from the newest copy.
         let is_replaced = |claim: &String| {
             self.chain.is_fabric() && self.chain.is_bft() && claim.contains("orderer")
         };

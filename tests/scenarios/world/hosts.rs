@@ -81,7 +81,7 @@ impl World {
             String::new(),
         );
         wait_for_host(&self.user.admin, host, is_on);
-        // The node controller does this only if it has noticed the silence itself.
+        // Mark the pods as not ready. The node controller does that only if it has detected the missing heartbeats itself.
         for node in self.nodes_on(host).into_iter().filter(|_| !is_on) {
             let patch = json!({"status": {"conditions": [{"type": "Ready", "status": "False"}]}});
             kubectl(
@@ -132,8 +132,8 @@ impl World {
         Vec::new()
     }
 
-    /// Stops the chain, removes its idle Kubernetes nodes as an autoscaler does, and starts the chain. Runs the first hint of each
-    /// view before new Kubernetes nodes arrive. Returns the results of those views.
+    /// Stops the chain, removes its idle Kubernetes nodes as an autoscaler does, and starts the chain. Runs `status` and `doctor`, and
+    /// the first hint of each, before new Kubernetes nodes arrive. Returns the results of `status` and `doctor`.
     pub(super) fn scale_down(&mut self) -> Checked<Vec<Outcome>> {
         self.heal()?;
         self.step("stop --all")?;
@@ -172,8 +172,8 @@ impl World {
         Ok(views)
     }
 
-    /// Powers off the Kubernetes node that hosts `node` if `status` says that the chain survives this, and then follows `doctor`. The
-    /// first attempt is killed at `point`. The quorum invariant checks that `status` was right.
+    /// Powers off the Kubernetes node that hosts `node`, if `status` reports that the chain tolerates this, and then runs the hints of
+    /// `doctor`. The first attempt is killed at `point`. The quorum invariant checks that `status` was right.
     pub(super) fn lose_host(&mut self, point: &str, node: &str) -> Checked<Vec<Outcome>> {
         self.heal()?;
         if !self.is_intact() {

@@ -188,10 +188,10 @@ impl Parties {
         Ok(())
     }
 
-    /// Lets each party follow its own `doctor`.
+    /// Runs `doctor` and its hints as each party.
     fn heal(&mut self) -> Checked {
         let mut names = self.names();
-        // A party can depend on the nodes of a damaged party, which only that party can heal.
+        // Repair damaged parties first. Another party can depend on their nodes, and cannot repair them.
         names.sort_by_key(|name| {
             self.worlds
                 .iter()
@@ -222,7 +222,7 @@ impl Parties {
         network.quorum_loss = None;
     }
 
-    /// Gives every party a new host. The bundle of `first` alone must connect all nodes, without a restart.
+    /// Gives every party a new host. Sending only the bundle of `first` must reconnect all nodes, without a restart.
     fn move_all(&mut self, first: &str) -> Checked {
         self.start_all()?;
         let mut names = self.names();
@@ -332,7 +332,8 @@ impl Parties {
         Ok(())
     }
 
-    /// Sends a bundle if the output of `party` asks for that, and lets other parties run the operations that it asks of them.
+    /// Follows the instructions in the output of `party`: sends a bundle if the output asks for one, and runs the requested operations
+    /// as the other parties.
     fn follow(&mut self, party: &str, output: &str) -> Checked {
         let hints = output
             .lines()

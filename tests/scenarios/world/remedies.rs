@@ -12,7 +12,7 @@ use crate::scenarios::snapshot::label;
 pub(super) const MAX_REMEDIES: usize = 5;
 
 impl World {
-    /// Runs `doctor`, which may be clean only if the chain has no defects.
+    /// Runs `doctor`. It may report no findings only if the chain has no defects.
     pub(super) fn diagnose(&mut self) -> Checked<Outcome> {
         let (doctor, defects) = (self.run("doctor"), self.defects());
         require!(
@@ -23,7 +23,7 @@ impl World {
         Ok(doctor)
     }
 
-    /// Follows the first remedy of `doctor` until it is clean. No remedy may lead back to an earlier state.
+    /// Runs the first fix that `doctor` suggests, until `doctor` reports nothing. No fix may lead back to an earlier state.
     pub(super) fn heal(&mut self) -> Checked<Vec<Outcome>> {
         let (mut tried, mut states) = (Vec::new(), BTreeSet::new());
         loop {
@@ -62,7 +62,7 @@ impl World {
         }
     }
 
-    /// Returns the first command that an error suggests and that changes anything: without the implied flags, and as printed.
+    /// Returns the first suggested command in an error that changes anything, in two forms: without the implied flags, and as printed.
     pub(super) fn first_remedy<'a>(&self, output: &'a str) -> Option<(Command, &'a str)> {
         let implied = [
             "--chain",
@@ -80,7 +80,7 @@ impl World {
         remedies.find(|(remedy, _)| remedy.scope() != Scope::Query)
     }
 
-    /// Runs a remedy, which must leave the data of at least one node.
+    /// Runs a suggested fix, which must preserve the data of at least one node.
     pub(super) fn run_remedy(&mut self, command: Command, line: &str) -> Checked<Outcome> {
         let before = self.copies();
         let outcome = self.run(line);

@@ -1,4 +1,4 @@
-//! Breaks a node while its pod stays ready, and compares what `status`, `doctor` and the dashboard say about the chain.
+//! Breaks a node while its pod stays ready, and compares what `status`, `doctor` and the dashboard report about the chain.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;

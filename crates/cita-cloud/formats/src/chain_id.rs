@@ -73,7 +73,8 @@ mod tests {
                 ChainId::of_name(name).to_string(),
                 text(&case, "runner_k8s_v5")
             );
-            // This is the ID that `cloud-config` derives two generations later. `ChainId` does not offer it, but the hash must match.
+            // This is the ID that `cloud-config` derives two release generations later. `ChainId` does not offer that derivation, but
+            // the hash must match.
             assert_eq!(
                 hex::encode(sm3::Sm3::digest(name)),
                 text(&case, "cloud_config")

@@ -132,7 +132,7 @@ impl Password {
     ) -> Zeroizing<[u8; 32]> {
         match family {
             Family::Sm => self.decrypt(generation, encrypted),
-            // Counter mode is its own inverse.
+            // In counter mode, decryption is the same operation as encryption.
             Family::Eth => Zeroizing::new(self.aes_ctr(generation, encrypted)),
         }
     }

@@ -166,7 +166,7 @@ pub struct UnverifiedUtxoTransaction {
     /// The hash of the encoded change.
     #[prost(bytes = "vec", tag = "2")]
     pub transaction_hash: Vec<u8>,
-    /// The signatures of that hash.
+    /// The signatures of `transaction_hash`.
     #[prost(message, repeated, tag = "3")]
     pub witnesses: Vec<Witness>,
 }
@@ -206,7 +206,7 @@ pub struct UnverifiedTransaction {
     /// The hash of the encoded transaction.
     #[prost(bytes = "vec", tag = "2")]
     pub transaction_hash: Vec<u8>,
-    /// The signature of that hash.
+    /// The signature of `transaction_hash`.
     #[prost(message, optional, tag = "3")]
     pub witness: Option<Witness>,
 }

@@ -153,7 +153,8 @@ mod tests {
         }
     }
 
-    /// The controller hashes its own encoding of the change, so ours must be identical. Releasing the brake has no output field.
+    /// The controller hashes its own encoding of the change, so our encoding must be identical. The transaction that releases the
+    /// emergency brake has no output field.
     #[test]
     fn transactions_have_the_canonical_encoding() {
         let config = SystemConfig {

@@ -323,7 +323,7 @@ async fn record(
     Some(warning("validators", "", message))
 }
 
-/// Makes the change unless it is in effect already. Returns what happened, and the settings afterward.
+/// Makes the change unless it is already in effect. Returns a description of the result, and the settings after the change.
 async fn change(
     runner: &StepRunner,
     chain: &ChainInfo,

@@ -55,7 +55,7 @@ async fn run(runner: &StepRunner, chain: &ChainInfo, node: &str) -> Result<Repor
         return Ok(report(format!("{name} is at block {height}"), None));
     }
 
-    // If the chain halted before this restart, the remaining restarts may be the fix, and the gate must not block them.
+    // If the chain halted before this restart, the remaining restarts may be the fix, and the health check must not block them.
     let round_ms = chain.block_timeout_ms(interval);
     let was_halted = age_ms.is_some_and(|age_ms| age_ms > round_ms * MAX_ROUNDS);
     let timeout_ms = round_ms * if was_halted { 1 } else { MAX_ROUNDS };

@@ -94,7 +94,7 @@ impl Check<'_> {
     async fn run(&self) -> Vec<Diagnostic> {
         let newest = self.heights.values().copied().max().unwrap_or_default();
         if newest == 0 && self.chain.has_other_parties() {
-            // Each party creates its nodes before it can join the other parties.
+            // Only warn, because each party creates its nodes before it can join the other parties.
             let message = "the chain has no block yet; it may need the nodes of the other parties";
             return vec![warning("no-block", "", message)];
         }
@@ -308,7 +308,8 @@ impl Check<'_> {
         };
         let is_running = self.running.contains(first);
         let mut remedy = vec![if is_running { "restart" } else { "start" }];
-        // Put all these nodes in one command. Its health check needs a quorum, which fixing a single node may not restore.
+        // Suggest one command for all these nodes. The health check after a restart needs a quorum, which fixing a single node may not
+        // restore.
         let alike = silent
             .iter()
             .filter(|id| self.running.contains(*id) == is_running);

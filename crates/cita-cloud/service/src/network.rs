@@ -104,7 +104,7 @@ pub(crate) async fn observe(
         return Vec::new();
     }
     let asked = running.iter().take(MAX_ASKED_NODES);
-    // A node that is not ready can still be a peer, so all own nodes are counted.
+    // Count all of this party's nodes, because a node that is not ready can still be a peer.
     let own = chain.nodes.own().filter(|_| !running.is_empty());
     let (lists, counts) = join(
         join_all(asked.map(|node| {

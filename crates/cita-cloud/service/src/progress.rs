@@ -12,7 +12,7 @@ pub const POLL_INTERVAL_MS: u32 = 1000;
 /// How many nodes are polled for a new block. One is not enough: the highest node may be the one that is cut off.
 const MAX_POLLED_NODES: usize = 3;
 
-/// Blocks by which a working node may lag. The readiness probe of release 6.7 allows the same.
+/// The number of blocks by which a working node may lag. The readiness probe of release 6.7 allows the same lag.
 pub const MAX_LAG: u64 = 2;
 
 /// Milliseconds that a lagging node gets to fetch its next block.
@@ -37,7 +37,7 @@ pub async fn is_advancing(
     let timeout_ms = chain.block_timeout_ms(interval_seconds);
     if interval_seconds > MAX_WATCHED_INTERVAL {
         let age_ms = query::block_age_ms(runner, highest, newest).await;
-        // The genesis may have any timestamp.
+        // Ignore the age of block 0, because the genesis block may have any timestamp.
         return newest == 0 || age_ms.is_none_or(|age_ms| age_ms <= timeout_ms + CLOCK_SKEW_MS);
     }
     let mut polled: Vec<&String> = heights.keys().collect();

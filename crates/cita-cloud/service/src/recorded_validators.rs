@@ -1,4 +1,4 @@
-//! The validator list in the chain's records, which the hook `quorum` uses when no node can be asked.
+//! Stores the validator list in the chain's records. The hook `quorum` uses it when no node can be queried.
 //!
 //! The plugin that signs validator changes (role `crypto` or `kms`) remembers the list. A plugin cannot read the state of another
 //! plugin, so the signer also publishes the list as its facts about the chain, where the consensus plugin reads it.
@@ -15,7 +15,7 @@ use crate::{CHAIN, facts};
 /// Milliseconds that applying the chain may take.
 const APPLY_TIMEOUT_MS: u32 = 30 * 60 * 1000;
 
-/// The signer's state and facts about the chain.
+/// The signer plugin's stored state about the chain. It is also published as facts.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Record {
     /// Addresses in lowercase hex without `0x`. Absent until an operation changes the validators.

@@ -80,7 +80,7 @@ impl Images {
     #[must_use]
     pub fn chosen(&self, at: &CallContext<'_>, release: Release) -> String {
         let given = at.image(self.container);
-        // A mirror only adds a prefix to the default. Anything else was set by the user.
+        // A registry mirror only adds a prefix to the default image. Any other image was set by the user, and is kept.
         if release == Release::V4 || !given.ends_with(self.v4) {
             return given;
         }

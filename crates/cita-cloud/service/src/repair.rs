@@ -155,7 +155,7 @@ impl Repair {
         let rival = branches
             .iter()
             .find(|branch| !branch.nodes.contains(&self.node));
-        // In a tie, the user chooses the branch to give up by naming its node.
+        // If the branches are tied, the user chooses which branch to discard by naming one of its nodes.
         let is_forked = own
             .zip(rival)
             .is_some_and(|(own, rival)| own.validators <= rival.validators);
@@ -180,7 +180,7 @@ impl Repair {
             && let Some((source, newest)) = source
             && (diagnosis.discards || has_lost_data || self.pending.is_some())
         {
-            // If the node itself was the leader, its successor has no record of its log.
+            // Ignore the repaired node as a leader. If it was the leader, its successor has no record of its log.
             let leader = raft::leader(runner, chain, source, newest).await;
             diagnosis.leader = leader.filter(|leader| *leader != self.node);
         }
@@ -274,8 +274,8 @@ impl Repair {
             || self.pending.is_some()
     }
 
-    /// Executes the repair. The node stays stopped until the old leader has exited, or it could acknowledge its old log to the new
-    /// leader.
+    /// Executes the repair. The node stays stopped until the old leader has exited. Otherwise it could acknowledge its old log to the
+    /// new leader.
     async fn carry_out(&self, diagnosis: &Diagnosis) -> Result<(), Diagnostics> {
         if !self.has_work(diagnosis) {
             return Ok(());

@@ -65,7 +65,7 @@ impl Run {
         self.argument("--private", file.to_owned())
     }
 
-    /// Delays the restart of [`Run::follow`] until a folder has not changed for a minute.
+    /// Delays the restart that [`Run::follow`] triggers until a folder has not changed for a minute.
     #[must_use]
     pub fn idle(self, folder: &str) -> Self {
         self.argument("--idle", folder.to_owned())

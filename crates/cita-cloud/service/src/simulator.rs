@@ -114,7 +114,7 @@ impl Network {
         }
     }
 
-    /// Gives a node a problem and a height.
+    /// Sets a node's simulated problem and its height.
     pub fn with(mut self, index: usize, fault: Fault, height: u64) -> Self {
         self.nodes[index].fault = Some(fault);
         self.nodes[index].height = height;

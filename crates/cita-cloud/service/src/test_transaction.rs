@@ -95,7 +95,7 @@ async fn commit(
         return Err(untested("the emergency brake is on")
             .hint(chain.command("run emergency-brake on=false")));
     }
-    // The next block may have been proposed already.
+    // Allow two block intervals, because the next block may have been proposed already.
     let seconds = config.block_interval.saturating_mul(2);
     if seconds > arguments.timeout_ms / 1000 {
         let retry = chain.command(&format!("test --timeout {}s", seconds.saturating_mul(2)));

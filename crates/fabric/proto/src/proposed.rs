@@ -20,8 +20,8 @@ pub struct ProposedTransaction {
     pub sequence: i64,
 }
 
-/// An extension that is appended to an encoded `ConfigUpdate`. Fabric stores it in the block, and ignores it. The field
-/// `isolated_data` is no alternative, because `configtxlator` cannot decode a block that uses it.
+/// An extension that is appended to an encoded `ConfigUpdate`. Fabric stores it in the block, and ignores it. The field `isolated_data`
+/// cannot be used instead, because `configtxlator` cannot decode a block that uses it.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct UpdateAttachment {
     /// A signed update that another party submits later.

@@ -58,8 +58,8 @@ fn lingering_script(start: &str, seconds: u32) -> String {
     format!("trap 'kill $!; wait $!; sleep {seconds}; exit' TERM; {{ {start}; }} & wait $!")
 }
 
-/// Sets the command and the readiness probe of an orderer or a peer so that its address outlives it. `start` is a shell
-/// command that ends with `exec`, or forwards `SIGTERM` to the node.
+/// Sets the command and the readiness probe of an orderer or a peer so that the pod keeps its address briefly after the node exits.
+/// `start` is a shell command that ends with `exec`, or forwards `SIGTERM` to the node.
 ///
 /// A Service without a ready pod keeps routing to its terminating pod until the readiness probe fails, so a `preStop` delay
 /// does not help. If the pod's address disappears before the route, new connections hang for 20 seconds. That blocks a Raft
@@ -98,7 +98,8 @@ pub fn identity(
     if msp.trusted_cas.is_empty() {
         bind("msp/cacerts/ca.pem", of(org, item::CA_CERT));
     } else {
-        // An MSP reads only the first certificate of a file. Neither item changes when the new CA is activated, which saves a restart.
+        // An MSP reads only the first certificate of a file. Neither item changes when the new CA is activated, so the activation needs
+        // no restart.
         bind("msp/cacerts/ca.pem", of(org, item::TRUSTED_CAS));
         bind(
             "msp/cacerts/next.pem",
@@ -155,7 +156,7 @@ mod tests {
             .status()
             .unwrap();
         assert_eq!(lines.next().unwrap().unwrap(), "stopped");
-        // Shells differ in the exit code that a trap passes on.
+        // Do not check the exit code, because shells differ in the code that a trap passes on.
         container.wait().unwrap();
         assert!(signaled.elapsed() >= Duration::from_secs(1));
     }

@@ -18,7 +18,7 @@ pub struct Org {
     pub msp_id: String,
     /// The domain used in names and certificates. With `org1`, the first peer is `peer0.org1` and the CA is `ca.org1`.
     pub domain: String,
-    /// The default external host of its orderers and peers.
+    /// The default external host of the organization's orderers and peers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
     /// Whether the organization runs orderers.

@@ -1,4 +1,4 @@
-//! The probe and the hook that keep a drain from stopping a node before the previous node works again.
+//! The probe and the hook that make a drain wait until a restarted node works again, before it stops the next node.
 //!
 //! A drain trusts pod readiness, but `/healthz` succeeds before a node has opened its ledgers. The scripts read the node's
 //! metrics instead. Each wait has a time limit, so that a damaged node cannot block a start, a drain or its own repair.
@@ -26,7 +26,7 @@ fn script(parts: &[&str]) -> String {
     lines.join("\n")
 }
 
-/// Returns a shell command that runs a peer, and gets it past blocks whose private data no peer has.
+/// Returns a shell command that runs a peer. The command keeps the peer from stalling at blocks whose private data no peer has.
 ///
 /// A peer waits a minute at each such block, and reads that timeout only when it starts. A permanent timeout of zero would disable
 /// fetching private data at commit time. So the script restarts a stalled peer with zero, and again with the normal timeout when the
@@ -181,8 +181,9 @@ mod tests {
         assert!(!serves("dead", 100, down, sibling));
     }
 
-    /// Runs the start script with a fake peer. `busy` is a shell expression for the seconds that the peer has spent in commits
-    /// at reading `$n`. The peer exits with 7 after 20 readings. Returns the timeout of each start, and the record of skips.
+    /// Runs the start script with a fake peer, which exits with code 7 after its metrics were read 20 times. `busy` is a shell
+    /// expression for the seconds that the peer has spent in commits at read number `$n`. Returns the timeout of each start, and the
+    /// record of skipped blocks.
     fn starts(busy: &str, channel: &str) -> (String, String) {
         let fakes = r#"
 sleep() { until [ -e running ]; do [ -e starts ] && command sleep 0.01 || exit; done; [ ! -e done ]; }

@@ -14,7 +14,7 @@ use crate::error::{Error, Result, cannot};
 pub struct Built {
     /// The path of the file.
     pub path: PathBuf,
-    /// Its size in bytes.
+    /// The size of the file in bytes.
     pub size: usize,
     /// The digest of the plugin.
     pub digest: String,

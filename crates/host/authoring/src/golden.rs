@@ -38,7 +38,7 @@ pub enum Outcome {
     Failed {
         /// The path of the golden file.
         path: PathBuf,
-        /// Its content, if it exists.
+        /// The content of the golden file, if it exists.
         expected: Option<String>,
         /// The output of the plugin.
         actual: String,

@@ -1,6 +1,6 @@
 //! What a plugin must provide for a role, in addition to its facts.
 //!
-//! A stack declares only the facts. The rest comes from a sample chain with the role's usual plugin.
+//! A stack declares only the facts. The other requirements are derived from a sample chain with the role's default plugin.
 
 use std::collections::BTreeSet;
 

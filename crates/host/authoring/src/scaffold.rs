@@ -32,9 +32,9 @@ use crate::sample_chain::{SEED, SampleChain, SampleChainError};
 pub struct Request<'a> {
     /// The name of the plugin.
     pub name: &'a str,
-    /// The descriptor of its stack.
+    /// The descriptor of the plugin's stack.
     pub stack: &'a Descriptor,
-    /// The role that it implements.
+    /// The role that the plugin implements.
     pub role: &'a str,
     /// The language of the project.
     pub language: Language<'a>,
@@ -163,7 +163,7 @@ pub fn write(folder: &Path, files: &Files) -> Result<Vec<PathBuf>> {
     for (path, text) in paths.iter().zip(files.values()) {
         let parent = path.parent().unwrap_or(folder);
         std::fs::create_dir_all(parent).map_err(cannot("create", parent))?;
-        // Another program may have created the file since the check above.
+        // Use `create_new`, because another program may have created the file since the check above.
         std::fs::File::create_new(path)
             .and_then(|mut file| file.write_all(text.as_bytes()))
             .map_err(cannot("write", path))?;

@@ -23,7 +23,7 @@ use chain_runtime::{Catalog, Plugin};
 use crate::plugin_builds::PluginBuildError;
 use crate::{ErrorContext, Result, grants};
 
-/// A stored build that waits for the user's decision.
+/// A stored plugin build that the user must accept or decline.
 pub struct Offer<'a> {
     /// The build. Only its descriptor was read.
     pub plugin: &'a Plugin,
@@ -43,7 +43,7 @@ pub struct Acceptance {
     pub names: Vec<String>,
     /// Without a reviewer, only the named builds are accepted.
     pub reviewer: Option<Reviewer>,
-    /// What the `CronJob` of a schedule approves, for this process only.
+    /// The builds that the `CronJob` of a schedule approves. They are accepted for this process only.
     pub approval: Approval,
     /// Accept builds for this process only, and save neither builds nor grants. Set it for a dry run.
     pub is_temporary: bool,
@@ -144,7 +144,7 @@ impl Acceptance {
             let is_available = catalog
                 .build(record)
                 .is_some_and(|build| approved.is_none() || build.accepted_permissions().is_some());
-            // Beside an older local build, the name alone selects neither build.
+            // If an older local build exists too, the name alone is ambiguous and selects neither build.
             let is_ambiguous = self.names.contains(name)
                 && local.is_some_and(|local| {
                     !may_switch(record, local, &catalog.accepted_names(&self.names), &[])

@@ -111,7 +111,7 @@ impl Engine {
         let declined =
             Box::pin(self.provide_builds(&mut catalog, Source::Cluster, &mut spec, skips_addons))
                 .await?;
-        // A stored spec pins the plugin builds of its chain, but a file may not.
+        // A file may not pin its plugin builds, unlike a stored spec, so select the builds that the chain uses.
         if spec.path.is_some() {
             let selecting = plugin_builds::select(
                 &self.connect,
@@ -338,7 +338,7 @@ pub(crate) async fn apply_amendment_with(
                 }
                 spec => spec?,
             };
-            // The plan then inherits the stopped nodes, without those that the patch removes.
+            // Unset `stopped`. The plan then inherits the stopped nodes, except the nodes that the patch removes.
             if patch.get("stopped").is_none() && matches!(file.spec.stopped, Some(Stopped::Some(_)))
             {
                 file.spec.stopped = None;

@@ -184,7 +184,7 @@ impl Engine {
         }
         let arguments = secret::arguments(&chain.head.chain, name, &entry);
         let hook::Described { answer, notes } = self.describe(chain, &arguments).await?;
-        // The plan reports the variables of a Secret, which keep their names.
+        // Skip the notes about the variables of a Secret, because the plan reports them. Those variables keep their names.
         for (plugin, note) in notes
             .iter()
             .filter(|(_, note)| note.code != chain_render::undeclared::CODE)

@@ -29,7 +29,7 @@ use chain_process::text::HINT;
 pub struct Request {
     /// The name of the chain. The engine's namespace must be its primary namespace.
     pub chain: String,
-    /// Whether to delete its keys, volumes and state too.
+    /// Whether to delete the chain's keys, volumes and state too.
     pub purge: bool,
     /// How long to wait for the objects to disappear.
     pub timeout: Duration,
@@ -47,7 +47,7 @@ pub struct Plan {
     pub objects: Vec<(ObjectId, Outcome)>,
     /// What the deletion destroys. To ask the user, pass it to [`Intent::guard`](crate::Intent::guard).
     pub step: Step,
-    /// The folders that a purge leaves on PVCs of the user.
+    /// The folders that a purge leaves behind on user-provided PVCs.
     pub kept_folders: Vec<KeptFolders>,
     /// `None` if the chain is deleted already.
     targets: Option<Targets>,
@@ -219,13 +219,13 @@ impl Engine {
             let head = self
                 .take_lock(&plan.home, &plan.head.chain, "delete", progress)
                 .await?;
-            // The user has confirmed the deletion of this chain, in these clusters.
+            // Continue only for the chain and the clusters whose deletion the user has confirmed.
             let head = head
                 .filter(|head| head.uid == plan.head.uid && head.clusters == plan.head.clusters);
             let head = head
                 .ok_or_else(|| chain_transaction::CommitError::Conflict(plan.head.chain.clone()))?;
             plan.from_git = transaction::current()?.state().version.is_from_git();
-            // Another command may have changed the chain since the plan was made.
+            // Read the inventory again, because another command may have changed the chain since the plan was made.
             targets.read_inventory(&head).await?;
             let (temporary, timeout) = (head.journal().temporary, targets.request.timeout);
             crate::journal::delete_temporary(&targets.clusters, &head.uid, &temporary, timeout)
@@ -245,7 +245,7 @@ async fn delete(targets: &Targets, from_git: bool, reporter: &Reporter<'_>) -> R
     }
     if !targets.request.purge {
         edit_head(store, |head| {
-            // A sync brings a chain in Git back, and would not remove the tombstone.
+            // Skip the tombstone for a chain in Git. A sync would recreate the chain without removing the tombstone.
             if !from_git {
                 head.phase = Phase::Tombstone;
                 head.applied = 0;

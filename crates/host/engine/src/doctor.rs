@@ -1,4 +1,4 @@
-//! Diagnoses a chain, and applies the remedies that risk nothing.
+//! Diagnoses a chain, and applies the remedies that are safe.
 
 mod causes;
 mod clocks;
@@ -128,7 +128,7 @@ impl Engine {
         {
             findings.push(of_error(&error));
         }
-        // Objects differ from the revision while a command changes them.
+        // Drop the drift findings, because objects differ from the revision while a command changes them.
         if findings
             .iter()
             .any(|finding| [Code::CommandRunning, Code::CommandInterrupted].contains(&finding.code))
@@ -312,7 +312,7 @@ async fn resilience(
     Ok(findings)
 }
 
-/// If no request reaches any node, the nodes' state is unknown. A probe that did not run never passes.
+/// If no request reaches any node, the state of the nodes is unknown. A probe that did not run must not count as passed.
 fn of_probe(mut probe: Probe, status: &ChainStatus) -> Vec<Finding> {
     if let Some(fault) = probe.node_faults.first().filter(|_| probe.is_unreachable) {
         let message = compose!("cannot check the network because no node is reachable: {fault}");

@@ -114,7 +114,7 @@ impl Export {
         rules::attach(&mut party, &chain.resolved);
         let record = Record::current(chain, &addresses, settings, None);
         let record = record.with_time(&chain.head, chain_process::clock::now_ms());
-        // A restore brings back an old record, but writes a new revision.
+        // Use the revision's time if it is later. A restore brings back an old export record, but writes a new revision.
         update::set_time(&mut party, record.time_ms.max(chain.revision.created_ms));
         Ok(Self {
             party,
@@ -152,7 +152,8 @@ fn own_subjects(subjects: &[Subject]) -> impl Iterator<Item = &Subject> {
     })
 }
 
-/// The facts about a subject. Omits the add-ons' facts, because other parties do not run the add-ons, and where keys are.
+/// Returns the facts about a subject, without the locations of keys. Also omits the add-ons' facts, because other parties do not run
+/// the add-ons.
 fn stack_facts(chain: &ChainContext, subject: &Subject) -> BTreeMap<String, Value> {
     let facts = chain.public.facts.get(&subject.id);
     let mut facts = facts.cloned().unwrap_or_default();

@@ -99,7 +99,7 @@ pub fn asked(plugin: &Plugin) -> BTreeSet<String> {
     descriptor
         .permissions
         .iter()
-        // Only the user names local files.
+        // Exclude the permissions for local files, which only the user can name.
         .filter(|permission| !permission.starts_with(chain_render::local_inputs::PERMISSION))
         .cloned()
         .chain(takes)
@@ -167,7 +167,8 @@ pub fn take_permission(role: &str, item: &str) -> String {
 
 /// Returns the secret sharing that both plugins' descriptors and the user approve, as (creating role, receiving role, item).
 pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
-    // A consent covers a whole role, so a node's own plugin would otherwise use the consent of the chain's plugin.
+    // A consent covers a whole role. Without this check, a node's own plugin could use the consent that was given to the chain's
+    // plugin.
     let withheld: Consents = offers(resolved)
         .filter(|offer| !offer.has_consent(granted))
         .map(|offer| offer.consent())

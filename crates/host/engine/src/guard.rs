@@ -1,4 +1,4 @@
-//! The guard, which every step that cannot be undone passes.
+//! The guard, which checks every irreversible step before it runs.
 //!
 //! A command describes a [`Step`] and passes it to [`Intent::guard`] before it acts. The guard reports what will be lost, and
 //! which other copies of a ledger it has seen. Then it proceeds, asks or refuses.
@@ -23,7 +23,7 @@ use crate::{Progress, Result};
 /// The consent that a step needs, unless it destroys a last copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Consent {
-    /// Nothing, because the user has requested this change.
+    /// No confirmation is needed, because the user has requested this change.
     Implied,
     /// A user at a terminal is asked. A script continues.
     Optional,
@@ -46,7 +46,7 @@ pub struct Step {
     pub(crate) consent: Consent,
     /// The other copies of each ledger that loses a copy.
     pub(crate) copies: Copies,
-    /// Whether the step may proceed without another copy: `--purge` has requested that, or the data stays on its volume.
+    /// Whether the step may proceed even if no other copy exists. That is the case with `--purge`, or if the data stays on its volume.
     pub(crate) needs_no_copy: bool,
     /// The alternatives that avoid the loss. A refusal lists these first.
     pub(crate) remedies: Vec<String>,
@@ -151,7 +151,7 @@ impl Intent {
     /// Reports a step, and fails unless the step may proceed. Call this before the step has any effect.
     pub async fn guard(&self, step: Step, progress: &Progress) -> Result<()> {
         self.preview(&step, progress)?;
-        // The flag for the last copy also confirms a smaller loss, but it does not replace typing the chain's name.
+        // The flag that allows losing the last copy also confirms a smaller loss. It does not replace typing the chain's name.
         let is_confirmed = self.yes || (self.allow_data_loss && step.name.is_none());
         if is_confirmed || step.consent == Consent::Implied {
             return Ok(());
@@ -159,7 +159,7 @@ impl Intent {
         let answer = match self.confirm.clone() {
             Some(confirm) => {
                 let step = step.clone();
-                // The lock must be renewed while the user decides.
+                // Ask on another thread, because the lock must be renewed while the user decides.
                 let asking = tokio::task::spawn_blocking(move || confirm(&step));
                 let answer = asking.await.map_err(std::io::Error::from)?;
                 answer.map_err(Refusal::Prompt)?

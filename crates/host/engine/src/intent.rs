@@ -5,8 +5,8 @@ use std::sync::Arc;
 use crate::guard::Step;
 use crate::repair::OperatorError;
 
-/// The companion of all requests. The request types cannot get new fields without breaking their users, so each new consent or
-/// setting of a command belongs here.
+/// Settings that apply to all requests. Adding fields to the request types would break their users, so each new consent or setting of a
+/// command belongs here.
 ///
 /// ```ignore
 /// let mut engine = Engine::new(connect, catalog);
@@ -19,9 +19,10 @@ pub struct Intent {
     pub yes: bool,
     /// Allows a step to destroy the last known copy of a ledger.
     pub allow_data_loss: bool,
-    /// Allows a deletion to halt the network for other parties. Other requests have their own field.
+    /// Allows a deletion to halt the network for other parties. The request types for other commands have their own `allow_quorum_loss`
+    /// field.
     pub allow_quorum_loss: bool,
-    /// The options, by name, that name the external key to which `rotate` switches. An empty value removes an option.
+    /// The option values that identify the external key to which `rotate` switches, by option name. An empty value removes an option.
     #[doc(hidden)]
     pub key_options: Vec<(String, String)>,
     /// Asks the user about a step. It may block.

@@ -20,7 +20,7 @@ use chain_model::state::head::name_of_id;
 use chain_model::state::{Head, ObjectId, Phase};
 use chain_model::state::{StoreError, journal::Journal};
 
-/// The limit of each wait during a cleanup, unless the user has set a timeout.
+/// The timeout of each wait during a cleanup, unless the user has set a timeout.
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Returns whether [`Engine::clean_up`] has work.
@@ -48,7 +48,7 @@ pub(crate) async fn add_temporary(
     Ok(adding.await?)
 }
 
-/// Deletes temporary objects, and then their entries.
+/// Deletes temporary objects, and then their journal entries.
 pub(crate) async fn remove_temporary(
     chain: &ChainContext,
     objects: &BTreeSet<ObjectId>,
@@ -58,7 +58,7 @@ pub(crate) async fn remove_temporary(
     forget_temporary(&chain.store, objects).await
 }
 
-/// Removes the entries of temporary objects that no longer exist.
+/// Removes the journal entries of temporary objects that no longer exist.
 pub(crate) async fn forget_temporary(
     store: &ClusterStore,
     objects: &BTreeSet<ObjectId>,
@@ -98,7 +98,7 @@ impl Engine {
         for id in &journal.temporary {
             progress.emit(TransactionEvent::Deleting(id));
         }
-        // Fault tolerance matters more than an object that cannot be deleted.
+        // Start the paused nodes even if an object cannot be deleted, because fault tolerance matters more.
         let removed = remove_temporary(chain, &journal.temporary, timeout).await;
         let nodes: BTreeSet<String> = journal
             .paused

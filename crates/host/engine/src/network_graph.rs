@@ -322,7 +322,7 @@ impl Node {
     }
 }
 
-/// The connections between ready nodes. A report from either end is enough.
+/// Returns the connections between ready nodes. A report from either end is enough.
 fn links(nodes: &[Node], seen: &Observations) -> BTreeSet<(usize, usize)> {
     let up: BTreeMap<&str, usize> = nodes
         .iter()

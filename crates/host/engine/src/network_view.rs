@@ -85,14 +85,14 @@ pub type PartiesByChain = BTreeMap<(String, String), OtherParties>;
 /// The merged answers of all `quorum` hooks.
 #[derive(Debug, Default)]
 pub(crate) struct NetworkView {
-    /// The members of other parties that are down are `away` in each quorum.
+    /// The quorums and requirements. In each quorum, `away` lists the members of other parties that are down.
     pub needs: Needs,
     /// This party's nodes by ID. A node on which no plugin reports is alive if its pod is ready.
     pub own: BTreeMap<String, Member>,
-    /// Whether the plugins have asked nodes and none has answered, so that only the pods are known.
+    /// Whether the plugins queried nodes and none answered, so that only the pod status is known.
     pub is_blind: bool,
     pub parties: OtherParties,
-    /// Why other parties need this party's keys.
+    /// The reasons why other parties need this party's keys.
     pub vetoes: Vec<Veto>,
     /// Whether the network has other parties.
     pub is_shared: bool,
@@ -187,7 +187,8 @@ impl NetworkView {
         }
     }
 
-    /// Marks this party's nodes as down unless `is_up` selects their IDs. A pod can prove only that a node is down.
+    /// Marks this party's nodes as down unless `is_up` selects their IDs. Pod status can prove that a node is down, but not that it
+    /// works.
     #[must_use]
     pub fn with_pods(mut self, is_up: impl Fn(&str) -> bool) -> Self {
         for member in self.own.values_mut().filter(|member| !is_up(&member.id)) {
@@ -197,7 +198,7 @@ impl NetworkView {
         self
     }
 
-    /// Stops counting on one of this party's nodes, which another check has found broken or could not reach.
+    /// Sets the state of one of this party's nodes to unknown, because another check found the node broken or could not reach it.
     pub fn doubt(&mut self, id: &str) {
         let member = self.own.get_mut(id);
         if let Some(member) = member.filter(|member| member.state == Liveness::Alive) {
@@ -220,7 +221,7 @@ impl NetworkView {
         self.parties.members.iter().find(|member| member.id == id)
     }
 
-    /// Returns the state of a member. An older plugin reports only the voters of other parties that are down.
+    /// Returns the state of a member. Older plugins report only which voters of other parties are down.
     pub fn state(&self, id: &str) -> Option<Liveness> {
         let member = self.own.get(id).or_else(|| self.other(id))?;
         (member.is_reported || member.state != Liveness::Unknown).then_some(member.state)
@@ -313,6 +314,6 @@ impl NetworkView {
     }
 }
 
-/// The advice for a change that absent voters of other parties prevent.
+/// The advice if a change is refused because voters of other parties are down.
 pub(crate) const ASK_PARTY: &str =
     "ask the other party to check its nodes, and try again when they run";

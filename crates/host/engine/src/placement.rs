@@ -33,8 +33,8 @@ use crate::transaction::exclusive;
 use crate::{Engine, Progress, Result};
 
 impl Engine {
-    /// Restarts each pod that shares a zone or a Kubernetes node with its group although a better place exists, one at a time.
-    /// The scheduler chooses the new place. Returns the IDs of the restarted nodes, and the remaining warnings.
+    /// Restarts pods that share a zone or a Kubernetes node with their group, if a better place exists. Restarts one pod at a time, and
+    /// the scheduler chooses the new place. Returns the IDs of the restarted nodes, and the remaining warnings.
     pub async fn rebalance(
         &self,
         chain: &ChainContext,
@@ -81,7 +81,7 @@ impl Engine {
                 });
                 let moving = BTreeSet::from([node.id.clone()]);
                 Box::pin(self.restart(request().await?, &moving, progress)).await?;
-                // A restart does not wait for a Deployment outside a rollout group.
+                // Run the health checks here, because a restart does not wait for a Deployment outside a rollout group.
                 if crate::backup::volumes::workload_id(node)
                     .is_some_and(|id| id.kind == "Deployment")
                 {
@@ -118,11 +118,11 @@ pub(crate) async fn check(
             .message
             .push_str("; other parties may have changed the voters");
     }
-    // Such nodes have their own findings.
+    // Broken nodes are reported by other findings.
     layout.down.extend(view.broken());
     let needs = view.needs;
     let mut stopped = chain.stopped()?;
-    // A paused node has its own finding.
+    // Skip paused nodes, which have a separate finding.
     for id in chain.head.journal().nodes() {
         stopped.remove(id);
     }
@@ -185,7 +185,7 @@ impl Layout {
             .nodes()
             .filter(|node| chain_runtime::addon::addon_of(node).is_none())
         {
-            // A pod stays ready for a minute after its Node is deleted.
+            // Ignore hosts that no longer exist. A pod stays ready for a minute after its Kubernetes node is deleted.
             let host = hosts
                 .get(&(&node.kind, &node.name))
                 .map(|host| host_name(&node.cluster, host))

@@ -279,7 +279,7 @@ async fn read_cluster(
     })
 }
 
-/// Refuses a file that pins another build than `used`, the build of the chain.
+/// Refuses a file that pins a different build than `used`, which is the chain's current build.
 fn check_pin(
     chain: &str,
     used: &OutsidePlugin,

@@ -63,14 +63,15 @@ pub type OperatorError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The person or program that supervises a repair.
 pub trait Operator {
-    /// Decides whether the repair of `node` continues. A plan may grow during the repair; `plan` has only its new entries.
-    /// The [guard](crate::guard) refuses the loss of a last copy, whatever this returns.
+    /// Decides whether the repair of `node` continues. A plan may grow during the repair, and `plan` has only the new entries. The
+    /// [guard](crate::guard) refuses the loss of a last copy, regardless of this result.
     fn approve(&self, node: &str, plan: &Plan) -> Result<bool, OperatorError>;
 
     /// Receives the report of a plugin. Its files are meant for other parties.
     fn receive(&self, report: &Report) -> Result<(), OperatorError>;
 
-    /// Confirms that a Kubernetes node that is not ready runs no pods. Otherwise, a new pod would run a key twice.
+    /// Confirms that a Kubernetes node that is not ready has stopped running pods. Otherwise, an old and a new pod would run with the
+    /// same key.
     fn confirms_power_off(&self, _host: &str) -> bool {
         false
     }
@@ -174,7 +175,7 @@ async fn repair_each(
         .collect();
     for repair in &mut repairs {
         crate::journal::conflicts::check_repair(chain, &repair.node.id)?;
-        // Every later step may delete the pod that has the last copy.
+        // Recover the keys first, because every later step may delete the pod that has the last copy.
         Box::pin(repair.recover_keys()).await?;
     }
     let expanding = Box::pin(infrastructure::recover(
@@ -239,7 +240,7 @@ async fn guard(
         return Ok(());
     }
     let mut intent = engine.intent.clone();
-    // A program without a prompt has confirmed through `Operator::approve`.
+    // A caller that cannot prompt has already confirmed through `Operator::approve`.
     intent.yes |= intent.confirm.is_none();
     Box::pin(intent.guard(step, progress)).await
 }
@@ -282,11 +283,11 @@ struct NodeRepair<'a> {
     request: &'a Request<'a>,
     progress: &'a Progress,
     node: &'a Subject,
-    /// Read again after each change.
+    /// The chain. It is read again after each change.
     chain: ChainContext,
     /// The entries that the operator has seen.
     reviewed: Plan,
-    /// The losses in `reviewed` that have not passed the guard.
+    /// The losses in `reviewed` that the user has not confirmed yet.
     unconfirmed: Vec<String>,
     configuration: Configuration,
 }
@@ -299,7 +300,7 @@ impl NodeRepair<'_> {
         }
         let missing = lost_volumes::of_node(&self.chain, id).await?;
         if !missing.is_empty() {
-            // The operator sees the losses before the node starts on an empty volume.
+            // Show the losses to the user before the node starts on an empty volume.
             self.review(&missing).await?;
             self.confirm_losses().await?;
             if request.dry_run {
@@ -333,7 +334,7 @@ impl NodeRepair<'_> {
             self.engine
                 .follow_catch_up(&self.chain, |other| other == id, self.progress)
         };
-        // A node that answers already shows its progress at once.
+        // If the node already answers, show its progress immediately.
         Box::pin(follow()).await?;
         if let Err(error) = self.wait_until_ready(request.timeout).await {
             if !Box::pin(follow()).await? {
@@ -349,7 +350,7 @@ impl NodeRepair<'_> {
         Ok(marking.await?)
     }
 
-    /// The hooks of one name for this node.
+    /// Returns this node's hooks with the given name.
     fn hooks<'b>(&'b self, hook: &'b str) -> impl Iterator<Item = ServiceOperation<'b>> {
         hooks(&self.chain.services, hook)
             .filter(|(_, operation)| about(operation) == self.node.kind)
@@ -439,7 +440,7 @@ impl NodeRepair<'_> {
     async fn create_volumes(&mut self) -> Result<()> {
         let (chain, steps) = (&self.chain, self.steps());
         let selected = selected_nodes(chain, self.request.nodes)?.into_iter();
-        // Voters that start together with empty logs can form their own quorum, so they start one by one if the hook allows it.
+        // Voters that start together with empty logs can form a separate quorum. So start them one by one if the hook allows it.
         let is_alone = self.hooks(REPAIR).any(takes_lost_nodes);
         let selected = selected.filter(|node| !is_alone || node.id == self.node.id);
         let nodes = selected.map(|node| node.id.clone()).collect();
@@ -456,7 +457,7 @@ impl NodeRepair<'_> {
             steps.amend(Amendment::Spec(json!({}))).await?;
         }
         self.chain = self.chain.reload(self.engine).await?;
-        // The plugins examine a node that does not start, too.
+        // Ignore the error, because the plugins also examine a node that does not start.
         let _ = self.wait_until_ready(FIRST_START).await;
         Ok(())
     }

@@ -110,7 +110,7 @@ impl Plan {
 pub struct Outcome {
     /// The chain's name.
     pub chain: String,
-    /// Its primary namespace.
+    /// The chain's primary namespace.
     pub namespace: String,
     /// The stopped or deleted copies of the chain in other places. They must not start again.
     pub other_copies: Vec<OtherCopy>,
@@ -185,7 +185,7 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
         checks::other_namespaces(&clusters, &head, home, request.original_is_gone).await?;
     }
     let store = store.reaching(&clusters).with_births(&head);
-    // The restored chain must not prune the objects that were applied in the original place.
+    // Clear the inventories, so that the restored chain does not prune the objects of the original chain.
     for revision in &mut records.revisions {
         revision.inventory.clear();
     }

@@ -42,9 +42,9 @@ pub enum RevisionError {
 pub struct EarlierRevision {
     /// The revision number.
     pub number: u32,
-    /// The chain's file as it was. It lists no stopped nodes, because a rollback does not change them.
+    /// The chain file at that revision. It lists no stopped nodes, because a rollback does not change them.
     pub file: ChainFile,
-    /// What a rollback does not restore.
+    /// The things that a rollback does not restore.
     pub stays: Vec<String>,
     /// Whether `file` has the current configuration, so that a rollback changes nothing.
     pub is_current: bool,
@@ -109,7 +109,7 @@ pub async fn earlier(
     }
     let mut file = stored_spec::file_of(&home, &head, &then).await?;
     file.spec.stopped = None;
-    // Without the key, the current Secrets would be kept.
+    // Set the key explicitly. If it were missing, the current Secrets would be kept.
     file.spec.connect_secrets.get_or_insert_default();
     Ok(EarlierRevision {
         number,
@@ -140,8 +140,8 @@ pub(crate) async fn previous_configuration<S: Store>(
     Ok(changes.last().map(|(number, ..)| *number))
 }
 
-/// Lists what a rollback does not restore. Keys and the genesis block are created once, renewed certificates stay, other parties
-/// decide for themselves, and built-in plugins belong to the binary.
+/// Lists what a rollback does not restore. Keys and the genesis block are created only once. Renewed certificates are kept. Other
+/// parties control their own nodes, and built-in plugins belong to the binary.
 fn stays(
     chain: &str,
     then: (&Revision, &PublicData),
@@ -174,7 +174,7 @@ fn stays(
         let join = suggest!("join", "-f", "FILE");
         format!("the removal of party {party}; to add it again, run: {join}")
     }));
-    // Earlier builds of other plugins are kept, so a rollback returns to them.
+    // List only built-in plugins. Earlier builds of other plugins are kept, so a rollback returns to them.
     let mut built_in = then.0.clone();
     built_in
         .lock

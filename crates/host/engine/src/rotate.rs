@@ -101,7 +101,7 @@ fn command(chain: &ChainContext, name: &str, key: &str) -> Box<Suggestion> {
 }
 
 impl Engine {
-    /// Replaces a key, or resumes its rotation. If the network took part, checks afterward that it commits.
+    /// Replaces a key, or resumes its rotation. If the rotation involved the network, checks afterward that the network commits.
     pub async fn rotate(
         &self,
         chain: &ChainContext,
@@ -189,7 +189,7 @@ impl Engine {
                 };
                 let is_last = next.done == next.steps.len();
                 if is_last && next.keeps_stopped() {
-                    // The plugin's plan leaves the node stopped for good.
+                    // The plugin's plan leaves the node stopped permanently.
                     steps.amend(Amendment::Stop(steps.stopped(true)?)).await?;
                 }
                 rotation = next;
@@ -269,7 +269,7 @@ impl Steps<'_> {
                 .into(),
             )
         };
-        // The user may have started the node since an earlier run.
+        // Stop the node again, because the user may have started it since an earlier run.
         if self.rotation.keeps_stopped() && !self.chain.head.journal().rotating.contains(id) {
             Box::pin(self.stop()).await?;
         }
@@ -333,7 +333,7 @@ impl Steps<'_> {
         Ok(volume_pod::wait_stopped(&connection, &workload, self.options.timeout).await?)
     }
 
-    /// Starts the node with its new configuration, also if the user or version 0.2.0 has stopped it in the spec.
+    /// Starts the node with its new configuration, even if the user or version 0.2.0 has stopped it in the spec.
     async fn start(&self) -> Result<()> {
         let nodes = with_descendants(self.chain, &self.subject.id)?;
         let releasing = edit_journal(&self.chain.store, |journal| {
@@ -346,8 +346,8 @@ impl Steps<'_> {
             .await
     }
 
-    /// Makes the disruption budgets follow the voters after a hook. If the step `is_repeated`, the interrupted run may have
-    /// changed the voters. Until the new key is active and its node may run, a later step renders the budgets.
+    /// Updates the disruption budgets to match the voters after a hook. If the step `is_repeated`, the interrupted run may have changed
+    /// the voters. Does nothing until the new key is active and its node may run, because a later step renders the budgets.
     async fn update_budgets(&self, is_repeated: bool) -> Result<()> {
         let mut remaining = self.rotation.steps.iter().skip(self.rotation.done);
         if self.rotation.keeps_stopped()

@@ -46,7 +46,7 @@ fn random<const N: usize>() -> Result<[u8; N]> {
     Ok(bytes)
 }
 
-/// Now, in milliseconds since 1970. A test build takes the time from the environment.
+/// Returns the current time in milliseconds since 1970. A test build takes the time from the environment.
 pub fn now_ms() -> Result<u64> {
     Ok(chain_process::clock::now_ms())
 }

@@ -56,7 +56,7 @@ pub enum ScheduleError {
     NoRenewal,
 }
 
-/// A run that has waited for its turn.
+/// A scheduled run that has finished waiting for earlier runs.
 pub struct Run {
     name: String,
     chain: ChainContext,
@@ -79,7 +79,7 @@ pub(crate) fn check_recipients(spec: &ChainSpec) -> Result<(), ScheduleError> {
     for (name, schedule) in &spec.schedules {
         for key in schedule.backup.iter().flat_map(|task| &task.recipients) {
             match recipient(name, key) {
-                // The schedule's image may have the age plugin.
+                // Ignore this error, because the schedule's image may contain the age plugin.
                 Err(ScheduleError::Recipient {
                     error: KeyError::MissingPlugin(_),
                     ..
@@ -224,7 +224,7 @@ async fn finish_renewal(
             return Err(ScheduleError::OtherVersion(chain.revision.tool).into());
         }
         Err(crate::Error::Change(ChangeError::RevisionPending { .. })) => {
-            // This run holds the lock, so the lock does not identify the unfinished change.
+            // This run holds the lock, so the lock no longer shows which command left the unfinished change.
             let head = chain_model::state::Head {
                 lock: None,
                 ..chain.head

@@ -80,7 +80,7 @@ impl Engine {
 /// The result of [`program`], by namespace and name of the chain.
 pub type Programs = std::collections::BTreeMap<(String, String), Option<String>>;
 
-/// Returns the plugin and image tag by which users know a chain, if its stack names that role under `x-chain-program`.
+/// Returns the plugin and image tag that identify a chain's software to users, if its stack names that role under `x-chain-program`.
 pub fn program(resolved: &chain_render::Resolved) -> Option<String> {
     let role = resolved
         .stack

@@ -119,7 +119,7 @@ impl Engine {
             let condition = match remaining {
                 _ if stop => Condition::Terminated,
                 Stopped::All(false) => Condition::Ready,
-                // With stopped nodes, the network may lack quorum on purpose.
+                // Wait only for ready nodes, because a network with stopped nodes may lack quorum on purpose.
                 _ => Condition::NodesReady,
             };
             let request = wait::Request {
@@ -248,7 +248,8 @@ impl Engine {
 }
 
 impl Request {
-    /// Returns the named nodes, or `None` for the whole chain. Only `all` stops the whole chain: its name alone may be a mistake.
+    /// Returns the named nodes, or `None` for the whole chain. Stopping the whole chain requires `all`, because giving only its name
+    /// may be a mistake.
     fn names(
         &self,
         stop: bool,

@@ -1,8 +1,8 @@
 //! Replaces the pods of another tool with the pods of a chain that uses their volumes, one node at a time.
 //!
-//! A node moves only when all other nodes answer, in either place. Its old pod stops, its new pod starts, and the plugins
-//! confirm that it takes part in the chain. An interrupted run resumes there. The other tool's workloads are only scaled, so the
-//! same steps also move a node back.
+//! A node moves only when all other nodes answer, whether they have moved or not. Its old pod stops, its new pod starts, and the
+//! plugins confirm that it takes part in the chain. An interrupted run resumes with that node. The other tool's workloads are only
+//! scaled, so the same steps also move a node back.
 
 mod member;
 mod network;
@@ -125,13 +125,13 @@ pub enum TakeOverError {
 #[non_exhaustive]
 #[doc(hidden)]
 pub enum Obstacles {
-    /// Each reason has its hint.
+    /// The node's data would not be found. Each reason includes its hint.
     #[error("no node was stopped: {}", LINE.join(.0))]
     Data(Vec<String>),
-    /// The pod, and its last error.
+    /// The new pod crashes. Holds the pod and its last error.
     #[error("pod {0} keeps crashing: {1}")]
     Crashing(String, String),
-    /// The node, and the error of `chown`.
+    /// The owner of the node's files cannot be changed. Holds the node and the error of `chown`.
     #[error("cannot give the files of {0} to the user of its new pod: {1}")]
     Owner(String, String),
 }
@@ -247,7 +247,7 @@ async fn move_nodes(
                     Box::pin(member.take(engine, &stored, timeout, progress)).await?;
                 }
             }
-            // On a halted chain, all nodes must be able to move back.
+            // Skip this check for a forced move back, because all nodes of a halted chain must be able to move back.
             if !(request.back && request.allow_quorum_loss) {
                 let moved = stored.reload(engine).await?;
                 let network = Network::now(&moved, &members).await?;

@@ -1,4 +1,4 @@
-//! One command owns a chain from its first read to its last write.
+//! Gives one command exclusive access to a chain, from its first read to its last write.
 //!
 //! [`exclusive`] marks the extent of a command. The first [`Engine::lock`] inside takes the lock, and nested requests share it. A
 //! task renews the lock until the command ends. If the lock is lost, the command is canceled.
@@ -39,7 +39,7 @@ tokio::task_local! {
 struct Session {
     transaction: Transaction,
     store: ClusterStore,
-    /// Dropping this ends the renewal.
+    /// Dropping this value stops the renewal of the lock.
     _renewal: JoinSet<()>,
 }
 
@@ -129,7 +129,7 @@ fn before_write<'a>(
     name: &'a str,
 ) -> BoxFuture<'a, Result<(), StoreError>> {
     Box::pin(async move {
-        // The compare-and-swap protects the state ConfigMap, which the check itself may write.
+        // Skip the state ConfigMap. The compare-and-swap protects it, and the check itself may write it.
         let is_state = |store: &ClusterStore| {
             kind.kind == "ConfigMap"
                 && namespace == store.namespace()
@@ -184,7 +184,7 @@ pub(crate) async fn edit_separately<S: Store>(
     })
 }
 
-/// Keeps a command that has lost its lock from running its error paths, which may write too.
+/// Prevents a command that has lost its lock from running its error handling, which may also write.
 async fn unless_lost(result: Result<(), LockError>) -> Result<(), StoreError> {
     match result {
         Ok(()) => Ok(()),
@@ -277,7 +277,7 @@ impl Engine {
         self.own_as_it_is(&chain, command, progress).await
     }
 
-    /// Like [`Engine::own`], without the cleanup.
+    /// Like [`Engine::own`], but does not clean up after an interrupted command.
     pub(crate) async fn own_as_it_is(
         &self,
         chain: &ChainContext,
@@ -378,7 +378,7 @@ impl Engine {
     }
 }
 
-/// Reports a failed cleanup. It must not block the command, which may be the remedy.
+/// Reports a failed cleanup. The failure must not block the command, because the command may be the fix.
 pub(crate) fn report_cleanup(result: Result<()>, progress: &Progress) {
     if let Err(error) = result {
         progress.emit(TransactionEvent::CleanupFailed(&error));

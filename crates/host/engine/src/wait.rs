@@ -18,7 +18,7 @@ use chain_runtime::contract::{Diagnostic, Severity};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The time that one check gets even if the timeout has passed.
+/// The minimum time for one check, even if the timeout has passed.
 const MIN_CHECK_TIME: Duration = Duration::from_secs(10);
 
 /// What to wait for.

@@ -10,7 +10,7 @@ pub const LABEL: &str = "chain.dev/addon";
 
 /// The annotation with the replica count of an add-on's Deployment while it runs. It is omitted for one replica.
 pub const REPLICAS: &str = "chain.dev/replicas";
-/// The mark in the record of a stack's own subject whose kind is named `addon`.
+/// The mark in the record of a subject that belongs to the stack although its kind is named `addon`.
 pub const STACK_MARK: &str = "chain.dev/of-stack";
 
 /// Returns the replicas of a workload that is not stopped.

@@ -143,7 +143,7 @@ pub enum Remedy {
     Repair {
         node: String,
     },
-    /// Without nodes, the whole chain starts.
+    /// The `start` command. Without nodes, it starts the whole chain.
     Start {
         nodes: Vec<String>,
     },
@@ -210,10 +210,10 @@ pub struct Finding {
     pub code: Code,
     /// A description of the problem.
     pub message: String,
-    /// The remedy as text, which may have several lines.
+    /// The suggested fix as text, which may have several lines.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// The remedy for programs.
+    /// The suggested fix in machine-readable form.
     #[serde(rename = "action")]
     pub remedy: Remedy,
     /// The exclusive value that another chain has.

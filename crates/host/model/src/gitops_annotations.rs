@@ -3,7 +3,7 @@
 /// The annotation that every object in a GitOps folder has.
 pub const FOLDER_ANNOTATION: &str = "kustomize.toolkit.fluxcd.io/substitute";
 
-/// Annotations that keep Argo CD and Flux from deleting what outlives the chain: volumes, namespaces, keys and the state.
+/// Annotations that prevent Argo CD and Flux from deleting the objects that outlive the chain: volumes, namespaces, keys and the state.
 pub const KEEP_ANNOTATIONS: [(&str, &str); 3] = [
     (
         "argocd.argoproj.io/sync-options",

@@ -1,4 +1,4 @@
-//! Removes secrets from diagnostic logs and reports: by their place in an object, and by their value in free text.
+//! Removes secrets from diagnostic logs and reports. Secrets are found by their location in an object, and by their value in free text.
 
 #[doc(hidden)]
 pub mod known;

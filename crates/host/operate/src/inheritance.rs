@@ -13,7 +13,7 @@ use crate::service::ResolvedService;
 /// The keyword at the top level of a stack's options schema.
 pub const KEYWORD: &str = "x-chain-inheritance";
 
-/// The value of [`KEYWORD`].
+/// The value of [`KEYWORD`] in a stack's options schema.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Inheritance {
@@ -33,7 +33,7 @@ pub struct OnDemand {
     role: String,
     /// Phases of the stack plugin.
     pub phases: Vec<Phase>,
-    /// Names of its images.
+    /// The names of the stack plugin's images.
     pub images: Vec<String>,
 }
 
@@ -45,7 +45,8 @@ pub struct Feature {
     pub name: String,
     /// What the plugin's author can do.
     pub hint: Option<String>,
-    /// Alternatives, each a space-separated list of declarations that the plugin must have.
+    /// Alternative requirements. Each is a space-separated list of declarations, and the plugin must have all declarations of one
+    /// alternative.
     requires: Vec<String>,
 }
 

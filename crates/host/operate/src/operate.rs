@@ -179,7 +179,7 @@ pub trait StepExecutor {
         std::future::ready(None)
     }
 
-    /// Lets time pass.
+    /// Waits for the given time.
     fn sleep(&self, duration: Duration) -> impl Future<Output = ()> {
         tokio::time::sleep(duration)
     }
@@ -336,7 +336,7 @@ async fn run_in_sandbox<A: StepExecutor>(
     })
 }
 
-/// Whether an operation needs its secrets to reach the nodes. It then gets them also as a hook that otherwise has none.
+/// Whether an operation needs its secrets to reach the nodes. If so, it gets them even as a hook that normally has no secrets.
 #[doc(hidden)]
 pub fn authenticates(operation: &Operation) -> bool {
     operation.args.get(chain_runtime::AUTHENTICATES) == Some(&Value::Bool(true))

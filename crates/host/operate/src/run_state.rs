@@ -320,7 +320,7 @@ impl ServiceView {
                     || self.run_state.is_ancestor(&from.subject, &current)
                     || self.run_state.is_ancestor(&current, &from.subject)
             }
-            // All pods share the plugin's keys of the chain, and the pods of an add-on share its keys.
+            // All pods share the plugin's chain-level keys, and the pods of an add-on share the add-on's keys.
             _ => {
                 from.subject == current
                     || (own && self.phase == Phase::Render && from.subject == "chain")

@@ -1,4 +1,4 @@
-//! The part of a chain that one plugin sees. Only an add-on sees its own subjects.
+//! Determines the part of a chain that one plugin sees. An add-on's subjects are visible only to that add-on.
 
 use std::borrow::Cow;
 

@@ -58,7 +58,7 @@ pub fn point(name: fmt::Arguments<'_>) {
     }
 }
 
-/// Counts the points that have the words in `variable`, and returns whether this point also has its number.
+/// Counts the points whose names contain the words in `variable`. Returns whether the count has reached the number in `variable`.
 fn is_selected(variable: &str, matches: &std::sync::atomic::AtomicU64, name: &str) -> bool {
     use std::sync::atomic::Ordering;
 

@@ -10,7 +10,8 @@ use std::io;
 
 use cap_std::fs::{Dir, File};
 
-/// `syncfs` also waits for the writes of other programs, so fewer files than this are synced one by one.
+/// The minimum number of files for `syncfs`. Fewer files are synced one by one, because `syncfs` also waits for the writes of other
+/// programs.
 const MIN_FILES: usize = 32;
 
 /// Files below one directory. Their content is durable once [`Batch::sync`] returns.
@@ -55,7 +56,8 @@ mod system {
         file.metadata().ok().map(|metadata| metadata.dev())
     }
 
-    /// On FUSE and on network file systems, `syncfs` may return before the data is durable.
+    /// Returns the device if one sync can cover the batch. On FUSE and on network file systems, `syncfs` may return before the data is
+    /// durable.
     #[cfg(target_os = "linux")]
     pub fn batch_device(directory: &File) -> Option<u64> {
         /// The magic numbers of ext4, XFS, Btrfs and F2FS.
@@ -66,7 +68,7 @@ mod system {
 
     #[cfg(target_os = "macos")]
     pub fn batch_device(directory: &File) -> Option<u64> {
-        // Not every file system supports `F_FULLFSYNC` on a directory.
+        // Ignore errors, because not every file system supports `F_FULLFSYNC` on a directory.
         directory.sync_all().ok().and_then(|()| device(directory))
     }
 

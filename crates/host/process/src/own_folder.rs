@@ -149,7 +149,7 @@ fn fill(mut file: File, parts: &[&[u8]]) -> io::Result<()> {
 /// may be lost.
 pub fn lock(path: &Path) -> Option<std::fs::File> {
     let file = if cfg!(windows) {
-        // Windows cannot lock a directory.
+        // Lock a file, because Windows cannot lock a directory.
         let mut options = std::fs::OpenOptions::new();
         options.write(true).create(true).truncate(false);
         options.open(path.join(".lock")).ok()?

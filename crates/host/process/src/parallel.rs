@@ -14,7 +14,7 @@ use rayon::{ThreadPool, ThreadPoolBuilder};
 /// More threads bring no speedup, and each thread needs its own sandboxes and heap.
 const MAX_THREADS: usize = 8;
 
-/// rayon's global pool has a thread for every core, and panics if the system cannot start them.
+/// A separate thread pool. rayon's global pool has a thread for every core, and panics if the system cannot start them.
 static POOL: LazyLock<Option<ThreadPool>> =
     LazyLock::new(|| ThreadPoolBuilder::new().num_threads(threads()).build().ok());
 

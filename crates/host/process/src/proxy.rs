@@ -124,7 +124,7 @@ impl Proxy {
         let scheme = match self.protocol {
             Protocol::Http => "http",
             Protocol::Https => "https",
-            // With `socks5`, `reqwest` would resolve host names locally.
+            // Use `socks5h`, because `reqwest` would resolve host names locally with `socks5`.
             Protocol::Socks5 => "socks5h",
         };
         let login = self.credentials.as_ref().map(|(user, password)| {
@@ -151,7 +151,7 @@ impl Proxy {
         tls: ClientConfig,
         names: TlsServerName,
     ) -> Result<Socket, BoxError> {
-        // The connectors assume port 443 for every scheme.
+        // Add the port, because the connectors assume port 443 for every scheme.
         let host = server.host().unwrap_or_default();
         let server = Uri::try_from(format!("{host}:{}", port_of(&server)))?;
         match self.protocol {
@@ -170,7 +170,7 @@ impl Proxy {
                 };
                 let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
                 let login = anonymous.clone().with_auth(text(user), text(password));
-                // Go offers both authentication methods at once. `SocksV5` offers only one per connection.
+                // Try both authentication methods in turn. Go offers both at once, but `SocksV5` offers only one per connection.
                 let socket = match login.oneshot(server.clone()).await {
                     Ok(socket) => socket,
                     Err(error) => anonymous.oneshot(server).await.map_err(|_| error)?,

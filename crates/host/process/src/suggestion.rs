@@ -40,7 +40,8 @@ pub struct Scope {
     pub folder: Vec<String>,
 }
 
-/// A process runs one command. Errors are formatted far from the parsed flags, so the scope is global.
+/// The scope of the running command. It is global because a process runs one command, and errors are formatted far from the parsed
+/// flags.
 static SCOPE: RwLock<Option<Scope>> = RwLock::new(None);
 
 /// The arguments of the running command, if [`Suggestion::repeat_with`] may suggest it.
@@ -55,7 +56,8 @@ pub fn record_arguments(arguments: impl IntoIterator<Item = String>) {
     let _ = ARGUMENTS.set(arguments);
 }
 
-/// Records that an argument is a secret. Without it, a repeated command would do something else, so none is suggested.
+/// Records that an argument is a secret. The command is then never suggested for repetition, because it would behave differently
+/// without that argument.
 #[doc(hidden)]
 pub fn record_secret_argument() {
     HAS_SECRET.store(true, Ordering::Relaxed);

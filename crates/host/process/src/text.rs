@@ -1,23 +1,23 @@
-//! Messages for a terminal, in which only the host can start a line or a hint.
+//! Formats messages for a terminal, so that untrusted text cannot imitate a new line or a hint of the host.
 //!
 //! Write [`HINT`] and [`LINE`] in a format string, as in `#[error("no chain{HINT}create one")]`. `Display` prints them as plain text.
 //! [`Text::of`] instead collects the hints as data. It recognizes both constants by their address, so no text from a plugin, a
 //! cluster or a file can imitate them. Every other line break gets a margin.
 //!
-//! Many public fields are strings, which would lose that structure. To fill such a field, use [`compose!`] instead of `format!`. If
-//! you forget that, the hint appears behind the margin.
+//! Many public fields are strings, which would lose that structure. To fill such a field, use [`compose!`] instead of `format!`.
+//! Otherwise the hint is treated as untrusted text, and gets a margin.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The text of both separators. A static has an address of its own.
+/// The text of both separators. It is a static, so that it has a unique address.
 static SEPARATOR: [u8; 7] = *b"\nhint: ";
 
-/// What precedes each further line of foreign text.
+/// The margin before each continuation line of foreign text.
 const MARGIN: &str = "  | ";
 
-/// A long-running command forgets the composed strings when it has this many.
+/// The maximum number of composed strings to remember. A long-running command forgets them at this limit.
 const MAX_COMPOSED: usize = 4096;
 
 /// The structure of each string from [`compose!`].
@@ -116,7 +116,7 @@ impl Pieces {
             Piece::Other(text) => text,
         });
         let text: String = texts.collect();
-        // Separators alone would give their meaning to an equal foreign text.
+        // Do not remember a string that has only separators. An equal foreign text would otherwise be treated as a separator too.
         let has_words = self
             .0
             .iter()
@@ -146,7 +146,7 @@ macro_rules! compose {
 }
 pub use compose;
 
-/// Like `to_string`, as [`compose!`] is like `format!`.
+/// Like `ToString::to_string`, but [`Text::of`] still finds the hints and lines in the result.
 pub fn to_string(value: &(impl fmt::Display + ?Sized)) -> String {
     LINE.join([value])
 }
@@ -158,16 +158,16 @@ pub(crate) fn map_lines(text: &str, edit: impl Fn(&str) -> String) -> String {
     HINT.join([message].into_iter().chain(hints).map(edited))
 }
 
-/// A message and its hints, as the host has written them. Foreign text in them cannot start a line.
+/// A message and its hints, as the host has written them. Foreign text inside them cannot imitate a new line.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Text {
-    /// What precedes the first hint.
+    /// The text before the first hint.
     pub message: Lines,
     /// The hints, without their prefix.
     pub hints: Vec<Lines>,
 }
 
-/// The lines of a message or of one hint. `Display` keeps the line breaks of foreign text apart from the host's line breaks.
+/// The lines of a message or of one hint. `Display` distinguishes the line breaks in foreign text from the host's line breaks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lines(Vec<String>);
 
@@ -194,14 +194,14 @@ impl Text {
         text
     }
 
-    /// Returns the hints in a field that has nothing else.
+    /// Returns the hints of a field that contains only hints.
     pub fn hints_in(field: &str) -> Vec<Lines> {
         Self::of(&format_args!("{HINT}{field}")).hints
     }
 }
 
 impl Lines {
-    /// Returns the text for a terminal. `clean` gets each line of the host, with the foreign line breaks in it.
+    /// Returns the text for a terminal. `clean` is called on each of the host's lines, which may contain line breaks from foreign text.
     pub fn render(&self, clean: impl Fn(&str) -> String) -> String {
         let mut out = Vec::new();
         for line in &self.0 {

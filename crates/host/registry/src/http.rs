@@ -76,7 +76,7 @@ impl HttpClient {
         let Some(url) = url.ok().filter(is_loopback) else {
             return false;
         };
-        // A TLS server responds with 400, or with a TLS alert, which is invalid HTTP.
+        // Send a plain HTTP request. A TLS server responds with 400, or with a TLS alert, which is invalid HTTP.
         let (headers, body) = (HeaderMap::new(), Bytes::new());
         match self.send_once(&Method::GET, &url, &headers, &body).await {
             Ok(response) => response.status() != StatusCode::BAD_REQUEST,
@@ -150,7 +150,7 @@ impl HttpClient {
             let mut request = Request::new(method.clone(), url.clone());
             *request.headers_mut() = headers.clone();
             if ![Method::GET, Method::HEAD].contains(method) {
-                // `hyper` omits the header for an empty body, and Google's registry then responds with 411.
+                // Set `Content-Length` explicitly. `hyper` omits it for an empty body, and Google's registry then responds with 411.
                 let length = body.len().into();
                 request.headers_mut().insert(CONTENT_LENGTH, length);
                 *request.body_mut() = Some(body.clone().into());
@@ -336,7 +336,8 @@ pub(super) async fn error_message(response: Response) -> String {
     server_message(&body.unwrap_or_default())
 }
 
-/// Selects `ring` explicitly, because the program also links `aws-lc-rs`. `SSL_CERT_FILE` replaces the system's roots.
+/// Builds the TLS configuration. Selects `ring` explicitly, because the program also links `aws-lc-rs`. `SSL_CERT_FILE` replaces the
+/// system's roots.
 fn tls_config() -> Result<ClientConfig, RegistryError> {
     let builder = || {
         ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))

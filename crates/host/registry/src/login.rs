@@ -122,7 +122,7 @@ fn from_helper(helper: &str, registry: &str) -> Result<Option<Login>, RegistryEr
     let server = docker_hub::login_server(registry);
     retrieve(&json!({"credsStore": helper}), server).or_else(|error| match error {
         CredentialRetrievalError::HelperFailure { stdout, .. } => {
-            // The protocol has no other signal for a missing login.
+            // Match the text, because the credential helper protocol has no other signal for a missing login.
             if stdout.contains("credentials not found") {
                 return Ok(None);
             }

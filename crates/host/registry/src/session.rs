@@ -221,7 +221,7 @@ impl<'c> Session<'c> {
             });
         }
         let body = read(response, &what, MAX_MESSAGE_BYTES).await?;
-        // The parser's error could quote the token.
+        // Omit the parser's error, which could quote the token.
         let body: TokenResponse =
             serde_json::from_slice(&body).map_err(|_| refuse("the response is not valid JSON"))?;
         let token = body.token.or(body.access_token);

@@ -27,7 +27,7 @@ fn is_older(version: &str, other: &str) -> bool {
 impl Advisory {
     fn affects(&self, tag: &str) -> bool {
         let version = tag.split_once('-').map_or(tag, |(version, _)| version);
-        // A tag such as `1.2` follows the newest patch release.
+        // Treat a tag such as `1.2` as the newest patch release, because the tag follows that release.
         let parts = version.split('.').chain(std::iter::repeat("999999"));
         let version = parts.take(3).collect::<Vec<_>>().join(".");
         is_older(&version, &self.fixed)
@@ -64,8 +64,8 @@ pub struct Affected {
     pub replacement: String,
 }
 
-/// Checks `image`, which a chain uses as the plugin's image `name`. The last part of its repository must match the default image,
-/// because the tags of another image may not be versions of the same program.
+/// Returns the advisories for `image`, which a chain uses as the plugin's image `name`. Checks the image only if the last part of its
+/// repository matches the default image. The tags of another image may not be versions of the same program.
 pub fn affecting(plugin: &Descriptor, name: &str, image: &str) -> Option<Affected> {
     let default = plugin.images.iter().find(|image| image.name == name)?;
     let ((repository, tag), (original, default_tag)) = split(image).zip(split(&default.default))?;

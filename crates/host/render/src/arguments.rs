@@ -25,7 +25,8 @@ use crate::resolve::{Resolved, ResolvedService};
 /// The keyword, on a list option, that maps each flag to its rule.
 pub const KEYWORD: &str = "x-chain-reserved";
 
-/// Copies the folder `$0` into the folder `$1`. Older entries of the same names are moved aside, because they would corrupt a database.
+/// A script that copies the folder `$0` into the folder `$1`. It moves older entries with the same names aside, because they would
+/// corrupt a database.
 const COPY: &str = r#"cd "$0" && old=$(mktemp -d "$1/.replaced.XXXXXX") && for entry in *; do [ ! -e "$1/$entry" ] || mv "$1/$entry" "$old"; done && cp -R . "$1""#;
 
 /// How a flag may be used.
@@ -38,7 +39,7 @@ struct Rule {
     option: Option<String>,
     /// Whether a patch of `args` must keep the flag.
     required: bool,
-    /// Whether the flag says where the ledger is stored.
+    /// Whether the flag sets where the ledger is stored.
     ledger: bool,
 }
 
@@ -69,15 +70,15 @@ pub(crate) fn list_options(service: &ResolvedService) -> impl Iterator<Item = &s
     declared(service).map(|(name, _)| name)
 }
 
-/// By convention, the program `NAME` reads `--some-flag` from `NAME_SOME_FLAG`.
+/// Returns the flag that a variable stands for. By convention, the program `NAME` reads `--some-flag` from `NAME_SOME_FLAG`.
 fn conventional_flag(service: &ResolvedService, variable: &str) -> Option<String> {
     let name = variable.to_lowercase().replace('_', "-");
     let name = name.strip_prefix(&service.plugin.descriptor.container)?;
     name.starts_with('-').then(|| format!("-{name}"))
 }
 
-/// Returns the flag that a program reads from this variable, if the plugin reserves that flag or has it among the `arguments`.
-/// A plugin that reads the variables resolves such overlaps itself.
+/// Returns the flag that a program reads from this variable, if the plugin reserves that flag or has it among the `arguments`. A plugin
+/// that parses the variables itself also resolves such overlaps itself.
 pub(crate) fn flag_of_variable(
     service: &ResolvedService,
     arguments: &[Value],
@@ -89,7 +90,7 @@ pub(crate) fn flag_of_variable(
     (is_set && !main_container::is_read_by(service)).then_some(flag)
 }
 
-/// Returns each value of a flag. The value follows `=` or a space, or is the next argument, and one dash is as good as two.
+/// Returns each value of a flag. The value follows `=` or a space, or is the next argument. The flag may have one dash or two.
 fn values<'a>(arguments: &'a [Value], flag: &str) -> Vec<&'a str> {
     let mut words = arguments.iter().filter_map(Value::as_str).peekable();
     let mut found = Vec::new();
@@ -123,7 +124,7 @@ pub(crate) fn objects_with<'a>(value: &'a Value, key: &str) -> Vec<&'a Value> {
         .collect()
 }
 
-/// A flag that the user has replaced, or dropped if it has no value.
+/// A reserved flag that the user has replaced. If the conflict has no value, the user has removed the flag.
 struct Conflict<'a> {
     flag: &'a str,
     rule: &'a Rule,
@@ -132,7 +133,7 @@ struct Conflict<'a> {
     is_stored: bool,
 }
 
-/// Compares the user's `arguments` with the rules. `stored` has the lists of the stored spec that are in the same role.
+/// Compares the user's `arguments` with the rules. `stored` has the argument lists of the same role in the stored spec.
 fn conflicts<'a>(
     rules: &'a BTreeMap<String, Rule>,
     (arguments, replaces_all): (&'a [Value], bool),
@@ -143,7 +144,8 @@ fn conflicts<'a>(
     for (flag, rule) in rules {
         let used = values(arguments, flag);
         let dropped = (replaces_all && rule.required && used.is_empty()).then_some(None);
-        // A patch repeats the rendered arguments, and the rules do not list the values that differ between chains.
+        // A patch repeats all rendered arguments, including values that differ between chains. So check a patch only if the rule lists
+        // the allowed values, or concerns the ledger.
         let is_checked = !replaces_all || rule.ledger || !rule.values.is_empty();
         let replaced = used
             .into_iter()
@@ -159,7 +161,7 @@ fn conflicts<'a>(
             }
         }));
     }
-    // The ledger matters most.
+    // Sort the conflicts that affect the ledger first, because they matter most.
     found.sort_by_key(|conflict| !conflict.rule.ledger);
     found
 }
@@ -212,7 +214,8 @@ fn warning(source: &str, message: String, hint: String) -> (String, Diagnostic) 
     (source.to_owned(), note)
 }
 
-/// Returns a note that the host refuses together with the plugin's own notes, so that one error names all invalid settings.
+/// Returns a note about an invalid setting. The host combines it with the plugin's own notes, so that one error lists all invalid
+/// settings.
 fn invalid_setting(
     service: &ResolvedService,
     message: String,
@@ -330,13 +333,13 @@ pub(crate) fn check(
     Ok(warnings)
 }
 
-/// Returns whether one of the plugins has an argument that says where its ledger is stored.
+/// Returns whether any plugin has an argument that sets where its ledger is stored.
 pub fn can_move_ledger(services: &[ResolvedService]) -> bool {
     let mut all = services.iter().flat_map(declared);
     all.any(|(_, rules)| rules.values().any(|rule| rule.ledger))
 }
 
-/// A ledger that an argument has moved out of the volumes of its pod. Displayed as that argument.
+/// A ledger that is outside its pod's volumes because of an argument. `Display` shows that argument.
 #[derive(Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MisplacedLedger {

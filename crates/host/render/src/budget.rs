@@ -1,7 +1,7 @@
 //! Bounds the memory of one render.
 //!
-//! The sandbox limits each call, but a chain has thousands of calls, and the host copies their output. So every stage charges what
-//! it keeps to one [`Budget`]. The charges are estimates that depend only on the data, so a chain fits on every computer or on none.
+//! The sandbox limits each call, but a chain has thousands of calls, and the host copies their output. So every stage counts the data
+//! that it keeps against one [`Budget`]. The estimates depend only on the data, so the result is the same on every computer.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -13,11 +13,11 @@ use chain_runtime::contract::{
 
 use crate::resolve::ResolvedService;
 
-/// The budget of a render.
+/// The memory budget of one render, in bytes.
 const MAX_BYTES: u64 = 4 << 30;
-/// The host's bookkeeping for one file, item, mount or note.
+/// The estimated overhead of one file, item, mount or note in the host, in bytes.
 const ENTRY_BYTES: usize = 512;
-/// The objects and settings that the host creates for a subject with a pod.
+/// The estimated size of the objects and settings that the host creates for a subject with a pod, in bytes.
 const WORKLOAD_BYTES: usize = 16 << 10;
 
 /// The bytes that a render has used.
@@ -53,7 +53,7 @@ impl Budget {
         self.check()
     }
 
-    /// Charges the result of a call about `subject`, and returns that result.
+    /// Charges the result of a call about `subject` to the budget, and returns that result.
     pub fn hold<T: Held>(
         &self,
         service: &ResolvedService,
@@ -132,7 +132,7 @@ impl Held for Subject {
     }
 }
 
-// Items and configured files are held three times: as bytes, for their record, and in base64.
+// The host holds items and configured files three times: as bytes, in their record, and as base64.
 impl Held for Provisioned {
     fn bytes(&self) -> usize {
         let Self { keep, facts, notes } = self;

@@ -25,7 +25,7 @@ use chain_model::state::memory::MemoryStore;
 use chain_model::state::{Store, StoreError};
 use chain_runtime::Runtime;
 
-/// The ID of the subject that stands for the whole chain.
+/// The ID of the subject that represents the whole chain.
 const CHAIN: &str = "chain";
 
 /// The merged answers of all plugins.
@@ -91,7 +91,7 @@ pub async fn describe_with<S: Store>(
     describe_for(services, scope, runtime, arguments, keys, Receiver::Pod).await
 }
 
-/// Like [`describe_with`], for any receiver.
+/// Like [`describe_with`], for any receiver of the settings.
 pub async fn describe_for<S: Store>(
     services: &[ResolvedService],
     scope: &OperationScope<'_>,
@@ -112,8 +112,8 @@ pub async fn describe_for<S: Store>(
         let prefix = Prefix::of(service, services);
         let own_arguments = json!(prefix.arguments(arguments));
         let mut loaded = LoadedKeys::default();
-        // The hook is pure, so it can run again after its missing secrets are loaded. This reads only one identity's key Secrets
-        // instead of every subject's.
+        // The hook has no side effects, so it can run again after its missing secrets are loaded. That way only one identity's key
+        // Secrets are read, instead of every subject's.
         let report = loop {
             let call = OperationCall {
                 service,
@@ -141,7 +141,7 @@ pub async fn describe_for<S: Store>(
         prefix.apply(&mut answer);
         let built_in = service.plugin.built_in_for_operation(&operation.name);
         if built_in.is_none() {
-            // An invalid or reserved name is an error, also if the prefix would hide it.
+            // An invalid or reserved name is an error, even if adding the prefix would make it valid.
             validate::check(&answer, &scope.topology.subjects).map_err(invalid)?;
             let granted = scope.granted.get(plugin);
             all.notes.extend(variables::restrict(
@@ -171,7 +171,7 @@ fn resolve_paths(answer: &mut Answer, dir: &str) {
     variables.retain(|variable| !variable.path || !dir.is_empty());
     for variable in variables.iter_mut().filter(|variable| variable.path) {
         variable.value = if dir.starts_with('/') {
-            // The folder may be in a pod, whatever system the host runs on.
+            // Always use `/`, because the folder may be in a pod, regardless of the host's operating system.
             format!("{}/{}", dir.trim_end_matches('/'), variable.value)
         } else {
             Path::new(dir).join(&variable.value).display().to_string()

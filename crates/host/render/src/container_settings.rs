@@ -24,7 +24,7 @@ struct Problem {
     setting: String,
     message: String,
     hint: String,
-    /// Whether a warning is enough, as for a setting that the stored spec has too.
+    /// Whether the problem is only a warning, for example because the stored spec already has the setting.
     is_warning: bool,
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn check(
                 hint: "create a Secret of your own for the variable".to_owned(),
             });
         }
-        // The pods of a plugin with a container may come later, for example with the first chaincode.
+        // A plugin with a container may get its pods later, for example with the first chaincode.
         let is_known =
             service.plugin.descriptor.container.is_empty() || with_pods.contains(&service.key());
         if service.resources.is_null() || !is_known {
@@ -235,7 +235,7 @@ fn problems(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> 
             ),
             (Some((_, container)), _) => {
                 if let Some(path) = rule.missing_path(variable, &container) {
-                    // The user's own image may have the path.
+                    // Only warn, because the user's own image may contain the path.
                     is_warning = true;
                     (
                         format!(

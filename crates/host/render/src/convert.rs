@@ -111,8 +111,8 @@ pub fn readers(catalog: &Catalog) -> impl Iterator<Item = Reader<'_>> {
     recognizers(catalog).filter(|(_, format)| format.read)
 }
 
-/// The [`readers`], and the formats that plugins neither read nor write. For such a file, the plugin only returns an error that
-/// says where to start.
+/// Returns the [`readers`], plus the formats that plugins only recognize. For such a file, the plugin returns an error that explains
+/// how to start.
 pub fn recognizers(catalog: &Catalog) -> impl Iterator<Item = Reader<'_>> {
     catalog.built_in_first().flat_map(|plugin| {
         let formats = plugin.descriptor.formats.iter();

@@ -62,7 +62,7 @@ impl AllowedDown {
 pub struct Margin {
     /// The weight that may be down if no node is stopped.
     spare: u128,
-    /// The part of `spare` that the stopped nodes leave.
+    /// The part of `spare` that remains after subtracting the stopped nodes.
     room: u128,
 }
 
@@ -88,12 +88,12 @@ impl Margin {
         (spare > 0).then_some(Self { spare, room })
     }
 
-    /// Returns whether the stopped nodes use up the margin that a voter with this weight needs to go down without halting the chain.
+    /// Returns whether the chain would halt if a voter with this weight went down, but only because other nodes are stopped.
     pub fn blocks(self, weight: u128) -> bool {
         self.room < weight && weight <= self.spare
     }
 
-    /// Returns how many voters with these weights may be down at once, whichever they are.
+    /// Returns how many voters with these weights may be down at once, in the worst case.
     pub fn count(self, weights: Vec<u128>) -> usize {
         count_within(self.room, weights)
     }

@@ -206,7 +206,7 @@ impl Resolved {
                         .map(|(_, service)| service),
                 );
             }
-            // Only the user can give an existing object to a plugin.
+            // Only the user may assign an existing object to a plugin.
             if services.iter().any(|service| {
                 crate::options::referenced_kind(&service.plugin.descriptor.options, option)
                     .is_some()

@@ -57,7 +57,7 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     let tree = match raw.tree() {
         Ok(tree) => tree,
         Err(fault) => {
-            // JSON parsers accept some files that are not YAML, such as those with duplicate keys.
+            // Try JSON too, because JSON parsers accept some files that are not valid YAML, such as files with duplicate keys.
             let reader = if let Ok(json) = serde_json::from_str::<Value>(&raw.text) {
                 named().or_else(|| keyed(&|key| json.get(key).is_some()))
             } else {
@@ -93,7 +93,7 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     if let Some(reader) = named().or_else(|| keyed(&|word| has(word) || has_pointer(&tree, word))) {
         return FileKind::Other(reader);
     }
-    // Lines of `key=value` are also one YAML string.
+    // A file of `key=value` lines also parses as a single YAML string.
     if let Some(reader) = tree.text().and_then(|_| by_toml()) {
         return FileKind::Other(reader);
     }

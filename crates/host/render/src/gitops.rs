@@ -35,10 +35,10 @@ pub const VAULTS: &str = output_folder::VAULTS;
 const MAX_NAME: usize = 63;
 /// Annotation with the order in which Argo CD applies objects.
 const SYNC_WAVE: &str = "argocd.argoproj.io/sync-wave";
-/// The subfolder through which Flux applies the workloads of a new chain, see [`flux`].
+/// The subfolder through which Flux applies the workloads of a new chain; see [`flux`].
 pub const FIRST_START: &str = "first-start";
 
-/// The least number of objects or files that a thread takes.
+/// The minimum number of objects or files per thread.
 const PER_THREAD: usize = 16;
 
 /// The inputs of the GitOps folder. All objects are sorted by cluster.
@@ -115,7 +115,8 @@ impl GitOpsSource<'_> {
                 self.set_wave(&mut object, step.wave);
                 step.objects.push(object);
             } else {
-                // An Ingress without an address, a failed run of a CronJob, or a failing add-on would block the nodes.
+                // Sync these objects last. Otherwise an Ingress without an address, a failed run of a CronJob, or a failing add-on
+                // would block the nodes.
                 if matches!(
                     object.kind(),
                     "CronJob" | "Ingress" | "HTTPRoute" | "TLSRoute" | "Route"

@@ -56,7 +56,7 @@ mod user_text;
 
 use chain_operate::refusing;
 
-// These modules were part of this crate, and keep their paths.
+// These modules have moved out of this crate. The re-exports keep their public paths.
 pub use chain_operate::{
     chain_hook, inheritance, metrics, observe, operate, run_state, secrets, subject_changes,
 };

@@ -147,7 +147,7 @@ pub async fn load_stored<S: Store>(
             chain: resolved.chain.clone(),
             digest: digest.clone(),
         };
-        // A new chain has stored nothing, and its cluster may not be reachable.
+        // Do not ask the store for a new chain. It has stored nothing, and its cluster may not be reachable.
         if head.revision == 0 {
             return Err(missing());
         }
@@ -328,7 +328,7 @@ fn is_private_key(bytes: &[u8]) -> bool {
     bytes.trim_ascii_start().starts_with(b"-----BEGIN ") && lines.any(is_key_header)
 }
 
-/// Fails beyond [`MAX_BYTES`], so that the rest of an oversized folder is not compressed.
+/// A buffer that fails beyond [`MAX_BYTES`], so that the rest of an oversized folder is not compressed.
 struct LimitedBuffer(Vec<u8>);
 
 impl Write for LimitedBuffer {

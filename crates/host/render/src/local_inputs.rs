@@ -1,8 +1,8 @@
-//! The one check of all references to the user's files, variables and Kubernetes objects.
+//! Checks all references to the user's files, environment variables and Kubernetes objects.
 //!
-//! A plugin's schema decides which values are references. A new build can thus turn a harmless value, even its own earlier default,
-//! into the path of any file or the name of any Secret. So the chain's state records each accepted reference, and each value that
-//! a third-party plugin has had as plain text. Such a value becomes a reference only with a flag or a grant.
+//! A plugin's schema decides which values are references. So a new build of the plugin could reinterpret a harmless value, even its own
+//! earlier default, as a file path or a Secret name. To prevent that, the chain's state records each accepted reference, and each value
+//! that a third-party plugin has received as plain text. A plain value can become a reference only through a flag or a grant.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,13 +25,13 @@ use crate::options::{
 };
 use crate::{Resolved, ResolvedService, settings, undeclared};
 
-/// The mark of the chain that holds its [`History`].
+/// The key in the chain's state under which its [`History`] is stored.
 const MARK: &str = "chain.dev/references";
 
-/// With this many plain values, every value counts as one.
+/// The maximum number of plain values in the history. Once it is reached, every value counts as a former plain value.
 const MAX_PLAIN_VALUES: usize = 1000;
 
-/// The start of the permission to receive one file, folder, variable or object. A plugin cannot request it.
+/// The prefix of the permission to receive one file, folder, variable or object. A plugin cannot request this permission.
 pub const PERMISSION: &str = "read:";
 
 /// Returns the keys whose values the host reads for a plugin, each with whether it is a secret. A base reads its own options.
@@ -82,7 +82,7 @@ fn as_path(value: &Value) -> Option<&str> {
     text.filter(|text| !text.is_empty() && !text.contains('\n'))
 }
 
-/// Returns the key, the kind and the name of each object that the host's own keys of a spec name.
+/// Returns the key, kind and name of each object that a spec refers to through a host-defined key.
 #[doc(hidden)]
 pub fn named_objects(spec: &ChainSpec) -> BTreeSet<(&'static str, &'static str, String)> {
     const PVC: &str = "PersistentVolumeClaim";
@@ -131,14 +131,14 @@ fn third_party(resolved: &Resolved) -> impl Iterator<Item = &ResolvedService> {
     services.filter(|service| !service.plugin.is_built_in())
 }
 
-/// Returns the key, the kind and the name of each object that a value names only because of the plugin's schema.
+/// Returns the key, kind and name of each object that a value refers to only because the plugin's schema marks it as a reference.
 fn declared_objects<'a>(
     resolved: &'a Resolved,
     service: &'a ResolvedService,
 ) -> Vec<(&'a str, &'static str, &'a str)> {
     let schema = &service.plugin.declared().options;
     let options = properties(schema).filter_map(|(option, property)| {
-        // Pods cannot use an object that has a default.
+        // Skip an option with a default, because pods may not use an object that such an option names.
         let is_unusable =
             property.get("default").is_some() && existing_kind(schema, option).is_some();
         let kind = referenced_kind(schema, option).filter(|_| !is_unusable)?;
@@ -154,7 +154,7 @@ fn declared_objects<'a>(
         .collect()
 }
 
-/// Finds the references of a spec that need the user's choice.
+/// Finds the references in a spec that the user must approve.
 pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> {
     let (spec, mut inputs) = (&loaded.file.spec, BTreeMap::new());
     let is_converted = loaded.path.is_some() && spec.has_foreign_texts();
@@ -179,7 +179,8 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
         input.is_foreign = !is_written || loaded.user_input(key, source).is_none();
         let digest = pins.find_map(|pin| pin.digest.as_ref());
         input.is_for_other_build = digest.is_some_and(|digest| *digest != plugin.digest);
-        // Without a file, the user has typed the value, or a revision has passed this check with the same build.
+        // If the spec is not from a file, the user has typed the value, or an earlier revision has passed this check with the same
+        // build.
         let is_checked = is_written && digest == Some(&plugin.digest);
         input.is_flag =
             is_typed(key, source) || (loaded.path.is_none() && (is_checked || !input.is_foreign));
@@ -204,7 +205,7 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
             }
         }
     }
-    // A third-party converter has written these names, and the user's files do not have them.
+    // These names come from a third-party converter, and do not appear in the user's files.
     for (key, kind, name) in is_converted
         .then(|| named_objects(spec))
         .into_iter()
@@ -217,7 +218,7 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
     inputs.into_values().collect()
 }
 
-/// The state is readable by others, so it has only digests.
+/// Other users can read the chain's state, so it stores only digests.
 fn short_digest(text: &str, length: usize) -> String {
     digest_of(text.as_bytes()).chars().take(length).collect()
 }
@@ -240,7 +241,7 @@ fn values(tree: &Value) -> Vec<String> {
     }
 }
 
-/// What the chain's earlier revisions have given to third-party plugins.
+/// The values that the chain's earlier revisions have passed to third-party plugins.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct History {
@@ -281,8 +282,7 @@ impl History {
 
 /// Returns a note for each reference. The note is a warning if the chain file has the reference for the first time.
 ///
-/// # Errors
-/// The user has not chosen a value as a reference, and has not granted it.
+/// # Errors Fails if a value is a reference that the user has neither chosen nor granted.
 pub(crate) fn check(
     resolved: &Resolved,
     (head, last): (&Head, Option<&Revision>),
@@ -310,7 +310,7 @@ pub(crate) fn check(
             .iter()
             .any(|(_, name, value)| name == key && values(value).contains(&digest));
         let is_same_build = last.is_some_and(|last| !settings::is_upgraded(last, service));
-        // Releases up to 0.4.0 kept no history. Their revisions have the name of an object, the content of a file, and no secret.
+        // Releases up to 0.4.0 kept no history. Their revisions store object names and file contents, but no secrets.
         let was_accepted = match &history {
             Some(history) => history.accepted.contains(&id(input)),
             None if !kind.is_empty() => is_same_build && was_stored,

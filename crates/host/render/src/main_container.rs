@@ -29,7 +29,7 @@ pub fn of(service: &ResolvedService) -> Option<Value> {
         let amount = get(resources, &[kind, "memory"])?;
         amount.as_f64().or_else(|| quantity(amount.as_str()?))
     };
-    // The default limit follows a larger request.
+    // Raise the default memory limit if the request is larger.
     let default = memory(&service.plugin.descriptor.resources, "limits");
     let default = default.map(|limit| limit.max(memory(&resources, "requests").unwrap_or(0.0)));
     let limit = memory(&resources, "limits").or(default);
@@ -51,7 +51,7 @@ fn settings(spec: &Value, service: &ResolvedService) -> BTreeSet<String> {
     values.collect()
 }
 
-/// Turns all notes about invalid settings into one error, unless `spec` has only settings that the `stored` spec already has.
+/// Combines all notes about invalid settings into one error. Does not fail if the `stored` spec already has all of these settings.
 pub(crate) fn refuse_invalid(
     outcome: &Outcome,
     spec: &Value,

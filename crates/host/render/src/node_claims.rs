@@ -38,7 +38,7 @@ pub(crate) fn add_to_layout(layout: &mut ChainLayout, spec: &ChainSpec) {
     }
 }
 
-/// Refuses a PVC that cannot be one node's own. Returns a warning for each entry without a node.
+/// Refuses a PVC that cannot be dedicated to one node. Returns a warning for each entry that matches no node.
 pub(crate) fn check(
     resolved: &Resolved,
     subjects: &[Subject],

@@ -1,5 +1,5 @@
-//! What the stored revisions say about each node. A node's volume outlives the revision that wrote it, so the last revision is not
-//! enough to know which plugin and version have opened the data.
+//! Reads each node's history from the stored revisions. A node's volume outlives revisions, so the last revision alone does not show
+//! which plugins and versions have opened the data.
 
 use std::collections::BTreeMap;
 

@@ -87,7 +87,8 @@ pub(crate) fn rename(schema: &Value, options: &mut Map<String, Value>) {
             aliases(property).flat_map(|alias| suffixes.iter().map(move |suffix| (alias, suffix)))
         {
             let former = format!("{alias}{suffix}");
-            // Otherwise a value that a plugin has chosen for one option could become the path of another.
+            // Skip an alias that is still an option. Otherwise a value that a plugin chose for one option could become a path in
+            // another.
             if chain_model::object::get(schema, &["properties", &former]).is_none()
                 && let Some(value) = options.remove(&former)
             {
@@ -213,7 +214,7 @@ pub(crate) fn check_in(
     if faults.is_empty() && !schema.is_null() {
         faults.extend(violations(schema, &options.to_value(true, true)));
     }
-    // A message may quote an invalid value.
+    // Strip private fields from the messages, because a message may quote an invalid value.
     for OptionFault { message, .. } in &mut faults {
         if let Some(stripped) = private_fields::strip_all(schema, message) {
             *message = stripped;
@@ -265,8 +266,8 @@ pub(crate) fn oversized_default(property: &Value) -> Option<String> {
     checked.err().map(|error| error.to_string())
 }
 
-/// Returns a value that a plugin has chosen for an option, in a form that no later command can take for a path. A text is the
-/// content of a file, and cannot stand for a folder.
+/// Encodes a value that a plugin has chosen for an option, so that no later command can mistake it for a path. Text is treated as the
+/// content of a file, and is not valid for a folder option.
 pub(crate) fn without_path(property: &Value, value: &Value) -> Option<Value> {
     match value {
         Value::String(text) if text.is_empty() => Some(value.clone()),
@@ -363,7 +364,7 @@ fn parse_option(
                 .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a path")))?;
             // A stored or printed spec holds the file's text instead of its path. Only the text can contain a line break.
             if path.contains('\n') {
-                // The text may have gained a line break.
+                // Subtract the line break that may have been appended to the text.
                 file::check_size(path.len() - 1, bulk::MAX_BYTES)
                     .map_err(|cause| fault(&pointer, format!("option `{name}`: {cause}")))?;
                 return Ok(ParsedOption::Public(value.clone()));

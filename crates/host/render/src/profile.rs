@@ -161,7 +161,7 @@ pub fn fill(
         };
     }
     let mut tree = SpecTree::of_request(&spec, &stack, catalog);
-    // A stored spec lists every default. Only `--profile` replaces those.
+    // A stored spec lists every default. Replace those defaults only if the user passes `--profile`.
     let has_flag = |path: &str| loaded.flags.contains_key(&format!("/spec{path}"));
     let stored = last.filter(|_| loaded.path.is_none() && has_flag("/options/profile"));
     let mut chosen = Vec::new();

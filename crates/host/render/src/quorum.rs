@@ -1,8 +1,8 @@
 //! Determines which nodes vote, and how many must run for the chain to make progress. The plugins' `quorum` hooks provide this
 //! information, from the running nodes or from the stored records.
 //!
-//! Running nodes know best, since voters change while a chain runs. The host knows no consensus algorithm: it passes the
-//! numbers of the plugins to [`chain_verdict`].
+//! The running nodes are the better source, because the voters can change while a chain runs. The host knows no consensus algorithm: it
+//! passes the numbers of the plugins to [`chain_verdict`].
 
 mod changes;
 mod recorded;

@@ -17,7 +17,7 @@ use crate::chain_update::{ChainUpdateError, recorded_entry};
 use crate::resolve::{Resolved, ResolvedService, service_key};
 use crate::settings::{default_of, place, was_default};
 
-/// The keyword at the top level of `options` that turns this on.
+/// The keyword at the top level of `options` that enables release-specific images.
 const KEYWORD: &str = "x-chain-release-images";
 
 /// Returns the declared image that replaces the default of the main image in a release.
@@ -33,14 +33,14 @@ pub(crate) fn default<'a>(plugin: &'a Descriptor, image: &'a Image, release: &st
     &variant.unwrap_or(image).default
 }
 
-/// Returns whether older specs have this main image without running it. A mirror only adds a prefix.
+/// Returns whether this main image is a former default, which older specs list but do not run. A mirror's prefix is ignored.
 fn is_former_default(plugin: &Descriptor, image: &str) -> bool {
     let former = text(&plugin.options, &[KEYWORD, "formerDefault"]);
     !former.is_empty() && image.ends_with(former)
 }
 
-/// Removes the key `images.CONTAINER-RELEASE`, and moves its value to `image` unless the user has chosen the main image. `is_flag`
-/// says that a flag has just set the main image. Returns whether the value has moved.
+/// Removes the key `images.CONTAINER-RELEASE`, and moves its value to `image` unless the user has chosen the main image. `is_flag` is
+/// true if a flag has just set the main image. Returns whether the value has moved.
 pub(crate) fn merge_keys(
     entry: &mut Service,
     plugin: &Descriptor,
@@ -201,7 +201,7 @@ pub(crate) fn check(resolved: &Resolved, last: Option<&Revision>) -> Result<(), 
         let versions = image::versions(image, text(&default, &[]));
         let is_older =
             versions.is_some_and(|(own, default)| own.iter().take(2).lt(default.iter().take(2)));
-        // A new chain may take over nodes of an older line.
+        // A new chain is exempt, because it may take over nodes that run an older release line.
         let is_running = || {
             last.is_none_or(|last| {
                 objects_with(&last.spec, "image")

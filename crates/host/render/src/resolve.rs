@@ -58,7 +58,7 @@ pub const HOST_KEYS: [&str; 18] = [
     "patches",
 ];
 
-/// Returns the keys under `spec` that the host defines, some of them twice. All other keys belong to the stack's kinds.
+/// Returns the keys under `spec` that the host defines. The result may contain duplicates. All other keys belong to the stack's kinds.
 pub fn host_keys() -> impl Iterator<Item = &'static str> {
     HOST_KEYS
         .into_iter()
@@ -123,7 +123,8 @@ impl Resolved {
         std::iter::once(&self.stack).chain(&self.services)
     }
 
-    /// Returns the existing objects that the user gives to plugins, as plugin, kind and name. A plugin's default is no such object.
+    /// Returns the existing objects that the user assigns to plugins, as plugin, kind and name. An object named by a plugin's default
+    /// is not included.
     pub fn existing_objects(&self) -> BTreeSet<(String, &'static str, String)> {
         let objects = self
             .all()
@@ -150,7 +151,7 @@ impl Resolved {
                     .flat_map(chain_model::spec::env::references)
                     .map(|(kind, name)| (service.plugin.name().to_owned(), kind, name.to_owned()))
             });
-        // Only the host mounts key Secrets.
+        // Exclude key Secrets, which only the host mounts.
         objects
             .chain(of_variables)
             .filter(|(_, _, name)| !crate::shape::is_vault_name(name))
@@ -400,7 +401,7 @@ pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> Str
     compose!("known releases: {}{example}", known.join(", "))
 }
 
-/// Leaves the keys of a spec that its stack declares to the stack. An unknown stack is reported when the spec is resolved.
+/// Hands the keys that the stack declares over to the stack. An unknown stack is reported later, when the spec is resolved.
 pub fn yield_keys(spec: &mut ChainSpec, catalog: &mut Catalog) {
     let stack = spec.stack.as_ref().map(|name| {
         if is_file_name(name) {

@@ -180,12 +180,12 @@ fn pod(key: &str, schedule: &Schedule, spec: &ChainSpec, layout: &ChainLayout) -
     let mut pod = json!({
         "automountServiceAccountToken": true,
         "restartPolicy": "Never",
-        // An interrupted backup starts the node that it stopped.
+        // Give an interrupted backup time to start the node that it stopped.
         "terminationGracePeriodSeconds": 300,
         "containers": [container],
         "volumes": volumes,
     });
-    // A rule that keeps nodes apart could leave no Kubernetes node for this pod.
+    // Drop the pod anti-affinity. A rule that keeps nodes apart could leave no Kubernetes node for this pod.
     let mut placement = spec.placement.clone();
     if let Some(affinity) = placement.affinity.as_object_mut() {
         affinity.remove("podAntiAffinity");
@@ -194,7 +194,7 @@ fn pod(key: &str, schedule: &Schedule, spec: &ChainSpec, layout: &ChainLayout) -
     for name in &spec.images.pull_secrets {
         push(&mut pod, &[], "imagePullSecrets", json!({"name": name}));
     }
-    // Without the chain's label, no Service or NetworkPolicy of a plugin selects the pod.
+    // Omit the chain's label, so that no Service or NetworkPolicy of a plugin selects the pod.
     let labels =
         json!({LABEL: key, "app.kubernetes.io/instance": layout.chain, MANAGED_BY: MANAGER});
     let mut template = json!({"metadata": {"labels": labels}, "spec": pod});

@@ -75,7 +75,8 @@ pub(crate) fn default_of(
     Some(json!(format!("{image_prefix}{default}")))
 }
 
-/// Returns whether a value of a stored spec is a default. Without a record of that value, `build` decides.
+/// Returns whether a value of a stored spec is a default. If the revision has no record of that value, the descriptor of `build`
+/// decides.
 pub(crate) fn was_default(
     last: &Revision,
     place: &str,
@@ -98,8 +99,8 @@ pub(crate) fn was_default(
                 text(&last.spec, &["release"]),
             )
             .unwrap_or_default();
-            // The built-in plugins of an older host are not available.
-            // A plugin that has just replaced another plugin has no earlier default.
+            // The default must be guessed, because the built-in plugins of an older host are unavailable. A plugin that has just
+            // replaced another plugin has no earlier default.
             let is_known = last
                 .settings
                 .as_ref()
@@ -257,8 +258,8 @@ pub(crate) fn record(resolved: &Resolved, last: Option<&Revision>) -> BTreeMap<S
     settings.chain(declared_formats(resolved)).collect()
 }
 
-/// Removes the defaults of the `accepted` plugins from a stored spec. Of a built-in plugin, removes only the images, also
-/// where another plugin inherits them.
+/// Removes the defaults of the `accepted` plugins from a stored spec. For a built-in plugin, removes only the images, even where
+/// another plugin inherits them.
 pub fn remove_defaults(
     spec: &mut ChainSpec,
     last: &Revision,

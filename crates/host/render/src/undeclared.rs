@@ -1,4 +1,4 @@
-//! Finds what a third-party plugin does beyond what the user saw when accepting it.
+//! Finds the effects of a third-party plugin that the user was not shown when accepting it.
 //!
 //! Earlier releases needed no permission for these effects, so a missing grant is a warning before the first write.
 

@@ -48,7 +48,7 @@ pub(crate) fn warnings(
         let new = sandbox.expand(&text, &[], &[], 0).ok()?;
         Some([new, sandbox.expand(&text, &own, &next, 0).ok()?])
     };
-    // Parsing the objects takes time, and only `expose` needs them.
+    // Parse the objects only for `expose`, because parsing takes time and no other setting needs them.
     let has_expose = spec.expose != json!({});
     let objects = objects.iter().filter(|_| has_expose);
     let objects: Vec<Value> = objects
@@ -62,7 +62,7 @@ pub(crate) fn warnings(
             .flatten(),
     );
     settings.extend(node_settings(&spec));
-    // The command line reports the keys that the descriptor lists.
+    // Skip the keys that the descriptor lists as unused, because the command line reports them.
     let declared = &plugin.descriptor.unused;
     settings.retain(|setting| !declared.iter().any(|key| setting.is_under(key)));
     if settings.is_empty() {
@@ -95,7 +95,7 @@ struct Setting {
     /// The name in the warning.
     name: String,
     hint: &'static str,
-    /// The spec without the setting, and with other values for it.
+    /// Copies of the spec to compare with: one without the setting, and others with different values for it.
     variants: Vec<ExpandSpec>,
 }
 
@@ -115,7 +115,7 @@ fn variant(spec: &ExpandSpec, change: impl FnOnce(&mut ExpandSpec)) -> ExpandSpe
     spec
 }
 
-/// Returns the keys of `expose` that left no trace in the objects.
+/// Returns the keys of `expose` that had no effect on the objects.
 fn expose_settings(spec: &ExpandSpec, objects: &[Value]) -> Vec<Setting> {
     let text = |object: &Value, pointer: &str, wanted: &[&str]| {
         let found = object.pointer(pointer).and_then(Value::as_str);

@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 const SANDBOX_BYTES: u64 = (4 << 30) + (64 << 20);
 /// Address space that is left for the heap, the stacks and the code of the host.
 const HOST_BYTES: u64 = 3 << 30;
-/// The limit that all commands work with: an operation that changes a chain runs up to three sandboxes at a time.
+/// The recommended limit, which is enough for all commands. An operation that changes a chain runs up to three sandboxes at a time.
 pub const RECOMMENDED_GIB: u64 = (HOST_BYTES + 3 * SANDBOX_BYTES).div_ceil(1 << 30);
 
 /// The limit in bytes, if there is one.
@@ -28,14 +28,14 @@ pub fn max_parallel_sandboxes() -> Option<usize> {
     *MAX
 }
 
-/// Leaves room for the sandbox of the operation that started the parallel work.
+/// Returns how many sandboxes may run in parallel, leaving room for the sandbox of the operation that started them.
 fn parallel_sandboxes(limit: u64) -> usize {
     let total = limit.saturating_sub(HOST_BYTES) / SANDBOX_BYTES;
     usize::from(u16::try_from(total.saturating_sub(1).max(1)).unwrap_or(u16::MAX))
 }
 
 tokio::task_local! {
-    /// Permits for the operations that the running operation starts, such as the hooks of a change.
+    /// The permits for nested operations, such as the hooks of a change that an operation starts.
     static NESTED: Arc<Semaphore>;
 }
 

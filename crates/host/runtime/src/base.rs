@@ -18,7 +18,7 @@ use crate::component::{Plugin, SharedPlugin};
 /// The keyword of the options schema that names the base.
 pub(crate) const KEYWORD: &str = "x-chain-base";
 
-/// Keywords that describe the base's program, which the derived plugin may replace.
+/// The keywords that are not inherited. They describe the base's program, which the derived plugin may replace.
 const NOT_INHERITED: [&str; 2] = ["x-chain-advisories", "x-chain-data-format"];
 
 /// The two parts of a derived plugin.

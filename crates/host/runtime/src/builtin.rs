@@ -13,12 +13,12 @@ use chain_plugin_toolchain::index;
 pub enum Code {
     /// Uncompressed, page-aligned code.
     Ready(&'static [u8]),
-    /// Never occurs.
+    /// Deprecated and never created, because built-in plugins are not compressed.
     #[deprecated = "built-in plugins are not compressed"]
     Compressed(&'static Compressed),
 }
 
-/// The content of a deprecated variant of [`Code`]. It has no values.
+/// The content of a deprecated variant of [`Code`]. The type has no values.
 #[derive(Debug)]
 pub enum Compressed {}
 

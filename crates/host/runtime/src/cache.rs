@@ -79,8 +79,8 @@ impl Cache {
     }
 }
 
-/// Loads a component that is embedded in this binary, in place if possible. wasmtime registers code by its address, so a second engine
-/// gets a copy.
+/// Loads a component that is embedded in this binary, without copying it if possible. wasmtime registers code by its address, so a
+/// second engine needs a copy.
 #[allow(unsafe_code)]
 pub fn embedded(engine: &Engine, code: Code) -> Result<Component> {
     static LOADED: Mutex<BTreeSet<usize>> = Mutex::new(BTreeSet::new());

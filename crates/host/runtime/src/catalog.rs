@@ -20,7 +20,7 @@ use super::error::PluginError;
 use super::installed::{InstalledError, InstalledPlugin, InstalledPlugins, KeptBuilds};
 use super::template;
 
-/// The keyword at the top level of a stack's options with the number of nodes in a spec that omits `nodes`.
+/// The keyword at the top level of a stack's options that sets the default number of nodes.
 pub const DEFAULT_NODES: &str = "x-chain-default-nodes";
 
 /// Returns the value of [`DEFAULT_NODES`].
@@ -34,7 +34,7 @@ pub struct Catalog {
     plugins: BTreeMap<String, SharedPlugin>,
     /// The installed plugins that this host cannot use, each with the reason.
     unusable: BTreeMap<String, String>,
-    /// For each name whose build was selected for a chain: the default build, if there is one.
+    /// The default builds that were displaced when another build was selected for a chain, by plugin name.
     displaced: BTreeMap<String, Option<SharedPlugin>>,
     /// The stored builds that this process has accepted. All clones share them.
     accepted: Arc<std::sync::Mutex<Vec<SharedPlugin>>>,

@@ -254,7 +254,7 @@ impl Plugin {
         Self::new(descriptor, digest, what, contract, source).with_base()
     }
 
-    /// Returns a third-party descriptor as the host uses it: no text in it can pose as a hint of the host.
+    /// Returns a third-party descriptor with its texts marked, so that none can be mistaken for a hint of the host.
     pub fn marked(descriptor: &Descriptor) -> Descriptor {
         let mut value = serde_json::json!(descriptor);
         super::plugin_text::mark_json(&descriptor.name, &mut value);

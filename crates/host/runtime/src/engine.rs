@@ -12,8 +12,8 @@ use super::contract::{Diagnostic, host};
 use super::limits::Ticker;
 use super::sandbox::StoreData;
 
-/// Only Linux lets a program execute its own read-only data, and only x86-64 needs no flush of the instruction cache afterward.
-/// Elsewhere, wasmtime copies and publishes the code, which costs about a millisecond per component.
+/// Whether precompiled code runs in place. Only Linux lets a program execute its own read-only data, and only x86-64 needs no flush of
+/// the instruction cache afterward. Elsewhere, wasmtime copies and publishes the code, which costs about a millisecond per component.
 pub(super) const RUNS_IN_PLACE: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
 
 /// The wasmtime engine of this process. Cheap to clone.

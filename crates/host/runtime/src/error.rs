@@ -72,7 +72,7 @@ pub enum PluginError {
     /// A chain or its file records a different plugin build than the command would use.
     #[error("{mismatch}{HINT}{recorded_hint}{HINT}{accept_hint}")]
     OtherBuild {
-        /// Who records which build, and which build the command would use.
+        /// A description of the recorded build, and of the build that the command would use.
         mismatch: String,
         /// How to use the recorded build.
         recorded_hint: String,

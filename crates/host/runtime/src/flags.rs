@@ -133,7 +133,7 @@ pub struct Flag {
 
 /// Returns all flags that a descriptor adds. A role and a kind may share a flag, but any other duplicate is an error.
 pub fn added(descriptor: &Descriptor) -> Vec<Flag> {
-    // The host's `--addon-option` sets the options of add-ons.
+    // Add-ons get no flags, because the host's `--addon-option` sets their options.
     if is_addon(descriptor) {
         return Vec::new();
     }

@@ -22,7 +22,7 @@ pub mod recorded;
 pub mod sandbox;
 pub mod template;
 
-/// The keyword in an operation's `args` that says that its requests need its secrets.
+/// The keyword in an operation's `args` that declares that its requests need its secrets.
 #[doc(hidden)]
 pub const AUTHENTICATES: &str = "x-chain-authenticates";
 

@@ -44,7 +44,7 @@ pub struct Limits {
     pub memory: usize,
     /// The linear memory in use.
     pub used: MemoryUse,
-    /// Whether growth was refused.
+    /// Whether a request to grow the memory was refused.
     pub exceeded: bool,
 }
 

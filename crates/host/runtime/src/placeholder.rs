@@ -1,4 +1,4 @@
-//! Stands in for an add-on in commands that do not need its code, such as `stop` and `backup`.
+//! Replaces an add-on in commands that do not need its code, such as `stop` and `backup`.
 //!
 //! A placeholder describes the pods and settings that the chain records, and has no operations or permissions.
 

@@ -1,4 +1,4 @@
-//! Keeps the text of a third-party plugin from posing as a hint of the host, which users paste without a second look.
+//! Prevents the text of a third-party plugin from looking like a hint of the host. Users paste such hints without checking them.
 
 use serde_json::Value;
 
@@ -24,7 +24,7 @@ pub fn quoted(text: &str) -> String {
         .collect()
 }
 
-/// Returns the text with `| ` before each further line, and before a first line that looks like a hint.
+/// Returns the text with `| ` before each continuation line, and before a first line that looks like a hint.
 pub(crate) fn message(text: &str) -> String {
     let (first, others) = text.split_at(text.trim_end().find('\n').unwrap_or(text.len()));
     quoted(first) + &others.trim_end().replace('\n', "\n| ")

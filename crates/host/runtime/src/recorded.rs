@@ -94,7 +94,7 @@ pub fn describe(build: &OutsidePlugin) -> String {
     format!("{} ({})", first_word(version), first_word(digest))
 }
 
-/// The first word of text from someone else's file. More words could look like a message of this program.
+/// Returns the first word of text from an untrusted file. More words could look like a message of this program.
 pub fn first_word(text: &str) -> &str {
     text.split_whitespace().next().unwrap_or("?")
 }

@@ -447,7 +447,8 @@ impl Session {
         })
     }
 
-    /// Leaves the rest of the stream in `entropy`, so that a derived plugin and its base get different bytes.
+    /// Runs `provision` in either a derived plugin or its base. Leaves the rest of the stream in `entropy`, so that the two get
+    /// different bytes.
     fn provision_part(
         &mut self,
         call: &Call,

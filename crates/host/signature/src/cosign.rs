@@ -4,8 +4,8 @@
 //! stores a Sigstore bundle as a referrer. cosign 2 signs a JSON payload with that digest and stores it under a `.sig` tag, see
 //! <https://github.com/sigstore/cosign/blob/main/specs/SIGNATURE_SPEC.md>.
 //!
-//! The key alone decides, and log entries are ignored. `sigstore-verify` cannot do that: its policy for keys rejects a bundle without
-//! a log entry or timestamp.
+//! Verification uses only the key, and ignores log entries. `sigstore-verify` cannot do that: its policy for keys rejects a bundle
+//! without a log entry or timestamp.
 
 use std::collections::BTreeMap;
 

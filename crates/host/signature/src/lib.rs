@@ -44,7 +44,7 @@ pub enum SignatureError {
     /// The signature was made with a different minisign key.
     #[error("it is signed by the minisign key {is}")]
     OtherKey {
-        /// That key's ID, as minisign prints it.
+        /// The ID of the key that made the signature, as minisign prints it.
         is: String,
     },
     /// The signature is from the right key, but for different bytes.

@@ -16,7 +16,7 @@ use chain_model::state::{
 
 /// The records of one rendered revision.
 pub struct Commit<'a> {
-    /// The state from which the revision was rendered. A new chain has none.
+    /// The state from which the revision was rendered. `None` for a new chain.
     pub base: Option<&'a Head>,
     /// The state with the new subjects.
     pub head: &'a Head,
@@ -121,7 +121,7 @@ impl Commit<'_> {
         self.revision.inventory.iter().chain(self.previous)
     }
 
-    /// Makes the state name the keys and the revision, and retires the removed subjects.
+    /// Updates the state to refer to the keys and the revision, and retires the removed subjects.
     fn complete(&self, head: &mut Head) {
         self.copy_retirement(self.head, head);
         for NewVault { name, vault, .. } in self.found.iter().chain(&self.vaults) {

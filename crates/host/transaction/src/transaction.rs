@@ -18,9 +18,9 @@ use chain_process::clock::test_override;
 
 /// How long a lock lasts after its last renewal, in milliseconds.
 pub const LOCK_MS: u64 = 60_000;
-/// How long a holder relies on its last read of the lock. A takeover waits twice as long before it writes.
+/// How long a lock holder trusts its last read of the lock. A takeover waits twice as long before it writes.
 const TRUSTED_FOR: Duration = Duration::from_secs(1);
-/// How often a write is tried. It competes with the renewal, and with operations that [`remember`].
+/// The maximum number of attempts for a write. A write competes with the lock renewal, and with operations that call [`remember`].
 const ATTEMPTS: u32 = 64;
 
 fn lifetime_ms() -> u64 {
@@ -59,7 +59,7 @@ enum Loss {
 }
 
 impl Transaction {
-    /// Locks an existing chain. An expired lock, or the lock of a process that has ended, is no obstacle.
+    /// Locks an existing chain. Takes over a lock that has expired, or whose process has exited.
     pub async fn begin<S: Store>(
         store: &S,
         request: LockRequest,
@@ -218,7 +218,8 @@ impl Transaction {
         self.swap(store, change).await
     }
 
-    /// The first attempt starts from the known state, which saves a request. Only a write proves that this state is current.
+    /// Writes the state with compare-and-swap. The first attempt starts from the cached state, which saves a request. Only a successful
+    /// write proves that this state is current.
     async fn swap<S: Store, E: From<LockError>>(
         &self,
         store: &S,

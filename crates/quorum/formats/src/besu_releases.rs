@@ -9,7 +9,7 @@ use self::Change::{Adds, Database, Removes};
 use self::Feature as F;
 use self::Removal::{Harmless, Replaced, Unsupported};
 
-/// A behavior that Besu has from one release on.
+/// A Besu feature, which exists in one release and all later releases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
     /// Calendar versions. The earlier releases were 1.2 to 1.5.
@@ -60,14 +60,14 @@ pub enum Feature {
     FreeLayeredPool,
 }
 
-/// What a node loses with a removed setting.
+/// The impact on a node when a release removes a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Removal {
-    /// Nothing that a QBFT or IBFT 2.0 network uses.
+    /// No impact: QBFT and IBFT 2.0 networks do not use the setting.
     Harmless,
-    /// Nothing, if the node uses this flag instead.
+    /// Nothing is lost if the node uses this flag instead.
     Replaced(&'static str),
-    /// The feature with this name.
+    /// The feature with this name is lost.
     Unsupported(&'static str),
 }
 
@@ -161,7 +161,7 @@ impl Feature {
     }
 }
 
-/// Returns the release that an image's tag names. `latest` and a company's own numbering name none.
+/// Returns the release in an image's tag. Returns `None` for `latest` and for a vendor's own version numbers.
 pub fn of_image(image: &str) -> Option<Version> {
     let version = Version::of_image(image).ok()?;
     let is_official = image.contains("hyperledger/besu:");
@@ -198,7 +198,7 @@ pub fn database_changes()
 /// The flag, without dashes, with which a release that reads both encodings writes the legacy encoding.
 pub const LEGACY_FLAG: &str = "Xbft-legacy-protocol-encoding";
 
-/// The value of `--identity` on nodes with [`LEGACY_FLAG`]. No API reports the flag, but peers see the identity.
+/// The value of `--identity` on nodes with [`LEGACY_FLAG`]. No API reports the flag, but peers can see the identity.
 pub const LEGACY_IDENTITY: &str = "legacy-bft-encoding";
 
 /// The encodings of BFT proposals and round changes that a node reads and writes.
@@ -246,7 +246,7 @@ impl Encoding {
     }
 }
 
-/// What a running node says about itself.
+/// The client name and version that a running node reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientName {
     /// The Besu version, without any pre-release suffix.
@@ -256,7 +256,7 @@ pub struct ClientName {
 }
 
 impl ClientName {
-    /// Parses `besu/[IDENTITY/]vVERSION/OS/VM`. Returns `None` for another client, and for a company's own numbering.
+    /// Parses `besu/[IDENTITY/]vVERSION/OS/VM`. Returns `None` for another client, and for a vendor's own version numbers.
     pub fn parse(name: &str) -> Option<Self> {
         let mut parts = name.strip_prefix("besu/")?.rsplitn(4, '/').skip(2);
         let version: Version = parts.next()?.parse().ok()?;
@@ -266,7 +266,7 @@ impl ClientName {
         })
     }
 
-    /// Returns the node's encoding. Only [`LEGACY_IDENTITY`] shows the flag.
+    /// Returns the node's encoding. The legacy flag can be detected only through [`LEGACY_IDENTITY`].
     pub fn encoding(&self) -> Encoding {
         let has_flag = self.identity.as_deref() == Some(LEGACY_IDENTITY);
         Encoding::of(Some(&self.version), has_flag.then_some(true))

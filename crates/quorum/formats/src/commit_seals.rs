@@ -10,7 +10,7 @@ use crate::keccak::keccak256;
 use crate::quantity::Quantity;
 use crate::rlp::Item;
 
-/// The fields of a header in order, and whether each is a number. A header ends before the fields of later forks.
+/// The fields of a header in order, each with whether it is a number. Headers from earlier forks lack the last fields.
 const FIELDS: [(&str, bool); 21] = [
     ("parentHash", false),
     ("sha3Uncles", false),

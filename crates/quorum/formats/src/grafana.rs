@@ -105,7 +105,7 @@ pub fn config_map(chain: &str, clients: &[&str]) -> Option<Value> {
     let mut data = Map::new();
     for client in clients {
         if let Some(dashboard) = dashboard(chain, client) {
-            // The sidecar puts the files of all chains into one folder.
+            // Include the chain's name, because Grafana's sidecar puts the files of all chains into one folder.
             let name = format!("{chain}-{client}.json");
             data.insert(name, format!("{dashboard:#}\n").into());
         }

@@ -176,7 +176,7 @@ impl<'a> Container<'a> {
             .collect()
     }
 
-    /// Returns the settings of the CSI volume that shows a path, and the corresponding path within the volume.
+    /// Returns the settings of the CSI volume that is mounted at a path, and the corresponding path within the volume.
     pub fn csi_file(&self, path: &str) -> Option<(&'a Node, String)> {
         let (mount, inner) = self.locate(path)?;
         Some((self.volume(mount)?.get("csi")?, inner))
@@ -200,7 +200,7 @@ impl<'a> Container<'a> {
         text(self.live.find("ConfigMap", name)?, &["data", key])
     }
 
-    /// Returns the text of the `ConfigMap` or Secret that appears as the file at a path.
+    /// Returns the content of the file at a path, if it is mounted from a `ConfigMap` or Secret.
     pub fn file(&self, path: &str) -> Option<String> {
         let (mount, inner) = self.locate(path)?;
         let volume = self.volume(mount)?;

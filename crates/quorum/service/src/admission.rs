@@ -1,4 +1,4 @@
-//! Which nodes may connect: the hooks around the client option `permissioned`, and around a party that is removed.
+//! Controls which nodes may connect. Has the hooks for a change of the client option `permissioned`, and for the removal of a party.
 
 use std::collections::BTreeSet;
 
@@ -96,7 +96,8 @@ pub fn check(
     }))
 }
 
-/// Stores the node IDs of the parties that are removed. With `can_ban`, a client without `permissioned` restarts to refuse them.
+/// Stores the node IDs of the parties that are being removed. If `can_ban` is set, a client without `permissioned` restarts so that it
+/// refuses those nodes.
 pub fn remove_party(
     topology: Topology,
     request: &Request,

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::fault::{refuse, refuse_with};
 
-/// The fields in which genesis files have the keys of their accounts. They are not part of the genesis block.
+/// The genesis file fields that hold the private keys of accounts. They are not part of the genesis block.
 pub const PRIVATE_FIELDS: [&str; 9] = [
     "privateKey",
     "privateKeys",
@@ -98,7 +98,7 @@ fn word(text: &str) -> Result<[u8; 32], String> {
     Ok(*quantity(&format!("0x{digits}"))?.as_bytes())
 }
 
-/// Reads the option. Fails if the chain also has an imported genesis file, in which the accounts would be missing.
+/// Reads the option. Fails if the chain also has an imported genesis file, because that file would lack the accounts.
 pub fn of(at: &CallContext<'_>) -> Result<BTreeMap<Address, Allocation>, Diagnostics> {
     let Options { alloc, genesis } = at.options()?;
     if alloc.is_some() && genesis.is_some() {

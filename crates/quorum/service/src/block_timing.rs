@@ -1,4 +1,4 @@
-//! When the next block is due. The options of the consensus, the client's transitions and an imported genesis file all affect this.
+//! Computes when the next block is due, from the consensus options, the client's transitions and any imported genesis file.
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::genesis::block::File;
@@ -12,8 +12,8 @@ use crate::transitions;
 /// The length of a round if the consensus has no request timeout.
 const DEFAULT_ROUND_MS: u64 = 10_000;
 
-/// The client's facts about timing that differs from the options of the consensus. Each value is the longest that a transition
-/// or the imported genesis file sets, in milliseconds.
+/// The client's facts about block timing, where it differs from the consensus options. Each value is the maximum over all transitions
+/// and the imported genesis file, in milliseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClientPace {
@@ -36,7 +36,7 @@ impl ClientPace {
 
     fn of_options(options: &Value) -> Result<Self, Diagnostics> {
         let transitions = transitions::read(options)?.unwrap_or_default();
-        // The client's plugin reports an invalid genesis file when it configures the chain.
+        // Ignore an invalid genesis file here. The client's plugin reports it when it configures the chain.
         let genesis = options.get("genesis").and_then(Value::as_str);
         let genesis: Option<Value> = genesis.and_then(|text| File::fields(text).ok());
         let imported = |keys: &[&str]| largest(genesis.as_ref()?, keys);
@@ -104,8 +104,8 @@ impl BlockTiming {
         self.idle_period_ms == Some(self.period_ms)
     }
 
-    /// The longest time without a block on a working chain, or `None` if no block is due. `pending` tells whether transactions
-    /// are waiting. Each of the `down` validators can cost a round, and one round change is always allowed.
+    /// Returns the longest time without a block on a working chain, or `None` if no block is due. `pending` is true if transactions are
+    /// waiting. The result allows one extra round for each of the `down` validators, and always at least one round change.
     pub fn max_gap_ms(&self, pending: bool, down: usize) -> Option<u64> {
         let period = match self.idle_period_ms {
             // GoQuorum can take as long as a round to notice a transaction while it delays an empty block.

@@ -20,7 +20,7 @@ use crate::{CLIENT, Nodes, P2P};
 pub const PATTERN: &str =
     "^enode://(0[xX])?(04)?[0-9a-fA-F]{128}@[^ ,?]+([?][a-z]+=[0-9]+(&[a-z]+=[0-9]+)?)?$";
 
-/// [`PATTERN`] in words.
+/// A description of [`PATTERN`] for messages.
 #[doc(hidden)]
 pub const ENTRY: &str =
     "an enode URL: expected enode://PUBLIC_KEY@HOST:PORT, with a key of 128 hex digits";
@@ -29,7 +29,7 @@ pub const ENTRY: &str =
 #[doc(hidden)]
 pub const FROM_NODE_LIST: &str = "fromNodeList";
 
-/// The name of the UDP port for discovery. It has the number of the port [`P2P`].
+/// The name of the UDP port for discovery. It has the same number as the port [`P2P`].
 pub const DISCOVERY_PORT: &str = "discovery";
 
 /// The maximum number of bootnodes, which must fit into one command-line argument.
@@ -130,7 +130,7 @@ impl Bootnodes {
         if record.is_some_and(|text| text.bytes().all(is_base64)) {
             self.records.push(url.to_owned());
         } else if url.starts_with("enode://") {
-            // Besu also reads the entries of a genesis file by itself, so these must be exact.
+            // Besu also parses the bootnodes in a genesis file itself, so they must have the exact format.
             let parsed = match self.path {
                 "/genesis" => url.parse(),
                 _ => Enode::parse_lenient(url),
@@ -234,8 +234,8 @@ pub fn host_name(enode: &Enode) -> Option<&str> {
     host.parse::<IpAddr>().is_err().then_some(host)
 }
 
-/// The IP address that a node advertises in discovery, for a container argument. Clients advertise the port that they listen
-/// on, so the external address is only correct if it has the same port.
+/// Returns the IP address that a node advertises in discovery, for a container argument. Clients advertise the port that they listen
+/// on, so the external address is correct only if it uses the same port.
 pub fn advertised_host(nodes: &Nodes, node: &Subject) -> String {
     let listens_on = |port: u16| {
         let mut endpoints = node.endpoints.iter();

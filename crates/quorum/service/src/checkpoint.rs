@@ -1,4 +1,4 @@
-//! What Besu and GoQuorum do with their files, so that a backup can link them while a node runs.
+//! Describes how Besu and GoQuorum write their files, so that a backup can hard-link the files while a node runs.
 
 use chain_plugin_sdk::checkpoint::{Rule, pod_fragment};
 use serde_json::Value;

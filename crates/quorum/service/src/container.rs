@@ -5,7 +5,7 @@ use chain_plugin_sdk::descriptor::KeptSpec;
 pub use plugin_pods::container::{port, ports, requests};
 pub use plugin_pods::descriptor::{need, text_item as item};
 
-/// How long a client may take to start: one week. A database migration or a block import begins again after a kill.
+/// How long a client may take to start: one week. If the client is killed, a database migration or a block import starts over.
 pub const STARTUP_SECONDS: u32 = 604_800;
 
 /// Returns the descriptor entry for an item that is stored for each node.

@@ -183,7 +183,7 @@ impl Contract {
                         nonce: count,
                         private: !self.private_for.is_empty(),
                     });
-                    // A user who may not write the chain's state can still run the test.
+                    // Ignore errors, so that a user who may not write the chain's state can still run the test.
                     self.is_stored = self.store(client, &json!(self.pending)).await.is_ok();
                 }
             }

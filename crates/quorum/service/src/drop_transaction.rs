@@ -1,8 +1,8 @@
 //! The operation `drop-transaction`, which removes one pending transaction from the pools of all nodes.
 //!
-//! Neither client has a method for this, both save their pools, and peers send the transaction back to a restarted node. So the
-//! operation leaves a file on each node and restarts all clients together. The start script then removes the transaction from the
-//! saved pool. Other pending transactions are kept, even if the operation is interrupted.
+//! Neither client has a method for this. A restart does not help either, because both clients save their pools, and peers resend the
+//! transaction to a restarted node. So the operation leaves a file on each node and restarts all clients together. The start script
+//! then removes the transaction from the saved pool. Other pending transactions are kept, even if the operation is interrupted.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner, join_all};
 use chain_plugin_sdk::descriptor::{Changes, Operation};
@@ -28,7 +28,7 @@ const OUTDATED: i32 = 3;
 /// The time that the nodes have to restart and connect.
 const RESTART_TIMEOUT_MS: u64 = 300_000;
 
-/// What differs between the clients.
+/// The settings of this operation that differ between the clients.
 #[derive(Debug, Clone, Copy)]
 pub struct Client {
     /// The container in which the client is process 1, and `HOME` is the data folder.
@@ -153,7 +153,7 @@ impl Removal {
             return Ok(None);
         }
         let raw = match call("eth_getRawTransactionByHash").await {
-            // Besu lacks that method.
+            // Besu lacks the method above, so query its transaction pool with a filter.
             Err(RpcError::Refused(_)) => {
                 let filter = json!([1, {"from": {"eq": found.get("from")}, "nonce": {"eq": found.get("nonce")}}]);
                 let listed = self

@@ -83,7 +83,7 @@ pub struct ExternalKey {
     source: Source,
 }
 
-/// The fact from which the host learns that it does not store a key.
+/// The fact that informs the host that a node's key is stored externally.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Facts {
@@ -94,7 +94,7 @@ pub struct Facts {
 #[derive(Debug, Serialize, Deserialize)]
 struct Location {
     location: String,
-    /// The options that name another key in the same store.
+    /// The names of the options that select a different key in the same store.
     options: [String; 2],
 }
 
@@ -251,7 +251,7 @@ impl ExternalKey {
         ]
     }
 
-    /// Mounts the source into the container `client`, and puts the script before the container's command.
+    /// Mounts the key source into the container `client`, and runs the key script before the container's command.
     pub fn add_to(
         &self,
         pod: RenderedBuilder,

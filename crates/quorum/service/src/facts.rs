@@ -92,9 +92,9 @@ pub struct ClientSupport {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Identity {
-    /// By its node key.
+    /// A member is identified by its node key.
     Node,
-    /// By its account.
+    /// A member is identified by its account.
     Account,
     /// By a number, such as a Raft ID.
     Number,

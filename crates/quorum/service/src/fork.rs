@@ -14,7 +14,7 @@ use crate::probe::{ChainProbe, NodeState, POLL_INTERVAL_MS};
 /// The time that a lagging node has to import a block. GoQuorum starts a sync every 10 s.
 pub const SYNC_TIMEOUT_MS: u64 = 20_000;
 
-/// At how many heights the hashes are compared, so that the number of requests grows linearly with the nodes.
+/// The maximum number of heights at which hashes are compared, so that the number of requests grows linearly with the nodes.
 const MAX_COMPARED_HEIGHTS: usize = 4;
 
 /// Nodes that have different blocks at one height.
@@ -22,13 +22,15 @@ const MAX_COMPARED_HEIGHTS: usize = 4;
 pub struct Fork {
     /// The height that was compared. The chains may have diverged earlier.
     pub height: u64,
-    /// The IDs of the group of agreeing nodes that has the most validators. The size and then the longer chain break a tie.
+    /// The IDs of the majority, which is the group of agreeing nodes with the most validators. A tie goes to the larger group, and then
+    /// to the longer chain.
     pub majority: Vec<String>,
-    /// The ids of the nodes that have another block.
+    /// The IDs of the nodes that have a different block than the majority.
     pub minority: Vec<String>,
     /// Whether the majority has more validators than any other group.
     pub is_decided: bool,
-    /// Whether different hashes were seen. Otherwise the minority only fails to import the blocks of another party.
+    /// Whether different block hashes were observed. If not, the only evidence is that the minority fails to import another party's
+    /// blocks.
     pub is_proven: bool,
 }
 
@@ -41,7 +43,7 @@ pub async fn find(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState])
         _ => 0,
     };
     let final_height = |state: &NodeState| state.height.saturating_sub(reorg_depth);
-    // The greatest height is left out unless two nodes have it.
+    // Skip the first node, which has the greatest height. A height can be compared only if two nodes have it.
     let mut heights: Vec<u64> = states.iter().skip(1).map(final_height).collect();
     heights.dedup();
     let stride = heights.len().div_ceil(MAX_COMPARED_HEIGHTS).max(1);
@@ -91,7 +93,7 @@ pub async fn exclude(
     states: &mut Vec<NodeState>,
 ) -> Vec<Fork> {
     let mut forks = Vec::new();
-    // Other nodes may have forked at a later block.
+    // Repeat the search, because other nodes may have forked at a later block.
     while let Some(fork) = find(runner, probe, states).await {
         states.retain(|state| !fork.minority.contains(&state.id));
         forks.push(fork);
@@ -99,7 +101,7 @@ pub async fn exclude(
     forks
 }
 
-/// The fork that has the node `id` in its minority, or that separates the node from another party.
+/// Returns the fork in which the node `id` is in the minority, or is separated from another party.
 pub async fn of_node(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -127,7 +129,7 @@ pub async fn of_node(
         return Some(fork(other, state.height, side == Rejection::ByOwnNode));
     }
     let other = view.ahead_of(state.height)?;
-    // The shorter branch has no block to compare with the peer's newest block. Its nodes only fail to import.
+    // The shorter branch has no block at the peer's height to compare. The only symptom is that its nodes fail to import blocks.
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, SYNC_TIMEOUT_MS);
     while retry.wait(id, "").await {
         probe

@@ -1,5 +1,5 @@
-//! Block gas limits. The limit bounds how long a transaction with an endless loop runs. Both clients retry a transaction in every
-//! block if it takes too long for one block, and commit nothing else meanwhile.
+//! Block gas limits. The limit bounds how long a transaction with an endless loop runs. If a transaction takes too long for one block,
+//! both clients retry it in every block and commit nothing else.
 
 use chain_plugin_sdk::CallContext;
 use quorum_formats::genesis::block::File;
@@ -7,16 +7,17 @@ use serde_json::Value;
 
 use crate::{Nodes, funded_account};
 
-/// The default: about a second of computation, or 4,700 transfers.
+/// The default gas limit: about a second of computation, or 4,700 transfers.
 pub const DEFAULT: u64 = 100_000_000;
 
 /// GoQuorum raises a lower limit to this value in one block, unless a transition sets another minimum.
 pub const GOQUORUM_MINIMUM: u64 = 700_000_000;
 
-/// The default of earlier releases for both clients.
+/// The default gas limit of earlier releases, for both clients.
 pub const PREVIOUS: u64 = quorum_formats::genesis::GAS_LIMIT;
 
-/// Whether the nodes have keys from a release with the previous default. Those keys must give their original genesis file.
+/// Whether the nodes have keys from a release with the previous default gas limit. Such keys must still produce their original genesis
+/// file.
 pub fn has_previous_default(nodes: &Nodes, at: &CallContext<'_>) -> bool {
     funded_account::has_keys_before(3, nodes, at)
 }

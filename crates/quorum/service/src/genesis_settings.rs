@@ -19,7 +19,7 @@ const BLOCK_PERIOD: u64 = 5;
 /// The default of the option `requestTimeout`, and of GoQuorum, in seconds.
 const REQUEST_TIMEOUT: u64 = 10;
 
-/// The client's fact about a node with these settings.
+/// The client's fact about a node, which carries the settings of an imported genesis file.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Imported {
@@ -28,7 +28,7 @@ pub struct Imported {
     pub genesis_settings: Option<Settings>,
 }
 
-/// The settings after the last transition in the file. Times are in seconds. An absent setting is left to its option.
+/// The settings after the last transition in the file. Times are in seconds. If a setting is absent, its option applies.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Settings {
@@ -121,7 +121,7 @@ impl Settings {
             Some(_) => ProposerPolicy::Sticky,
             None => ProposerPolicy::RoundRobin,
         };
-        // With this object, flags set the block period and the timeout.
+        // If the genesis file has an `istanbul` object, flags set the block period and the timeout.
         if let Some(istanbul) = setting(config, "istanbul") {
             let rules = Rules::new(istanbul, None);
             return Some(Self {
@@ -214,7 +214,7 @@ impl Settings {
     }
 }
 
-/// The budgets in which a client can hash and rewrite a genesis file of 32 MiB.
+/// Returns resource budgets that let a client plugin hash and rewrite a 32 MiB genesis file.
 pub fn budget() -> [(Phase, Budget); 3] {
     [Phase::Provision, Phase::Configure, Phase::Render].map(|phase| {
         let memory_mib = if phase == Phase::Provision { 512 } else { 1024 };

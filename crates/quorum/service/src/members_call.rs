@@ -44,7 +44,7 @@ fn newest_block(method: &str) -> Value {
 impl MembersCall {
     /// Returns the call for the chain's client, or `None` if its facts have no such method.
     pub fn of(host: &dyn Host) -> Option<Self> {
-        // The listing methods of voting APIs take a block parameter. Among the other methods, only GoQuorum's do.
+        // The list methods of the voting APIs take a block parameter. Other list methods take one only in GoQuorum.
         let votes = known::<ClientVotes>(host, CHAIN, CLIENT).and_then(|client| client.votes);
         if let Some(votes) = votes {
             return Some(Self {

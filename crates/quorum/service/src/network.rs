@@ -1,7 +1,7 @@
 //! One view of the whole network: who votes, who is alive, and at which height. Quorum checks, health checks and votes use it.
 //!
-//! Nodes of other operators cannot be asked, so the view combines two kinds of evidence from this party's nodes. A connection
-//! ends as soon as a node stops, even on a halted chain. A signature proves that a validator takes part, even without a direct
+//! The nodes of other operators cannot be queried, so the view infers their state from connections and block signatures. A connection
+//! closes as soon as a node stops, even on a halted chain. A signature proves that a validator takes part, even without a direct
 //! connection.
 
 mod encodings;
@@ -40,13 +40,13 @@ pub struct Member {
     pub is_own: bool,
     /// Whether the member counts toward the quorum.
     pub votes: bool,
-    /// Whether the member takes part. An own node that has not answered is down.
+    /// Whether the member takes part. One of this party's nodes counts as down if it has not answered.
     pub state: Liveness,
     /// Why the member is not alive.
     pub reason: String,
     /// The newest block that the member is known to have.
     pub height: Option<u64>,
-    /// Whether that block differs from this party's block at the same height.
+    /// Whether the member's newest block differs from this party's block at the same height.
     pub has_forked: bool,
 }
 
@@ -101,7 +101,7 @@ impl NetworkView {
                 liveness(probe, member, &peers, &signatures)
             };
             (member.state, member.reason) = (state, reason.to_owned());
-            // A GoQuorum node without a vote announces no blocks, so its height is from the time when it connected.
+            // A GoQuorum node that is not a voter announces no blocks, so its known height dates from when it connected.
             if !(member.votes || member.has_forked)
                 && signatures.is_current
                 && probe.timing.is_regular()
@@ -109,7 +109,7 @@ impl NetworkView {
             {
                 member.height = None;
             }
-            // Validators rarely announce blocks. An old signature alone says nothing about how far ahead a node is.
+            // Validators rarely announce blocks, and an old signature does not reveal a node's current height.
             if member.state == Liveness::Alive
                 && (member.height.is_some() || signatures.is_fresh(&member.id))
             {
@@ -117,7 +117,7 @@ impl NetworkView {
             }
         }
         view.peers = peers;
-        // GoQuorum drops only the highest peer of a longer branch. The other peers of that branch stay connected.
+        // GoQuorum disconnects only the highest peer of a longer branch. The other peers on that branch stay connected.
         if view.ahead_of(top.height).is_some()
             && let Some((_, Rejection::ByOwnNode)) = rejection(runner, probe, &view, top).await
         {
@@ -171,8 +171,8 @@ impl NetworkView {
             .filter(|member| member.state == Liveness::Down)
     }
 
-    /// Whether so many voters are down that no block can be produced, even after the others have caught up. With unknown voters,
-    /// only a new block can tell.
+    /// Whether so many voters are down that no block can be produced, even after the others have caught up. If the state of some voters
+    /// is unknown, only a new block shows whether the quorum exists.
     pub fn has_lost_quorum(&self) -> bool {
         let waiting = self.voters();
         let waiting = waiting.filter(|member| member.state == Liveness::CatchingUp);
@@ -197,7 +197,8 @@ impl NetworkView {
         read(&View {
             quorums: &[quorum],
             requirements: &[],
-            // A node without a vote follows the chain with any encoding, but would not count after a vote.
+            // A node that is not a voter can follow the chain with any encoding. But if it were voted in, it would not count toward the
+            // quorum.
             state: &|id| match self.state(id) {
                 Liveness::Alive if self.mismatch(id).is_some() => Some(Liveness::Unknown),
                 state => Some(state),
@@ -265,7 +266,8 @@ impl NetworkView {
             .filter(|member| member.height > Some(height.saturating_add(TOLERATED_LAG)))
     }
 
-    /// The error for a network that [has lost its quorum](Self::has_lost_quorum). `is_stopped` tells whether an own node has no pod.
+    /// Returns the error for a network that [has lost its quorum](Self::has_lost_quorum). `is_stopped` is true if one of this party's
+    /// nodes has no pod.
     pub fn quorum_error(
         &self,
         probe: &ChainProbe,
@@ -346,7 +348,7 @@ fn is_doubtful(probe: &ChainProbe, id: &str, peers: &Peers, signatures: &Signatu
     }
 }
 
-/// Whether a validator takes its turns, and is in no bundle, so that this party's nodes do not try to connect to it.
+/// Whether a validator is known only from its signatures: it proposes blocks but is in no bundle, so this party's nodes do not dial it.
 fn signs_indirectly(probe: &ChainProbe, id: &str, signatures: &Signatures) -> bool {
     probe.is_shared() && probe.nodes.subject(id).is_err() && signatures.took_last_turn(id)
 }

@@ -126,11 +126,11 @@ pub fn enode(nodes: &Nodes, node: &Subject, id: NodeId) -> Result<Enode, Diagnos
     Ok(Enode::new(id, endpoint))
 }
 
-/// How many peers a node needs to become ready: one if another node was created before it or with it. So adding a node changes no
-/// other pod.
+/// Returns how many peers a node needs to become ready. It needs one if another node was created before it or together with it. Later
+/// nodes do not count, so adding a node changes no other pod.
 ///
-/// External Services lead only to ready pods. Nodes that connect through them, as in chains with several clusters or parties, need
-/// no peer: otherwise each node would wait for the others.
+/// Nodes that connect through external Services need no peer, as in chains with several clusters or parties. Those Services route only
+/// to ready pods, so each node would otherwise wait for the others.
 pub fn min_peers(nodes: &Nodes, node: &Subject) -> u8 {
     let from_outside = nodes.extra.peers_outside() || nodes.clusters().len() > 1;
     let is_older = |other: &Subject| other.id != node.id && other.born_ms <= node.born_ms;

@@ -28,7 +28,7 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-/// A run of either hook. Both answer without steps.
+/// A run of the `backup` or `repair` hook. Both hooks answer without running steps.
 #[derive(Debug)]
 pub struct PrivateData {
     text: String,

@@ -37,7 +37,7 @@ pub const CLOCK_SKEW_MS: u64 = 60_000;
 /// How many nodes are polled for a new block.
 const MAX_WATCHED_NODES: usize = 3;
 
-/// Of how many new blocks Besu's commit seals are read. Each seal costs a public key recovery.
+/// The maximum number of new blocks whose Besu commit seals are read. Each seal costs a public key recovery.
 const MAX_RECOVERED_BLOCKS: u64 = 4;
 
 /// What a node reports about itself.
@@ -47,34 +47,34 @@ pub struct NodeState {
     pub id: String,
     /// The number of the node's latest block.
     pub height: u64,
-    /// The timestamp of that block, in milliseconds since 1970. Meaningless for Raft, which counts nanoseconds.
+    /// The timestamp of the newest block, in milliseconds since 1970. Meaningless for Raft, which counts nanoseconds.
     pub time_ms: u64,
-    /// Whether that block has transactions.
+    /// Whether the newest block has transactions.
     pub has_transactions: bool,
-    /// The gas limit of that block.
+    /// The gas limit of the newest block.
     pub gas_limit: u64,
-    /// The base fee of that block, in wei.
+    /// The base fee of the newest block, in wei.
     pub base_fee: u64,
-    /// The total difficulty up to that block, if the node reports it.
+    /// The total difficulty up to the newest block, if the node reports it.
     pub total_difficulty: Option<u64>,
-    /// The number of its peers, if it reports one.
+    /// The node's peer count, if the node reports it.
     pub peers: Option<u64>,
-    /// Whether its pool has transactions that can go into the next block.
+    /// Whether the node's pool has transactions that can go into the next block.
     pub has_pending: bool,
     /// The addresses of the validators in lower case. Empty for Raft.
     pub validators: Vec<String>,
-    /// The votes that it casts in its blocks: an address in lower case, and whether to add that address.
+    /// The votes that the node casts in its blocks. Each has a lowercase address, and whether to add that address.
     pub proposals: Vec<(String, bool)>,
     /// The members of the Raft cluster. Empty if the node is not a member.
     pub raft_members: Vec<Member>,
-    /// Its version, if it runs Besu.
+    /// The node's version, if it runs Besu.
     pub client: Option<ClientName>,
-    /// Its public key, if the chain has stored another key for it.
+    /// The node's public key, if it differs from the key that the chain has stored.
     pub wrong_key: Option<NodeId>,
 }
 
 impl NodeState {
-    /// Whether the node knows the voters. A node that is not a Raft member does not.
+    /// Whether the node knows the voters. With Raft, only members know them.
     pub fn lists_voters(&self) -> bool {
         !self.validators.is_empty() || !self.raft_members.is_empty()
     }
@@ -89,7 +89,8 @@ pub enum Progress {
     Idle,
     /// A block was due, and none arrived within this many milliseconds.
     Stalled(u64),
-    /// The block period is too long to wait for, and the newest block is this many milliseconds old, which is more than expected.
+    /// The newest block is older than expected. Holds its age in milliseconds. Used if the block period is too long to wait for a
+    /// block.
     Overdue(u64),
 }
 

@@ -1,8 +1,8 @@
 //! Works around a bug in GoQuorum's QBFT: nodes can disagree on the order in which validators propose.
 //!
-//! A node sorts the validators by the bytes of their addresses until its first restart. From then on it loads the list from its
-//! database and sorts it by checksummed text, where `F` comes before `c`. While nodes of both kinds run, they reject each other's
-//! proposals. Generated keys avoid this with addresses that have the same order either way.
+//! A node sorts the validators by the bytes of their addresses until its first restart. After that, it loads the list from its database
+//! and sorts it by checksummed text, where `F` comes before `c`. Restarted and non-restarted nodes then reject each other's proposals.
+//! Generated keys avoid this with addresses that have the same order either way.
 
 use quorum_formats::address::Address;
 

@@ -77,7 +77,7 @@ async fn restart(
         return Err(refuse_with("nodes", "", "no node responds", hint));
     };
     let view = NetworkView::observe(runner, probe, &states).await;
-    // The validators of another party are absent while that party runs this operation.
+    // Another party's validators are down while that party runs this operation too.
     if view.has_lost_quorum() && view.absent().any(|member| member.is_own) {
         return Err(vec![view.quorum_error(probe, |_| false)]);
     }
@@ -106,7 +106,7 @@ async fn restart(
         return Ok(report(text, &table, failures));
     }
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, RESUME_TIMEOUT_MS).report_changes();
-    // A running chain has grown since `top`, and adds a block or two while the validators shut down.
+    // A running chain has added blocks since `top` was read, and adds one or two more while the validators shut down.
     let mut height = top.height;
     if progress == Progress::Advancing {
         let now = probe.states(runner, validators.iter().copied()).await;
@@ -135,7 +135,7 @@ async fn restart(
     Err(errors)
 }
 
-/// The end of a message that names who else must restart validators. Empty if this party has all validators.
+/// Returns a message suffix that names the other parties that must restart validators. Empty if this party runs all validators.
 pub fn request_to_others(probe: &ChainProbe, view: &NetworkView) -> String {
     let voters = view.others().filter(|member| member.votes);
     match parties(voters.map(|member| member.id.as_str())) {
@@ -159,7 +159,7 @@ pub(crate) async fn terminate(runner: &StepRunner, id: &str, container: &str) ->
         tty: false,
     });
     let reason = match runner.act(step(id, "restarting", 0, exec)).await.answer {
-        // The container can end before the shell does, which kills the shell.
+        // Accept a signal exit code. The container can end before the shell does, which kills the shell.
         Ok(response) if response.code == 0 || response.code > 128 => return Vec::new(),
         Ok(response) => format!("`kill 1` exited with {}", response.code),
         Err(failure) => failure.message,

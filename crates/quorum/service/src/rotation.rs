@@ -36,7 +36,7 @@ pub const GOQUORUM: &str = "quorum";
 const BUNDLE: &str = "bundle.yaml";
 const NODE_ID: &str = "node-id";
 const PERMITTED_NODES: &str = "/etc/quorum/nodes/permissioned-nodes.json";
-/// The kubelet updates a mounted `ConfigMap` within about two minutes.
+/// The timeout for a new peer list to reach the nodes. The kubelet updates a mounted `ConfigMap` within about two minutes.
 const LIST_TIMEOUT_MS: u64 = 300_000;
 const ACCOUNTS_STAY_VALID: &str =
     "an Ethereum account cannot be revoked; move its funds and contract roles to a new account";
@@ -51,7 +51,7 @@ pub fn with_keys(client: Descriptor) -> Descriptor {
         )
 }
 
-/// The entry for the descriptor of a plugin that waits for the node lists of GoQuorum.
+/// Returns the operation's descriptor entry for a plugin that must wait until GoQuorum has reread its node lists.
 pub fn goquorum_operation(name: &str) -> Operation {
     Operation {
         exec: vec![GOQUORUM.to_owned()],
@@ -69,7 +69,7 @@ pub fn banned_node_ids(host: &dyn Host) -> Vec<String> {
     Vec::from_iter(StoredChain::read(host).banned_nodes)
 }
 
-/// Returns a warning if the option `nodeKey` names another key than an existing node has.
+/// Returns a warning if the option `nodeKey` differs from the key of an existing node.
 pub fn ignored_key(nodes: &Nodes, at: &CallContext<'_>) -> Option<Diagnostic> {
     let (stored, options) = (at.kept_text(NODE_ID)?, at.options::<Value>().ok()?);
     let given = NodeKey::parse(options.get("nodeKey")?.as_str()?);
@@ -308,7 +308,7 @@ async fn plan(
         Some(old) if has_node_list => PeerList::Refuse(old).add_to(&mut plan),
         Some(old) => {
             plan.call("ban the old key", &Step::Ban(old.node_id));
-            // A repeated activation only applies the changed pods.
+            // Activate again. The key is already active, so this step only rolls out the changed pods.
             plan.add(
                 "restart all nodes one at a time, so that they refuse the old key",
                 Action::Activate,
@@ -340,7 +340,8 @@ pub fn parties_warning(probe: &ChainProbe) -> Option<Diagnostic> {
     })
 }
 
-/// Returns a wait for the parties that are not connected to the node `id`. They cannot connect before they have its new key.
+/// Returns what the rotation must wait for if some parties are not connected to the node `id`. They cannot connect until they have its
+/// new key.
 async fn missing_bundle(runner: &StepRunner, probe: &ChainProbe, id: &str) -> Option<Wait> {
     probe.nodes.all().find(|node| node.foreign)?;
     let view = NetworkView::observe(runner, probe, &probe.states(runner, [id]).await).await;

@@ -31,8 +31,8 @@ const FILES: [(&str, &str); 4] = [
     ("start.sh", include_str!("rpc_proxy/start.sh")),
 ];
 
-/// Seconds that the client keeps serving in a terminating pod: until Services have dropped the pod, and open connections have
-/// reached their `keepalive_time`. The kubelet stops the proxy after the client.
+/// Seconds that the client keeps serving in a terminating pod. That is enough for Services to drop the pod, and for open connections to
+/// reach their `keepalive_time`. The kubelet stops the proxy after the client.
 const DRAIN_SECONDS: u32 = 6;
 
 /// The entry for the `images` of a client. The image must include the njs module, which the `slim` tags do not.
@@ -61,8 +61,8 @@ pub fn guards_node(extra: &Extra) -> bool {
     is_enabled(extra) && extra.options.get("rpcAdmin") == Some(&Value::Bool(false))
 }
 
-/// The address and port at which the client serves JSON-RPC over HTTP, if the proxy takes its usual port. They cannot share that
-/// port number, because Besu checks at its start that the port is free on all addresses.
+/// Returns the address and port at which the client serves JSON-RPC over HTTP, if the proxy occupies the default port. The two cannot
+/// share a port number, because Besu checks at startup that its port is free on all addresses.
 pub fn client_address(extra: &Extra) -> Option<(&'static str, &'static str)> {
     guards_node(extra).then_some(("127.0.0.1", "8544"))
 }
@@ -96,7 +96,8 @@ pub fn add_containers(
     if let Some(fields) = client.as_object_mut().filter(|_| is_enabled(&nodes.extra)) {
         let drain = json!({"preStop": {"sleep": {"seconds": DRAIN_SECONDS}}});
         fields.insert("lifecycle".to_owned(), drain);
-        // The client declares the proxy's port: Services resolve the port names of sidecars only from Kubernetes 1.33.
+        // Declare the proxy's port on the client's container. Before Kubernetes 1.33, Services do not resolve the port names of
+        // sidecars.
         if let Value::Array(ports) = fields.entry("ports").or_insert_with(|| json!([])) {
             ports.extend(container::ports(&[port()]));
         }

@@ -1,4 +1,4 @@
-//! Makes a running client dial the current members, with a script beside the client.
+//! Keeps a running client's static peers equal to the current members. A script next to the client does this.
 
 use chain_plugin_sdk::{CallContext, Change, Delivery, RenderedBuilder};
 

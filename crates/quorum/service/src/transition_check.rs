@@ -191,7 +191,8 @@ impl Query {
         Ok(report(lines.join("\n"), notes))
     }
 
-    /// Refuses transitions that are active, and those that come too early, unless the user accepts that.
+    /// Refuses changes to transitions that are already active. Also refuses transitions that start too early, unless the user accepts
+    /// that.
     fn check_starts(&self, height: u64) -> Result<Diagnostics, Diagnostics> {
         let restarts = self.restarting.saturating_mul(RESTART_MS);
         let mut notes = Vec::new();

@@ -112,7 +112,8 @@ pub async fn answer(
     } else {
         NetworkView::observe(runner, probe, &states).await
     };
-    // A voter without a node was removed without a vote, unless it is seen or belongs to the network that the chain joins.
+    // A voter without a node is an orphan: its node was removed without a vote. Exceptions are voters that are seen running, and voters
+    // of a network that the chain joins.
     let (orphans, others): (Vec<_>, Vec<_>) = view.others().partition(|member| {
         !probe.joins_network
             && member.state != Liveness::Alive

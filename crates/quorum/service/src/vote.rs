@@ -47,7 +47,7 @@ pub(crate) struct Vote {
     /// The address that is voted on.
     target: Address,
     probe: ChainProbe,
-    /// Whether the vote is a step of a key rotation, which waits for other parties even if this party has no vote.
+    /// Whether the vote is a step of a key rotation. A rotation waits for other parties even if this party has no vote.
     is_rotation: bool,
     /// What the other parties must do before they vote.
     preparation: Option<Wait>,
@@ -55,9 +55,9 @@ pub(crate) struct Vote {
     allow_quorum_loss: bool,
     /// The number of rounds in which the vote would have left too few validators running.
     quorum_failures: u8,
-    /// Until when the vote waits for the new validator to connect and to catch up.
+    /// The deadline for the new validator to connect and catch up.
     connect_by_ms: u64,
-    /// When the votes that other parties had cast before this run are in blocks.
+    /// The time by which any votes that other parties cast before this run must have appeared in blocks.
     counted_by_ms: Option<u64>,
     deadline_ms: u64,
     last_error: String,
@@ -170,7 +170,7 @@ impl Vote {
         Err(self.timed_out())
     }
 
-    /// Refuses a new validator that the others would not understand. Each of its turns would cost a round change.
+    /// Refuses a new validator whose encoding is incompatible with the other validators. Each of its turns would cost a round change.
     fn check_encoding(&self, view: &NetworkView) -> Result<(), Diagnostics> {
         let target = self.target_id();
         let mismatch = view.mismatch(&target).filter(|found| found.is_certain);
@@ -183,8 +183,8 @@ impl Vote {
         Err(refuse_with("encoding", "", message, hint))
     }
 
-    /// Describes what the new validator must do before the vote. A validator that does not take part costs a round change in each
-    /// of its turns. Fails if the validator is still catching up when the time is over.
+    /// Describes what the new validator must still do before the vote. A validator that does not take part costs a round change in each
+    /// of its turns. Fails if the validator is still catching up at the deadline.
     fn awaited_target(
         &self,
         view: &NetworkView,
@@ -402,7 +402,7 @@ impl Vote {
     }
 }
 
-/// Whether the report of a vote says that the chain has counted it.
+/// Whether a vote's report shows that the vote is decided.
 pub(crate) fn is_decided(report: &Report) -> bool {
     serde_json::from_str::<Value>(&report.table).is_ok_and(|table| table.get("in").is_some())
 }

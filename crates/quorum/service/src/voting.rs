@@ -147,7 +147,7 @@ pub(crate) fn parse_validator(
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct StoredChain {
-    /// The addresses of the validators after the last vote that was decided while a run waited for it.
+    /// The addresses of the validators after the last vote that an operation saw decided.
     pub validators: Vec<String>,
     /// The replaced node IDs, if the client has no list of permitted nodes.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]

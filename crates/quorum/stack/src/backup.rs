@@ -13,7 +13,7 @@ use crate::options::Options;
 /// The name of the operation.
 pub const NAME: &str = "backup-rules";
 
-/// The clients read their keys from Secrets, but a volume from another tool can hold keys too.
+/// The files that belong to one node only. The clients read their keys from Secrets, but a volume from another tool can hold keys too.
 const OWN_FILES: [&str; 11] = [
     "besu/key",
     "besu/txpool.dump",

@@ -66,7 +66,7 @@ pub fn describe(
             answer.endpoints.push(endpoint);
         }
     }
-    // Without these, `forge script` and Hardhat use a simulated chain, and report success.
+    // Without these variables, `forge script` and Hardhat silently use a simulated chain, and report success.
     if let Some(rpc) = answer.endpoints.iter().find(|found| found.name == "rpc") {
         answer.variables.extend([
             Variable::new("FOUNDRY_ETH_RPC_URL", args.url(rpc)),
@@ -99,7 +99,7 @@ fn endpoint(
 ) -> Option<Endpoint> {
     let mut serving = preferred_nodes(nodes);
     let first = *serving.first()?;
-    // Each node has its own private state, so no other node can stand in.
+    // With a privacy manager, each node has its own private state, so no other node can replace it.
     if nodes.extra.service(PRIVACY).is_some() {
         serving.truncate(1);
     }
@@ -168,7 +168,7 @@ fn add_account(
     Ok(Vec::new())
 }
 
-/// The privacy manager's public key of the node behind the URLs, and of each node by name.
+/// Returns the privacy managers' public keys: one for the node behind the URLs, and one for each node by name.
 fn privacy_keys(nodes: &Nodes, host: &dyn Host) -> Vec<Variable> {
     let key = |node: &Subject| Some(known::<PrivacyNode>(host, &node.id, PRIVACY)?.public_key);
     let own = preferred_nodes(nodes).first().and_then(|node| key(node));

@@ -20,7 +20,7 @@ pub fn list(topology: Topology) -> Report {
     for subject in nodes.all().chain(auxiliary) {
         let mut ports = Map::new();
         for endpoint in &subject.endpoints {
-            // A node of another party has no Service here.
+            // Another party's node has no Service in this cluster.
             let inside = (!subject.foreign).then(|| {
                 format!(
                     "{}.{}.svc:{}",

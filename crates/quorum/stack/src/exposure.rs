@@ -15,7 +15,7 @@ use crate::options::Options;
 /// How many `NodePorts` are reserved for one node.
 const PORTS_PER_NODE: u32 = 8;
 
-/// The names of the ports, in their order within a node's block.
+/// The names of the ports, in their order within a node's block of `NodePorts`.
 const PORT_ORDER: [&str; 6] = ["rpc", "ws", "p2p", "raft", "tm", "tm-third-party"];
 
 /// The type of the external Services.
@@ -96,7 +96,7 @@ impl Exposure {
         u16::try_from(number).ok()
     }
 
-    /// Checks that the blocks of all nodes up to ordinal `last` end before port 65536.
+    /// Checks that the port blocks of all nodes up to ordinal `last` end before port 65536.
     pub fn check(&self, last: u32) -> Result<(), Diagnostics> {
         let Some(port) = self.port else {
             return Ok(());

@@ -24,13 +24,13 @@ pub const NAME: &str = "catch-up";
 /// How many other nodes are asked for their height.
 const MAX_ASKED_NODES: usize = 4;
 
-/// After this many failed requests in a row, the node counts as unreachable and its readiness must suffice.
+/// After this many consecutive failed requests, the node counts as unreachable, and the check relies on pod readiness alone.
 const MAX_FAILED_REQUESTS: u8 = 5;
 
 /// The pause after a failed request.
 const RETRY_PAUSE_MS: u32 = 1000;
 
-/// The time after which the check fails. It starts again with each block that a lagging node imports.
+/// The timeout of the check. It is reset whenever a lagging node imports a block.
 const TIMEOUT_MS: u64 = 600_000;
 
 /// The time between two messages about a lagging node.
@@ -39,7 +39,7 @@ const REPORT_EVERY_MS: u64 = 15_000;
 /// How long to wait for connections. GoQuorum dials a peer again after 35 s, Besu after 60 s.
 const PEERS_TIMEOUT_MS: u64 = 90_000;
 
-/// If one turn of all validators takes longer than this, any new block is accepted instead of the node's own.
+/// If one proposer rotation takes longer than this, the check accepts any new block instead of waiting for the node's own block.
 const MAX_ROTATION_MS: u64 = 120_000;
 
 /// After this many overdue blocks in a row, the chain counts as halted. That is enough for three round changes.
@@ -130,11 +130,11 @@ struct Gate<'a> {
     started_ms: u64,
     /// The height of the other nodes when the check started.
     start_height: u64,
-    /// The number of other nodes that answered then.
+    /// The number of other nodes that answered when the check started.
     peers: u64,
     /// The newest block that is known not to be a proposal of the restarted node.
     scanned_height: u64,
-    /// The height at which the node lacked nothing but a proposal.
+    /// The height since which the check has been waiting only for the node's proposal.
     waiting_since: Option<u64>,
 }
 
@@ -263,7 +263,7 @@ impl Gate<'_> {
         ))
     }
 
-    /// Whether the node has missed three turns on a chain whose validators GoQuorum sorts in two ways.
+    /// Whether the node has missed three turns, on a chain where GoQuorum nodes can disagree on the order of the validators.
     fn disagrees_on_order(&mut self, state: &NodeState) -> bool {
         let since = *self.waiting_since.get_or_insert(state.height);
         let blocks = state.height.saturating_sub(since);
@@ -271,8 +271,8 @@ impl Gate<'_> {
             && self.probe.has_ambiguous_order(&state.validators)
     }
 
-    /// Stops the restarts, because the next one would halt the chain. If other parties run validators, the remedy is not in the
-    /// user's hands, and the restarts continue with a warning.
+    /// Aborts the rollout, because the next restart would halt the chain. If other parties run validators, the user cannot fix the
+    /// problem alone, so the rollout continues with a warning.
     fn order_mismatch(&self, state: &NodeState) -> Result<Report, Diagnostics> {
         let (probe, name) = (self.probe, self.probe.nodes.name(self.id));
         let message = format!(
@@ -287,8 +287,8 @@ impl Gate<'_> {
         Err(refuse_with(NAME, "", message, probe.nodes.command(&remedy)))
     }
 
-    /// Called when a block is overdue. Returns the reason if the chain would be halted without this restart too: the restarts
-    /// continue then, because they may be the fix. Fails if the chain has halted since the restart.
+    /// Handles an overdue block. If the chain would be halted even without this restart, returns the reason, and the rollout continues
+    /// because it may be the fix. Fails if the chain halted after the restart.
     async fn halted_anyway(
         &self,
         height: u64,

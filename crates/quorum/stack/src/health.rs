@@ -33,7 +33,7 @@ pub const NAME: &str = "health";
 /// A node that imports blocks is not ready while it lags by more than this many blocks.
 const FAR_BEHIND: u64 = 10;
 
-/// The codes of the errors that keep the chain from committing, unless they are about one node.
+/// The codes of errors that prevent the chain from committing, unless the error concerns only one node.
 const OUTAGES: [&str; 6] = [
     "quorum",
     "stalled",
@@ -46,7 +46,7 @@ const OUTAGES: [&str; 6] = [
 /// Returns the descriptor entry of the operation.
 pub fn operation() -> Operation {
     Operation {
-        // For the log, which shows a fork between parties.
+        // The hook reads the client's log, which reveals a fork between parties.
         exec: vec![GOQUORUM.to_owned()],
         ..plugin_pods::descriptor::health("check that the network can commit transactions")
     }
@@ -87,7 +87,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     let mismatch = |state: &NodeState| Some(identity::mismatch(nodes, &state.id, state.wrong_key?));
     let mut mismatches: Diagnostics = states.iter().filter_map(mismatch).collect();
     if !mismatches.is_empty() {
-        // Such a node causes most other findings.
+        // A node with the wrong key causes most other findings, so report only the mismatches and a lost quorum.
         let view = NetworkView::observe(runner, probe, &states).await;
         mismatches.extend(
             view.has_lost_quorum()
@@ -118,7 +118,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     if needs_network && let Some(note) = joined::disconnected(probe, view, &states) {
         return vec![note];
     }
-    // Nodes that lack blocks of another party have an old list of voters, and a stall is theirs alone.
+    // Nodes that are behind another party have an outdated list of voters. If they stall, the rest of the network may still work.
     if view.ahead_of(top.height).is_some() {
         let behind = lagging_nodes(runner, probe, view, &states).await;
         if behind.iter().any(|note| note.severity == Severity::Error) {
@@ -167,7 +167,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
         lagging_nodes(runner, probe, view, &states),
     )
     .await;
-    // The remedy for the gas limit requires a working chain.
+    // Report a high gas limit only on a working chain, because the fix needs new blocks.
     findings.extend(if halted.is_empty() {
         Vec::from_iter(gas_warning)
     } else {
@@ -177,8 +177,8 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     findings
 }
 
-/// Returns false if the errors about single nodes explain the lost quorum, or if voters that do not respond still produce blocks.
-/// They do so when only their cluster's API server is unreachable.
+/// Returns whether to report a lost quorum. Returns false if errors about single nodes already explain it. Also returns false if
+/// unresponsive voters still produce blocks, as they do when only their cluster's API server is unreachable.
 async fn has_lost_quorum(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -326,7 +326,7 @@ async fn lagging_nodes(
     let own = states.first().map_or(0, |top| top.height);
     let ahead = view.ahead_of(own);
     let top = ahead.and_then(|member| member.height).unwrap_or(own);
-    // A Raft leader sends every block.
+    // Raft tolerates no lag, because the leader sends every block.
     let tolerated = if probe.is_raft() { 0 } else { TOLERATED_LAG };
     let is_behind = |state: &NodeState| top.saturating_sub(state.height) > tolerated;
     let describe = |state: &NodeState| {

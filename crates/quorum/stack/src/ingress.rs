@@ -99,7 +99,7 @@ pub fn of_chain(nodes: &Nodes, options: &Options) -> Option<(Value, Option<Diagn
     Some((object(&name, host, all, options), note))
 }
 
-/// The Service of all nodes, if the primary cluster has one that suits applications.
+/// Returns the Service in front of all nodes, if the primary cluster has one that applications can use.
 fn failover_service(nodes: &Nodes) -> Option<String> {
     rpc_service::for_applications(nodes).filter(|_| nodes.clusters().contains(""))
 }
@@ -117,7 +117,7 @@ fn paths(nodes: &Nodes, node: &Subject, options: &Options, prefix: &str) -> Vec<
     let entry = |port: &Port| {
         let (path, kind) = path(port, prefix);
         let target = rpc_service::public_port(nodes, port);
-        // The host recognizes the proxy of a port by its name.
+        // Refer to the proxy's port by name, because that is how the host recognizes it.
         let backend = if target == port {
             backend(node, port)
         } else {

@@ -96,7 +96,7 @@ impl Network {
         }
         let name = names::workload_of(subject);
         let mut labels = BTreeMap::from([(objects::NODE, name)]);
-        // The group follows the spec and not the votes, because a new label restarts the pod.
+        // The group is based on the spec instead of the votes, because changing a label restarts the pod.
         if !is_initial_validator(subject) {
             labels.insert(SPREAD_GROUP, "non-validator");
         }

@@ -128,7 +128,7 @@ pub struct NodeOptions {
     pub validator: Option<bool>,
 }
 
-/// Returns the options of a node with quoted booleans converted. They have no schema by which the host could do that.
+/// Returns a node's options with quoted booleans converted. The host cannot convert them, because node options have no schema.
 pub fn unquoted(options: &Value) -> Value {
     let mut options = options.clone();
     if let Some(value) = options.get_mut("validator")

@@ -21,7 +21,7 @@ pub fn proxy_port(nodes: &Nodes) -> Option<&Port> {
     port.filter(|_| rpc_proxy::is_enabled(&nodes.extra))
 }
 
-/// The port to which applications are sent in place of `port`: the proxy for the client's JSON-RPC, and otherwise `port` itself.
+/// Returns the port that applications use for `port`: the proxy's port for the client's JSON-RPC, and otherwise `port` itself.
 pub fn public_port<'a>(nodes: &'a Nodes, port: &'a Port) -> &'a Port {
     let is_rpc = nodes.extra.port(CLIENT, "rpc") == Some(port);
     proxy_port(nodes).filter(|_| is_rpc).unwrap_or(port)
@@ -34,7 +34,8 @@ pub fn name(nodes: &Nodes) -> Option<String> {
     exists.then(|| names::workload(&nodes.topology.chain, SUFFIX))
 }
 
-/// The name of the Service, if any node can serve an application. With a privacy manager, each node has its own private state.
+/// Returns the name of the Service, if the nodes are interchangeable for applications. With a privacy manager they are not, because
+/// each node has its own private state.
 pub fn for_applications(nodes: &Nodes) -> Option<String> {
     name(nodes).filter(|_| nodes.extra.service(PRIVACY).is_none())
 }
@@ -53,7 +54,7 @@ pub fn add(builder: RenderedBuilder, nodes: &Nodes) -> RenderedBuilder {
     if let Some(labels) = selector.as_object_mut() {
         labels.insert(HOST_KIND.to_owned(), json!("node"));
     }
-    // A named target port leaves out the pods that have not restarted with the proxy yet.
+    // With a named target port, the Service excludes the pods that have not restarted with the proxy yet.
     let entry = |port: &Port| {
         let target = &public_port(nodes, port).name;
         json!({"name": port.name, "port": port.number, "targetPort": target, "protocol": "TCP"})

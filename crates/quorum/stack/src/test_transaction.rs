@@ -26,7 +26,7 @@ pub const NAME: &str = "test";
 /// The pause between two requests for the receipt, which is the precision of the latency.
 const POLL_INTERVAL_MS: u32 = 100;
 
-/// Parts of the errors with which a working node enforces its rules on prices, senders, signatures and APIs.
+/// Fragments of the errors with which a healthy node rejects a transaction because of its price, sender, signature or API.
 const RULES: [&str; 8] = [
     "gas price",
     "authorized",
@@ -224,7 +224,7 @@ impl Test {
         let suggested = self.number(node, "eth_gasPrice", json!([])).await?;
         let mut senders = Vec::new();
         if let Some(key) = self.test_account.as_ref().filter(|_| suggested > 0) {
-            // The base fee can rise before the next block.
+            // Add a margin, because the base fee can rise before the next block.
             let price = suggested.saturating_add(node.base_fee.into());
             let balance = self.number(node, "eth_getBalance", latest(key)).await?;
             senders.extend((balance / u128::from(TRANSFER_GAS) >= price).then_some((key, price)));

@@ -81,7 +81,7 @@ pub struct Wait {
     pub party: String,
     /// What they must do, starting with a verb, such as `approve chaincode kv 2.0 on channel trade`.
     pub action: String,
-    /// The command that they run, if there is one.
+    /// The command that the party must run, if there is one.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub command: String,
 }

@@ -173,7 +173,7 @@ impl Exposure {
         }
     }
 
-    /// Returns the exposure of the Services whose ports are also part of a port block.
+    /// Returns the exposure of the Services whose ports also appear in a node's port block.
     pub fn beside_block(&self, options: &Options, has_block: bool) -> Self {
         let mut exposure = self.clone();
         if has_block && options.one_load_balancer && self.kind == ServiceType::LoadBalancer {

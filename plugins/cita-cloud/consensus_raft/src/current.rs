@@ -15,7 +15,7 @@ use plugin_pods::descriptor::need;
 
 use crate::{SERVICE, port};
 
-/// The plugin for release 6.7.
+/// The plugin's implementation for release 6.7.
 #[derive(Debug)]
 pub struct Consensus;
 

@@ -163,9 +163,9 @@ impl Plugin for Consensus {
                 .trim(LOG)
                 // The Raft task can panic, after which the process keeps running but handles no messages.
                 .dead(LOG, "channel.closed")
-                // A controller that restarted while its block was being finalized proposes that block forever, because it builds its
-                // proposal before it reads what the others finalized. Raft commits the block each time, without effect.
-                // Restarting the consensus service also restarts the controller, which then proposes the next block.
+                // If a controller restarts while its block is being finalized, it proposes that block forever, because it builds its
+                // proposal before it reads the finalized blocks. Raft commits the block each time, without effect. Restarting the
+                // consensus service also restarts the controller, which then proposes the next block.
                 .stuck(LOG, "propose,.hash.", "commiting.proposal,.entry.")
                 .beside(wake::PATH),
             ports: vec![port()],

@@ -55,7 +55,7 @@ fn quorum(nodes: &[String], count: usize) -> Quorum {
         away: (nodes.len()..count).map(name).collect(),
         needed: Needed::Majority,
         follows: false,
-        // No command removes a vote in this release.
+        // Give no hint, because no command removes a vote in this release.
         hint: String::new(),
     }
 }

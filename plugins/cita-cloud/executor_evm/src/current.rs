@@ -10,7 +10,7 @@ use cita_cloud_service::v6::facts::{ServiceFacts, log_config, metrics_port};
 
 use crate::{SERVICE, port};
 
-/// The plugin for release 6.7.
+/// The plugin's implementation for release 6.7.
 #[derive(Debug)]
 pub struct Executor {
     /// The ID of the first node. Chain-wide warnings are reported only for this node.

@@ -51,7 +51,7 @@ fn ports() -> Vec<Port> {
         ..Port::default()
     };
     let mut grpc = container::grpc(SERVICE, "network-grpc", "pod", "grpc");
-    // These roles ask for the peer count.
+    // Allow the roles that query the peer count.
     grpc.operators = OBSERVERS.map(str::to_owned).into();
     vec![p2p, grpc]
 }

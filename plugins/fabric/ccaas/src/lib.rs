@@ -66,7 +66,7 @@ impl Plugin for Ccaas {
             container: CONTAINER.to_owned(),
             images: source::images(),
             ports: vec![Port {
-                // The stack checks that a server runs before it approves its package.
+                // The stack connects to this port to check that a server runs before it approves the server's package.
                 operators: vec![role::STACK.to_owned()],
                 ..descriptor::port(port::CHAINCODE, PORT, "cluster", "chaincode")
             }],
@@ -162,8 +162,8 @@ impl Plugin for Ccaas {
         }
         let workload = subject.workload.as_deref().filter(|_| original.is_none());
         if let Some(name) = workload.and_then(|workload| workload.strip_prefix("deployment/")) {
-            // The new pod starts before the old pod stops, so the organization keeps endorsing. The replica is recreated instead:
-            // if both old pods counted for the spread, the scheduler could put both new pods on one Kubernetes node.
+            // The new pod starts before the old pod stops, so the organization keeps endorsing. The server's replica is recreated
+            // instead. If both old pods counted for the topology spread, the scheduler could put both new pods on one Kubernetes node.
             builder = builder.object(&json!({
                 "apiVersion": "apps/v1", "kind": "Deployment",
                 "metadata": {"name": name},
@@ -183,7 +183,7 @@ impl Plugin for Ccaas {
                     "ports": container::ports(&ports),
                     "startupProbe": {"tcpSocket": listens, "periodSeconds": 1, "failureThreshold": 300},
                     "readinessProbe": {"tcpSocket": listens, "periodSeconds": 5, "timeoutSeconds": 5},
-                    // A peer dials again after its connection breaks. By then the Service must lead only to other pods.
+                    // A peer reconnects when its connection breaks. Delay the shutdown until the Service routes only to other pods.
                     "lifecycle": {"preStop": {"sleep": {"seconds": STOP_DELAY_SECONDS}}},
                     "securityContext": {"readOnlyRootFilesystem": options.read_only_root},
                     "volumeMounts": [{"name": SCRATCH, "mountPath": "/tmp"}],

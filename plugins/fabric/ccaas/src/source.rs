@@ -39,7 +39,7 @@ const GO: Toolchain = Toolchain {
     command: &["/build/chaincode"],
 };
 
-/// This has its own script, because a change to `go.sh` restarts existing servers.
+/// This toolchain has a separate script, because a change to `go.sh` would restart existing servers.
 const GO_PROJECT: Toolchain = Toolchain {
     script: ("go-project.sh", include_str!("source/go-project.sh")),
     ..GO
@@ -106,7 +106,7 @@ pub fn image(at: &CallContext<'_>, source: &Source) -> String {
     at.image(toolchain(source.language).image)
 }
 
-/// The variables from which Go's contract API, which starts its own server, reads the TLS settings.
+/// The environment variables with the TLS settings for Go's contract API, which starts its own server.
 pub fn tls_variables(source: &Source) -> Vec<(&str, String)> {
     match source.language {
         Language::Go | Language::GoProject => vec![
@@ -137,7 +137,7 @@ pub fn render(
             Change::Roll,
         );
     }
-    // The API server drops an empty list, so every later comparison would find a change.
+    // Omit an empty list. The API server would drop it, and every later comparison would then find a change.
     let variables = crate::user_variables(server);
     if !variables.is_empty() {
         let build = json!({"name": BUILD, "env": variables});

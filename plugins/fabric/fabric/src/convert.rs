@@ -119,7 +119,7 @@ impl Convert for Converter {
     }
 }
 
-/// Makes a chain of one Fablo file.
+/// Converts one Fablo file to a chain.
 fn fablo_chain(trees: &[Node], mut notes: Notes) -> Result<(Value, Diagnostics), Diagnostics> {
     let [tree] = trees else {
         let message = "a Fablo file describes a whole network; convert one file at a time";

@@ -25,7 +25,7 @@ use crate::input::{self, key};
 use crate::options::Options;
 use crate::removed::Removed;
 
-/// Maximum number of chaincode servers. The plugin has no memory for more.
+/// The maximum number of chaincode servers. More would exceed the plugin's memory limit.
 const MAX_SERVERS: usize = 100_000;
 
 /// Returns all subjects of the chain.

@@ -184,7 +184,8 @@ impl Exposure {
             let mut entry = json!({
                 "name": main, "port": endpoint.number, "targetPort": endpoint.number, "protocol": "TCP",
             });
-            // If the address has the pod's own port, the node predates `expose`, and Kubernetes chooses the node port.
+            // An address with the pod's own port means that the node was created before `expose` was set. Let Kubernetes choose its
+            // node port.
             let said = known.as_ref().map(|address| address.1);
             let said = said.filter(|number| *number != endpoint.number);
             if let (Some(number), Some(entry)) = (said, entry.as_object_mut()) {

@@ -103,7 +103,7 @@ pub struct Org {
     /// The domain in the organization's certificates. Defaults to the namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub domain: Option<String>,
-    /// The default `host` of its orderers and peers.
+    /// The default `host` of the organization's orderers and peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
     /// Whether this is an ordering organization.
@@ -198,8 +198,8 @@ pub struct Chaincode {
     /// The version in the chaincode definition. Defaults to `1.0`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// The version that is committed on the channel. When it equals `version`, the servers of earlier versions are removed
-    /// without asking the peers. For manifests that another tool applies.
+    /// The version that is committed on the channel, for manifests that another tool applies. When it equals `version`, the servers of
+    /// earlier versions are removed without querying the peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub committed_version: Option<String>,
     /// The endorsement policy, as a signature policy. Defaults to the channel's policy.
@@ -229,13 +229,13 @@ pub struct Chaincode {
     /// The environment variables of the chaincode servers.
     #[serde(skip_serializing_if = "Variables::is_empty")]
     pub env: Variables,
-    /// The requests and limits of each of its servers.
+    /// The resource requests and limits of each chaincode server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
-    /// The port on which its servers listen, for an image that does not read `CHAINCODE_SERVER_ADDRESS`.
+    /// The port on which the chaincode servers listen, for an image that does not read `CHAINCODE_SERVER_ADDRESS`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
-    /// The command of its servers, instead of the image's entrypoint.
+    /// The command of the chaincode servers, instead of the image's entrypoint.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
 }

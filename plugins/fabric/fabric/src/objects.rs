@@ -68,7 +68,8 @@ pub fn server_budget(network: &Network, server: &Subject) -> Value {
     })
 }
 
-/// The Service in front of all peers of an organization. `None` without peers, or if its name is invalid or a node has it.
+/// Builds the Service in front of all peers of an organization. Returns `None` if there are no peers, or if the name is invalid or used
+/// by a node.
 pub fn peer_service(network: &Network, org: &Subject) -> Option<Value> {
     let peer = network.children(&org.id, kind::PEER).next()?;
     let endpoint = peer

@@ -41,7 +41,7 @@ pub const BRING_UP: &str = "bring-up";
 struct Operation {
     name: &'static str,
     summary: &'static str,
-    /// `None` for a query or an application transaction.
+    /// What the operation changes. `None` for a query or an application transaction.
     changes: Option<Changes>,
     /// The kind of subject that the operation works on, or empty for the whole chain.
     kind: &'static str,
@@ -169,7 +169,7 @@ impl Start<'_> {
             }));
             async move {
                 let mut report = work.await?;
-                // A later update of a channel makes the earlier file outdated.
+                // Keep only the newest file of each name, because a later update of a channel makes the earlier file outdated.
                 for file in receipts.take().into_iter().rev() {
                     if report.files.iter().all(|other| other.name != file.name) {
                         report.files.push(file);

@@ -26,7 +26,7 @@ fn rule(number: u16) -> Value {
 
 /// Returns the ports that authenticate their callers.
 pub fn public_ports(network: &Network) -> Vec<Value> {
-    // The operations endpoint serves metrics, but also lets a caller change the log level.
+    // Exclude the operations endpoint. It serves metrics, but also lets a caller change the log level.
     let public = declared(network).filter(|port| {
         port.reach == "clients" || (port.reach == "peers" && port.purpose != "metrics")
     });
@@ -37,7 +37,8 @@ pub fn public_ports(network: &Network) -> Vec<Value> {
 /// Returns the ingress rule for the pods that may reach every port of an organization.
 pub fn trusted_pods(network: &Network, org: &Subject) -> Result<Value, Diagnostics> {
     let chain = &network.topology.chain;
-    // Any pod can give itself the chain's label, so its namespace must match too. Orderers share their Kafka brokers.
+    // Any pod can give itself the chain's label, so its namespace must match too. All orderers' namespaces are included, because
+    // orderers share their Kafka brokers.
     let mut namespaces = BTreeSet::from([&network.chain()?.namespace, &org.namespace]);
     namespaces.extend(
         network
@@ -69,7 +70,7 @@ pub fn internal_ports(network: &Network, org: &Subject) -> Result<Value, Diagnos
         "kind": "NetworkPolicy",
         "metadata": {"name": format!("{chain}-{}", org.name)},
         "spec": {
-            // A Docker daemon has a stricter policy, which this policy would widen.
+            // Exclude Docker daemons. They have a stricter policy, which this policy would widen.
             "podSelector": {"matchLabels": {HOST_CHAIN: chain}, "matchExpressions": [
                 {"key": NODE, "operator": "Exists"},
                 {"key": "chain.dev/kind", "operator": "NotIn", "values": [fabric_service::kind::DOCKER]},

@@ -76,7 +76,8 @@ pub fn shared_addresses(network: &Network) -> Diagnostics {
     notes
 }
 
-/// Warns if so many orderers share an IP address that the others have no quorum. Moving an orderer needs a quorum.
+/// Warns if so many orderers share one IP address that the remaining orderers cannot form a quorum. Changing an orderer's address needs
+/// a quorum.
 pub fn shared_ip_address(network: &Network) -> Option<Diagnostic> {
     let mut counts = BTreeMap::<_, usize>::new();
     for orderer in network.of_kind(kind::ORDERER).filter(|node| !node.foreign) {

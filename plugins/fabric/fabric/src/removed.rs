@@ -7,7 +7,7 @@ use fabric_service::{Network, extra, item, kind, role};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// The removed subjects. `expand` lists them in the chain's `extra`, under the key that `export` omits.
+/// The removed subjects. `expand` lists them in the chain's `extra`, under a key that `export` omits.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Removed {

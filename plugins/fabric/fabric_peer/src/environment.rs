@@ -83,7 +83,7 @@ impl Environment<'_> {
             .filter(|(host, _)| self.is_certified(host))
             .map_or(address, |(host, number)| format!("{host}:{number}"));
         set("CORE_PEER_GOSSIP_EXTERNALENDPOINT", known);
-        // Health checks wait for a metric that the peer otherwise updates every five seconds.
+        // Update the membership metric every second instead of every five seconds, because health checks wait for it.
         set(
             "CORE_PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL",
             "1s".to_owned(),
@@ -99,7 +99,8 @@ impl Environment<'_> {
         set("CORE_PEER_FILESYSTEMPATH", DATA.to_owned());
         if self.network.release > Release::V1_4 {
             set("CORE_LEDGER_SNAPSHOTS_ROOTDIR", format!("{DATA}/snapshots"));
-            // A Kubernetes node that loses power closes no connection. By default, a peer then gets no blocks for 80 seconds.
+            // Shorten the keepalive times. A Kubernetes node that loses power closes no connection, and by default a peer then gets no
+            // blocks for 80 seconds.
             set("CORE_PEER_KEEPALIVE_MININTERVAL", "5s".to_owned());
             set("CORE_PEER_KEEPALIVE_CLIENT_TIMEOUT", "10s".to_owned());
             set(

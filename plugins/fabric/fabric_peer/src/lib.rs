@@ -46,8 +46,8 @@ const DATA: &str = "/var/hyperledger/production";
 /// Where the configuration is mounted.
 const CONFIG_PATH: &str = "/etc/hyperledger/cfg";
 
-/// How long a peer keeps serving after it has left its organization's Service. Meanwhile, its clients finish their transactions,
-/// and gossip announces the peer that restarted before it.
+/// How long a peer keeps serving after it was removed from its organization's Service. This lets its clients finish their transactions,
+/// and lets gossip announce the previously restarted peer.
 const STOP_DELAY_SECONDS: u32 = 5;
 
 /// The command that copies the image's `core.yaml` without the Docker endpoint. The indentation differs between releases.
@@ -177,7 +177,7 @@ impl Plugin for Peer {
         } else if let (Some(command), Some(own)) = (command, own.as_object_mut()) {
             own.insert("command".to_owned(), json!(["sh", "-c", command]));
         }
-        // The container of a state database or a builder can come first in the pod.
+        // Name the default container, because the container of a state database or a builder can come first in the pod.
         let annotations = json!({"kubectl.kubernetes.io/default-container": CONTAINER});
         let mut builder = RenderedBuilder::new()
             .pod(&json!({"metadata": {"annotations": annotations}}))

@@ -1,7 +1,7 @@
 //! Redirects a peer from former orderers to current ones, with Fabric's `addressOverrides`.
 //!
-//! A peer joins with block 0, and dials only the orderers of the last config block that it has committed. Overrides restart the
-//! peers, so a removed orderer gets one only if a past configuration has no other orderer left.
+//! A peer joins with block 0, and dials only the orderers of the last config block that it has committed. Overrides restart the peers,
+//! so a removed orderer gets an override only if all orderers of a past configuration were removed.
 
 use std::cell::RefCell;
 use std::collections::btree_map::Entry;
@@ -28,7 +28,7 @@ const ROOTS_PATH: &str = "/etc/hyperledger/orderers/roots.pem";
 /// The orderer address overrides of one peer.
 #[derive(Debug, Default)]
 pub struct AddressOverrides {
-    /// The present `host:port` by the former address.
+    /// Maps each former address to the current `host:port`.
     addresses: BTreeMap<String, String>,
     roots: BTreeSet<String>,
 }
@@ -115,7 +115,8 @@ impl AddressOverrides {
                 all.add_replaced(at, network, channel, endpoints)?;
             }
         }
-        // Old config blocks lack a TLS CA that was replaced or renewed later. An override has its own roots.
+        // Old config blocks lack any TLS CA that was replaced or renewed later. An override solves that, because it brings its own TLS
+        // roots.
         let foreign = network
             .of_kind(kind::ORDERER)
             .filter(|orderer| orderer.foreign);
@@ -144,7 +145,8 @@ impl AddressOverrides {
         Ok(all)
     }
 
-    /// Spreads the endpoints of removed orderers over the channel's oldest orderers, so that a new orderer rarely changes them.
+    /// Maps the endpoints of removed orderers evenly to the channel's oldest orderers. Adding an orderer then rarely changes the
+    /// overrides.
     fn add_replaced(
         &mut self,
         at: &CallContext<'_>,
@@ -175,7 +177,7 @@ impl AddressOverrides {
         Ok(())
     }
 
-    /// Spreads the orderer endpoints in the block of an imported channel over the chain's orderers, which have replaced them.
+    /// Maps the orderer endpoints in an imported channel's block evenly to the chain's orderers, which have replaced those endpoints.
     fn add_imported(
         &mut self,
         at: &CallContext<'_>,

@@ -225,8 +225,8 @@ impl KafkaZooKeeper {
         here: &Subject,
     ) -> Result<Rendered, Diagnostics> {
         let (host, number) = self.network.address(here, ports::KAFKA)?;
-        // Count only the initial brokers, because they determined the replication factor of existing topics. Each topic gets more
-        // replicas through its own setting, once the new brokers have the data.
+        // Count only the initial brokers, because they determined the replication factor of existing topics. Once the new brokers have
+        // the data, each topic gets more replicas through a per-topic setting.
         let copies = ensemble::initial_count(&self.network, kind::KAFKA).clamp(1, topics::COPIES);
         let config = KafkaConfig {
             id: here.ordinal,

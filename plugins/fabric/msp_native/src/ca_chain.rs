@@ -88,7 +88,8 @@ impl CaChain {
             .ok_or_else(|| refuse("ca", "", "the organization has no CA"))
     }
 
-    /// The time from which all CAs are valid. Fabric verifies an identity at the start of the identity's validity.
+    /// Returns the time from which all CAs are valid. Fabric verifies an identity's certificate chain as of that certificate's start
+    /// date.
     pub fn not_before(&self) -> i64 {
         self.0
             .iter()

@@ -30,7 +30,7 @@ use chain_plugin_sdk::descriptor::Changes;
 /// The operation that writes CSRs.
 pub const REQUEST: &str = "cert-request";
 const IMPORT: &str = "cert-import";
-/// `cert-request` includes the certificates that expire within this time, about which `status --probe` warns.
+/// `cert-request` includes the certificates that expire within this time. `status --probe` warns about the same certificates.
 const DUE_SECONDS: i64 = 30 * 86_400;
 
 /// Signed certificates in PEM, by `SUBJECT:ITEM`.
@@ -104,7 +104,8 @@ pub fn is_pending(
     })
 }
 
-/// Many CAs refuse loopback names, and nodes work without them.
+/// Returns the required host names that a certificate lacks. Loopback names are not required, because many CAs refuse them and nodes
+/// work without them.
 fn required_names_missing(
     subject: &Subject,
     org: &Subject,
@@ -123,7 +124,7 @@ struct ExternalCertificate<'a> {
     authorities: CaChain,
     current: Certificate,
     is_pending: bool,
-    /// Without node OUs, channels identify an administrator by the certificate itself.
+    /// Whether the certificate must not be replaced. Without node OUs, channels identify an administrator by the certificate itself.
     is_fixed: bool,
 }
 
@@ -310,7 +311,7 @@ fn accept(network: &Network, request: &Request, host: &dyn Host) -> Result<Accep
                         ));
                     }
                 }
-                // CAs often append their own chain.
+                // Ignore CA certificates, because CAs often append their own chain.
                 None if signed.is_ca() => {}
                 None => {
                     let message = format!(
@@ -357,7 +358,7 @@ async fn install(runner: StepRunner, accepted: Accepted) -> Result<Report, Diagn
     let remember = Act::Remember(json!(accepted).to_string());
     let items: Vec<String> = accepted.keys().cloned().collect();
     perform(&runner, step(CHAIN, "", 0, remember)).await?;
-    // The rollout has a time limit for each node.
+    // Set no timeout here, because the rollout has a time limit for each node.
     perform(
         &runner,
         step(

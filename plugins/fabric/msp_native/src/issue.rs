@@ -37,7 +37,8 @@ impl Authority {
 
     /// Certificates are backdated, but must not start before a CA that was created a moment ago.
     ///
-    /// Fabric checks an identity's CA at the start of the identity's validity. So the identities of a renewed CA start with that CA.
+    /// Fabric verifies an identity's CA as of the start date of the identity's certificate. So a renewed CA's identities get the same
+    /// start date as the CA.
     fn limit(&self, validity: Validity) -> Validity {
         let earliest = self.chain.not_before();
         let keeps_start = self.has_predecessor && self.usage == CertificateUse::Signing;
@@ -359,8 +360,8 @@ pub fn add_names_of(certificate: &Certificate, hosts: &mut Vec<String>) {
     }
 }
 
-/// Returns the names for the successor of a certificate. An orderer keeps its earlier names: the other consenters dial the address
-/// in the channel, which only a quorum can change.
+/// Returns the host names for a renewed certificate. An orderer keeps its earlier names, because the other consenters dial the address
+/// in the channel, and changing that address needs a quorum.
 pub fn renewed_hosts(
     subject: &Subject,
     org: &Subject,
@@ -386,7 +387,7 @@ pub fn missing_names(
     Ok(names)
 }
 
-/// Renews a certificate with the same key, by which channels identify an orderer. Any `hosts` replace the old host names.
+/// Renews a certificate with the same key, because channels identify an orderer by its key. Any `hosts` replace the old host names.
 pub fn renew_certificate(
     at: &CallContext<'_>,
     authority: &Authority,

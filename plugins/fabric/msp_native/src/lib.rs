@@ -166,7 +166,7 @@ impl Plugin for Msp {
         let validity = options.validity()?;
         let mut cached = self.folder.borrow_mut();
         match options.import.as_deref() {
-            // The host does not repeat the folder of the previous call.
+            // The host does not resend the folder if it is the same as in the previous call.
             Some("") if cached.is_some() => {}
             Some(files) => *cached = Some(KeyFolder::parse(files, &self.network)?),
             None => *cached = None,

@@ -216,7 +216,7 @@ impl Member<'_> {
         folder.identity(&path, usage)
     }
 
-    /// In an imported organization, the user may expect an existing identity.
+    /// Warn, because in an imported organization the user may expect an existing identity instead of a new key.
     fn warn_about_new_key(&mut self, usage: CertificateUse) {
         let marker = self.at.own_of(&self.org.id, organization::EXTERNAL);
         let is_node = [kind::ORDERER, kind::PEER].contains(&self.subject.kind.as_str());

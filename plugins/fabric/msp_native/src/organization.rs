@@ -228,7 +228,7 @@ fn import(
         );
         notes.push(warning("import", "/import", message));
     }
-    // One CA may issue both kinds of certificates.
+    // Remove duplicate notes, because one CA may issue both kinds of certificates.
     notes.sort_by(|a, b| a.message.cmp(&b.message));
     notes.dedup();
     Ok(keep)

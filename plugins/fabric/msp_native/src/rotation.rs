@@ -72,7 +72,7 @@ pub fn authorities(at: &CallContext<'_>, days: ValidityDays) -> Result<Vec<Item>
                 .kept_text(key_item)
                 .ok_or_else(|| issue::missing_item(&at.call.subject, key_item))?;
             let key = PrivateKey::parse_pem(&key).map_err(fault_at("ca", ""))?;
-            // Fabric verifies an identity at the start of the identity's validity.
+            // Fabric verifies an identity's certificate chain as of that certificate's start date.
             validity.not_before = current.validity().not_before;
             let serial = issue::serial(at)?;
             let renewed = Issuer::new(&current, &key)

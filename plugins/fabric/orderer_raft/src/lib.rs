@@ -27,8 +27,8 @@ const LOG: Log = Log {
     snapshots: true,
 };
 /// The default tick, which gives an election timeout of 2 to 4 seconds. Fabric cannot hand over leadership, so orderers reject
-/// transactions from the leader's shutdown until an election succeeds. With Fabric's sample value of 500 ms, one split or lost
-/// vote makes that up to 20 seconds.
+/// transactions from the leader's shutdown until an election succeeds. With Fabric's sample value of 500 ms, one split or lost vote
+/// extends that outage to as much as 20 seconds.
 const TICK_INTERVAL: &str = "200ms";
 
 #[derive(Debug, SmartDefault, Deserialize, JsonSchema)]

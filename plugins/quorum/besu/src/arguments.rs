@@ -29,7 +29,7 @@ pub fn of_node(
     let mut peering = discovery.arguments(bootnodes::advertised_host(nodes, node));
     peering.extend(admission_arguments(options, nodes, at)?);
     let mut pool = pool::arguments(options, consensus.block_period_ms, version);
-    // Nodes from earlier releases keep their pods.
+    // Add these flags only for newer nodes, so that the pods of nodes from earlier releases do not change.
     if quorum_service::funded_account::has_keys_since(3, at) {
         pool.extend(pool::free_gas(options, version));
     }
@@ -43,7 +43,8 @@ pub fn of_node(
         &pool,
         &peering,
     );
-    // A release without the flag would exit, so the user's flag has the same effect as the option.
+    // A release without the flag would exit if it got the flag. So treat the user's flag like the option, instead of passing it
+    // through.
     let legacy = canonical(LEGACY_FLAG);
     settings.0.retain(|setting| setting.flag != legacy);
     if options.writes_legacy() && Feature::BothEncodings.is_in(version) {
@@ -80,10 +81,10 @@ pub fn with_external_key(arguments: &[String], key: &ExternalKey) -> Vec<String>
         .collect()
 }
 
-/// The arguments that decide which nodes may connect.
+/// Returns the arguments that decide which nodes may connect.
 ///
 /// Besu's own allowlist compares addresses instead of keys, so it fails behind NAT. Static peers are known by their keys, and are
-/// exempt from the peer limit. A limit of 0 therefore admits only them.
+/// exempt from the peer limit. A peer limit of 0 therefore admits only static peers.
 fn admission_arguments(
     options: &Options,
     nodes: &Nodes,
@@ -147,7 +148,7 @@ fn own_arguments(
     set("rpc-http-enabled", "true");
     set("rpc-http-host", "0.0.0.0");
     set("rpc-http-api", &apis);
-    // More than the proxy can open. At the limit, Besu also refuses the kubelet's probes.
+    // The limit exceeds the number of connections that the RPC proxy can open. At its limit, Besu also refuses the kubelet's probes.
     set("rpc-http-max-active-connections", "2560");
     // Applications query events from block 0. With Besu's limit of 5,000 blocks, they fail once the chain is seven hours old.
     if Feature::LogRange.is_in(version) && !options.settings().has_config_file() {

@@ -1,4 +1,4 @@
-//! Finds values in the `config` of a genesis file with which Besu does not start, or produces no blocks. The rules follow
+//! Finds values in the `config` of a genesis file that prevent Besu from starting or from producing blocks. The rules follow
 //! `JsonGenesisConfigOptions`, `JsonBftConfigOptions`, `BftFork` and the fork schedules of Besu 26.8.
 
 use std::collections::BTreeSet;
@@ -35,7 +35,7 @@ const POSITIVE_LONG: Format = Format::Number(1, i64::MAX);
 /// Formats, each with its keys.
 type Keys = &'static [(Format, &'static str)];
 
-/// The forks in the order in which they must activate. Besu also compares times with block numbers.
+/// The forks in the order in which they must activate. Besu checks that order even between a timestamp and a block number.
 const FORKS: &str = "homesteadBlock eip150Block eip158Block byzantiumBlock constantinopleBlock petersburgBlock \
     constantinopleFixBlock istanbulBlock muirGlacierBlock berlinBlock londonBlock arrowGlacierBlock grayGlacierBlock \
     mergeNetSplitBlock shanghaiTime cancunTime pragueTime osakaTime bpo1Time bpo2Time bpo3Time bpo4Time bpo5Time \
@@ -53,7 +53,7 @@ const CONFIG: Keys = &[
     ),
 ];
 
-/// The keys of both a consensus object and a transition.
+/// The keys that are valid both in a consensus object and in a transition.
 const CHANGEABLE: Keys = &[
     (Format::Period, "blockperiodseconds"),
     (INT, "emptyblockperiodseconds xemptyblockperiodseconds"),
@@ -108,7 +108,7 @@ fn is_beneficiary(text: &str) -> bool {
 }
 
 impl Format {
-    /// Returns what Besu expects, if `value` is something else.
+    /// Describes the expected format if `value` does not match it.
     fn mismatch(self, value: &Value) -> Option<String> {
         let text = value.as_str();
         let is_list_of = |is_item: fn(&Value) -> bool| {
@@ -237,14 +237,15 @@ pub fn short_timeout_message(timeout: u64, period: u64) -> String {
     )
 }
 
-/// Warns if the request timeout of IBFT 2.0 does not exceed every block period. Such a network is slow, but it may exist already.
+/// Warns unless the request timeout of IBFT 2.0 exceeds every block period. A shorter timeout makes the network slow, but is not an
+/// error, because the network may already exist.
 pub fn short_timeout(config: &Value) -> Option<Diagnostic> {
     let first = setting(config, "ibft2")?;
     let read = |rules: &Value, key: &str| {
         let value = setting(rules, key)?;
         u64::try_from(number(value).or_else(|| integer(value))?).ok()
     };
-    // Both default to one second.
+    // The timeout and the block period both default to one second.
     let timeout = read(first, "requesttimeoutseconds").unwrap_or(1);
     let period = std::iter::once(first)
         .chain(transitions(config, "ibft2"))

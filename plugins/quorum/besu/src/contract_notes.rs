@@ -10,7 +10,7 @@ use crate::schedule::Times;
 /// The default limit of deployed code (EIP-170).
 const CODE_LIMIT: u64 = 24_576;
 
-/// The limit of creation code from Shanghai on (EIP-3860). Besu has no setting for it.
+/// The size limit for creation code in Shanghai and later forks (EIP-3860). Besu has no setting for it.
 const CREATION_CODE_LIMIT: u64 = 49_152;
 
 /// The notes for the `config` of a genesis file and the forks that follow.

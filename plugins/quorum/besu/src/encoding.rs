@@ -2,7 +2,7 @@
 //! each other.
 //!
 //! The hook sets `bftEncoding: transitional` before the first restart, and asks the host to call it again after the rollout. It then
-//! removes the value. The version that another operator's node reports can refuse a change, but never restarts a node.
+//! removes the value. The version of another operator's node can make the hook refuse a change, but never causes a restart.
 
 mod path;
 #[cfg(test)]
@@ -70,7 +70,7 @@ struct Node {
     change: NodeChange,
     /// The node's options after the change.
     options: Options,
-    /// The encoding of its last finished rollout.
+    /// The node's encoding in its last finished rollout.
     applied: Encoding,
 }
 
@@ -90,11 +90,11 @@ impl Node {
     }
 }
 
-/// A change of the chain, as far as it concerns versions.
+/// The parts of a change to the chain that affect Besu versions.
 struct Change {
     nodes: Vec<Node>,
     options: Options,
-    /// Whether the last revision has another value of the option.
+    /// Whether the option `bftEncoding` has changed since the last revision.
     has_new_option: bool,
     /// Whether the command's flags or its file state the version.
     states_version: bool,
@@ -148,7 +148,8 @@ impl Change {
             || (self.may_restart && (is_mixed || self.is_transitional()))
     }
 
-    /// Removes the option `version` once all tags name a version. It would otherwise describe the next image without one.
+    /// Returns a change that removes the option `version` once all image tags contain a version. A leftover value would wrongly apply
+    /// to a later image whose tag has no version.
     fn stale_version(&self) -> BTreeMap<&'static str, Value> {
         let is_named = |node: &Node| besu_releases::of_image(&node.change.image).is_some();
         let is_stale = self.options.version.is_some()
@@ -157,7 +158,7 @@ impl Change {
         BTreeMap::from_iter(is_stale.then_some((VERSION, Value::Null)))
     }
 
-    /// Returns the validators of all operators. If no node responds, every node may be one.
+    /// Returns the validators of all operators. If no node responds, assumes that every node may be a validator.
     fn validators(&self, view: &NetworkView, is_shared: bool) -> Vec<Validator> {
         let is_blind = view.voters().next().is_none();
         let votes = |id: &str| is_blind || view.member(id).is_some_and(|member| member.votes);
@@ -219,7 +220,7 @@ impl Change {
         }
         let is_temporary = flag && foreign.is_empty() && !path::is_needed_at_the_end(validators);
         let mut options = self.stale_version();
-        // The host keeps a chosen value if a later chain file omits it.
+        // Set or clear the option explicitly, because the host keeps a chosen value if a later chain file omits it.
         if flag || current {
             options.insert(OPTION, json!(flag.then_some(BftEncoding::Transitional)));
         }
@@ -235,7 +236,7 @@ impl Change {
         Ok(report(text, &chosen, warnings))
     }
 
-    /// Refuses an image of unknown version if the encoding depends on that version. Returns a warning if it does not.
+    /// Refuses an image of unknown version if the encoding depends on that version. Otherwise an unknown version causes only a warning.
     fn check_stated_versions(
         &self,
         nodes: &Nodes,
@@ -274,7 +275,7 @@ impl Change {
                 let message = format!("{message}; assuming {assumed}");
                 warnings = vec![warning("encoding", "", message).hint(state("VERSION"))];
             }
-            // Besu exits if it gets the flag, or another argument, of a newer version.
+            // Compare the assumed version with the running one. Besu exits if it gets a flag that only a newer version knows.
             let seen = validators.iter().find(|validator| validator.id == *id);
             let running = seen.and_then(|validator| validator.version.as_ref());
             let knows_flag = |version: Option<&Version>| Feature::BothEncodings.is_in(version);
@@ -292,8 +293,8 @@ impl Change {
         Ok(warnings)
     }
 
-    /// Returns the message and the hint for a change that would split the validators. `lacks_consent` tells whether the other
-    /// encoding would be safe, but would restart more nodes.
+    /// Returns the message and the hint for a change that would leave the validators with incompatible encodings. `lacks_consent` is
+    /// true if the other encoding would be safe, but would restart more nodes.
     fn explain(
         &self,
         nodes: &Nodes,

@@ -69,7 +69,7 @@ pub fn read(
     check_periods(config, consensus)?;
     let mut warnings = ignored_options(at, options, config, &block)?;
     let later_fields = later_fields(&file, &block)?;
-    // A chain that started with GoQuorum keeps its hash, and the validators that its votes have left.
+    // A chain that was migrated from GoQuorum keeps its genesis hash. Votes may have changed its validators, so skip their check.
     if options.from_goquorum || setting(config, "ibft").is_some() {
         return Ok((
             chain_id,
@@ -90,7 +90,7 @@ pub fn read(
     ))
 }
 
-/// Refuses a file with which Besu does not run the consensus of the chain.
+/// Refuses a genesis file that would make Besu run a different consensus than the chain specifies.
 fn check_consensus(config: &Value, kind: &str) -> Result<(), Diagnostics> {
     let has = |key: &str| setting(config, key).is_some();
     let refused = |message: &str, hint: &str| {
@@ -134,7 +134,8 @@ fn check_consensus(config: &Value, kind: &str) -> Result<(), Diagnostics> {
     Ok(())
 }
 
-/// Refuses a consensus plugin that has not adopted the periods of the file. Health checks would use the wrong periods.
+/// Fails if the periods of the consensus plugin differ from the periods in the file. Health checks would otherwise use the wrong
+/// periods.
 fn check_periods(config: &Value, consensus: &ConsensusFacts) -> Result<(), Diagnostics> {
     let file = Settings::of_besu(config).unwrap_or_default();
     let flags: Vec<String> = [
@@ -164,7 +165,7 @@ fn check_periods(config: &Value, consensus: &ConsensusFacts) -> Result<(), Diagn
     ))
 }
 
-/// Warns about the options that only a generated genesis file uses. The schedule warns about a later fork.
+/// Warns about the options that apply only to a generated genesis file. The `schedule` module warns about the option `fork`.
 fn ignored_options(
     at: &CallContext<'_>,
     options: &Options,

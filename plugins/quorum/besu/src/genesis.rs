@@ -144,7 +144,7 @@ fn fork_settings(fork: Fork, options: &Options) -> Vec<(&'static str, Value)> {
         settings.extend((options.min_gas_price == 0).then_some(("zeroBaseFee", json!(true))));
         return settings;
     }
-    // Shanghai includes Paris, and a private network has no merge to mark.
+    // Omit the key for Paris if a later fork is active. Shanghai includes Paris, and a private network has no merge.
     let is_named = |other: &Fork| *other == fork || (*other < fork && *other != Fork::Paris);
     let forks = Fork::ALL.into_iter().filter(is_named);
     let mut settings: Vec<_> = forks.map(|fork| (fork.key(), json!(0))).collect();
@@ -172,7 +172,7 @@ fn generate(
     let chain_id = options.chain_id(&nodes.topology.chain);
     let version = Options::release_of(at)?;
     let mut settings = bft(consensus, version.as_ref())?;
-    // Keys from an earlier release must give their original genesis file.
+    // A chain whose keys come from an earlier release must get the same genesis file as it did then.
     if !gas_limit::has_previous_default(nodes, at) {
         check_timeout(consensus)?;
     }
@@ -222,7 +222,7 @@ fn generate(
     if let Some(file) = genesis.as_object_mut()
         && config.get(Fork::London.key()) == Some(&json!(0))
     {
-        // Block 0 would report 1 gwei, and wallets would offer that price.
+        // Without this field, block 0 would report a base fee of 1 gwei, and wallets would offer that price.
         file.insert("baseFeePerGas".to_owned(), json!("0x0"));
     }
     let text = format!("{genesis:#}\n");
@@ -231,7 +231,7 @@ fn generate(
     Ok((text, chain_id, hash.to_string()))
 }
 
-/// Refuses a request timeout with which every block of IBFT 2.0 needs a round change.
+/// Refuses a request timeout that is so short that every IBFT 2.0 block would need a round change.
 fn check_timeout(consensus: &ConsensusFacts) -> Result<(), Diagnostics> {
     let period = consensus.block_period_ms / 1000;
     match consensus.request_timeout_ms.map(|millis| millis / 1000) {

@@ -42,7 +42,7 @@ pub fn translate(text: &str, consensus: &ConsensusFacts) -> Result<String, Diagn
         return Err(impossible("lists its initial validators in `config`"));
     }
     let block = Block::parse(text).map_err(fault_at("genesis", PATH))?;
-    // Besu allows a change of only 1/1024 per block.
+    // GoQuorum raises a low gas limit to its minimum in one block. Besu rejects that block, because it allows a change of only 1/1024.
     let minimum = gas_limit::lowered_minimum(text).unwrap_or(gas_limit::GOQUORUM_MINIMUM);
     if block.gas_limit < minimum {
         return Err(impossible(&format!(

@@ -16,7 +16,7 @@ use crate::node::DATA_FOLDER;
 use crate::options::{CONTAINER, Options};
 use crate::{encoding, upgrade};
 
-/// The blocks and the state on the data volume. The marker of an import from GoQuorum is not among them.
+/// The paths of the blocks and the state on the data volume. The marker file of an import from GoQuorum is not included.
 const CHAIN_DATA: [&str; 4] = [
     "database",
     "caches",

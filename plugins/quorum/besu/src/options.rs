@@ -211,7 +211,7 @@ impl Options {
         Settings::new(&self.extra_args, &self.container.env)
     }
 
-    /// Returns the version of an image: the one in its tag, or else the stated one. `None` counts as the newest release.
+    /// Returns the version in an image's tag, or else the version that the user stated. `None` counts as the newest release.
     pub fn release(&self, image: &str) -> Option<Version> {
         besu_releases::of_image(image).or_else(|| self.version.as_ref()?.parse().ok())
     }

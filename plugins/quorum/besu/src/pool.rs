@@ -25,18 +25,18 @@ const LAYERED_FLAGS: [&str; 6] = [
     "--tx-pool-min-score",
 ];
 
-/// The settings of Besu's enterprise profile that suit the layered pool, and that no other flag sets.
+/// The settings from Besu's enterprise profile that work with the layered pool, and that no other flag sets.
 const ENTERPRISE_SETTINGS: [(&str, &str); 3] = [
     ("sync-min-peers", "1"),
     ("remote-connections-limit-enabled", "false"),
     ("tx-pool-no-local-priority", "true"),
 ];
 
-/// The time for building a block, which Besu before 26.8.1 fixes at this value with Paris and later. With either pool, Besu interrupts a slower
-/// transaction and retries it in every block. The default gas limit is chosen for this time.
+/// The time limit for building a block, in milliseconds. Before 26.8.1, Besu always uses this value with Paris and later forks. With
+/// either pool, Besu interrupts a slower transaction and retries it in every block. The default gas limit is based on this time.
 const SELECTION_TIME_MS: u64 = 5000;
 
-/// Besu's default for that time otherwise, in percent of the block period.
+/// Besu's default time limit for building a block when [`SELECTION_TIME_MS`] does not apply, in percent of the block period.
 const SELECTION_TIME_PERCENT: u64 = 75;
 
 /// The flags for the option `profile`. Besu does not start with both its enterprise profile and the layered pool, because the
@@ -67,7 +67,8 @@ pub fn arguments(
             .map(|gas| ("target-gas-limit", gas.to_string())),
     );
     let mut set = |name, value: &str| flags.push((name, value.to_owned()));
-    // Without this, a restart drops accepted transactions, and the gap blocks all later nonces of their senders.
+    // Save the pool across restarts. Otherwise a restart drops accepted transactions, and the gap blocks all later nonces of their
+    // senders.
     if Feature::SavedPool.is_in(version) {
         set("tx-pool-enable-save-restore", "true");
     }
@@ -78,7 +79,7 @@ pub fn arguments(
     if percent > SELECTION_TIME_PERCENT {
         set("poa-block-txs-selection-max-time", &percent.to_string());
     }
-    // Besu does not start with a flag of the other pool.
+    // Choose the flags by pool implementation, because Besu does not start with a flag of the other implementation.
     match implementation(options, version).as_deref() {
         Some("sequenced" | "legacy") => {
             set("tx-pool-limit-by-account-percentage", "0.25");
@@ -99,15 +100,15 @@ pub fn arguments(
     flags
 }
 
-/// The flag that keeps the suggested price and tip at 0 if gas is free. Otherwise they follow recent blocks, in which Hardhat and
-/// Foundry pay 1 wei. An imported genesis file can belong to a network whose validators charge for gas.
+/// Returns the flag that keeps the suggested gas price and tip at 0 if gas is free. Without the flag, both follow recent blocks, in
+/// which Hardhat and Foundry pay 1 wei. The flag is not set with an imported genesis file, whose network may charge for gas.
 pub fn free_gas(options: &Options, version: Option<&Version>) -> Option<(&'static str, String)> {
     let is_free = options.min_gas_price == 0 && options.genesis.is_none();
     let is_supported = Feature::PriceWithoutSampling.is_in(version);
     (is_free && is_supported).then(|| ("api-gas-price-blocks", "0".to_owned()))
 }
 
-/// The pool that Besu uses. `None` if a file of the user may select the pool.
+/// Returns the pool that Besu uses, or `None` if the user's configuration file may select the pool.
 ///
 /// The layered pool is preferred. A full sequenced pool drops the newest transaction, so transactions behind a missing nonce can
 /// fill that pool and block all senders for 13 hours.

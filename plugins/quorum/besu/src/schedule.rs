@@ -1,6 +1,6 @@
-//! Forks that activate after the genesis block: the options with their times, and the genesis file that nodes read.
+//! Schedules forks after the genesis block. Reads their activation times from the options, and adds them to the nodes' genesis file.
 //!
-//! Only the times decide what nodes run. The option `fork` asks the hook in [`crate::upgrade`] to choose a time.
+//! Only the times determine which fork the nodes run. The option `fork` asks the hook in [`crate::upgrade`] to choose a time.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +46,7 @@ pub struct Schedule {
     osaka_time: Option<u64>,
 }
 
-/// The facts about a node by which other parties learn the times from a bundle.
+/// A node's fork times, published as facts. Other parties read them from a bundle.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeSchedule {
@@ -54,7 +54,7 @@ pub struct NodeSchedule {
     pub fork_times: Times,
 }
 
-/// The fact about a chain with the fork of its generated genesis file. Chains of earlier releases do not have it.
+/// A chain fact that records the fork of the generated genesis file. Chains from earlier releases lack this fact.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct GenesisFork {
@@ -206,7 +206,7 @@ pub fn withdrawals_bug(
     Ok(is_affected.then(|| warning(INVALID_SETTING, "", message).hint(hint)))
 }
 
-/// The forks that another party has scheduled at a time that `own` does not have.
+/// Returns the fork times of other parties that are missing from `own`, or that differ from it.
 fn of_other_parties(nodes: &Nodes, at: &CallContext<'_>, own: &Times) -> Times {
     let foreign = nodes.all().filter(|node| node.foreign);
     let schedules = foreign.filter_map(|node| known::<NodeSchedule>(at.host, &node.id, CLIENT));
@@ -216,7 +216,7 @@ fn of_other_parties(nodes: &Nodes, at: &CallContext<'_>, own: &Times) -> Times {
         .collect()
 }
 
-/// Refuses a new node that lacks a fork of another party. The node would stop at that fork.
+/// Refuses a new node if another party has scheduled a fork that the node lacks. The node would halt at that fork.
 pub fn check_new_node(nodes: &Nodes, at: &CallContext<'_>, own: &Times) -> Result<(), Diagnostics> {
     let mut missing = of_other_parties(nodes, at, own);
     missing.retain(|fork, _| !own.contains_key(fork));

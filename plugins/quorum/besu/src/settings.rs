@@ -24,7 +24,7 @@ const ALIASES: [(&str, &str); 7] = [
     ("rpc-ws-apis", "rpc-ws-api"),
 ];
 
-/// The flags that the plugin sets, and whose lists Besu joins if they are repeated. Besu refuses a repeated flag without a list.
+/// The plugin's flags that take a list. If such a flag is repeated, Besu joins the lists. Besu refuses any other repeated flag.
 pub const LISTS: [&str; 7] = [
     "banned-node-ids",
     "bootnodes",
@@ -35,7 +35,7 @@ pub const LISTS: [&str; 7] = [
     "rpc-ws-api",
 ];
 
-/// The lists in which Besu refuses a wildcard beside any other item.
+/// The list flags that accept a wildcard only as their sole item.
 const WILDCARD_LISTS: [&str; 3] = [
     "graphql-http-cors-origins",
     "host-allowlist",
@@ -54,11 +54,11 @@ pub fn canonical(name: &str) -> String {
 pub struct Setting {
     /// The [`canonical`] name.
     pub flag: String,
-    /// `None` if the value comes from another object, such as a Secret.
+    /// The value, or `None` if it comes from another object, such as a Secret.
     pub value: Option<String>,
     /// The flag, variable or key as the user wrote it.
     pub name: String,
-    /// The words of `extraArgs` that the setting consists of. A variable has none.
+    /// The words in `extraArgs` that make up the setting. Empty for a variable.
     pub words: Vec<String>,
 }
 
@@ -107,7 +107,7 @@ impl Setting {
         self.items().any(|item| item == "*" || item == "all")
     }
 
-    /// Returns the setting and its place, for a message.
+    /// Describes the setting and where the user set it, for a message.
     pub fn describe(&self) -> String {
         let place = if self.is_variable() {
             "env"
@@ -123,7 +123,7 @@ impl Setting {
 pub struct Settings(pub Vec<Setting>);
 
 impl Settings {
-    /// Reads arguments, in which a value follows `=` or is the next argument, and variables.
+    /// Parses arguments and environment variables. An argument's value follows `=`, or is the next argument.
     pub fn new(arguments: &[String], variables: &[Variable]) -> Self {
         let (mut settings, mut words) = (Vec::new(), arguments.iter().peekable());
         while let Some(word) = words.next() {
@@ -154,13 +154,13 @@ impl Settings {
         self.get(flag).map(|setting| !setting.is("false"))
     }
 
-    /// Returns whether a setting names a file with more settings, which a flag would override.
+    /// Returns whether the user has specified a configuration file. A flag from the plugin would override the settings in that file.
     pub fn has_config_file(&self) -> bool {
         self.has("profile") || self.has("config-file")
     }
 
-    /// Joins the plugin's `own` arguments with these settings. A setting replaces the plugin's flag, or extends its list. A variable
-    /// never replaces a `reserved` flag, which the host looks for among the arguments.
+    /// Merges the plugin's `own` arguments with the user's settings. A setting replaces the plugin's flag, or extends its list. A
+    /// variable never replaces a `reserved` flag, because the host expects that flag among the arguments.
     pub fn merge(&self, mut own: Vec<String>, reserved: &Value) -> Vec<String> {
         own.retain(|argument| {
             let name = argument.split('=').next().unwrap_or_default();

@@ -1,7 +1,7 @@
 //! Rules that change at a later block. Besu reads them from its genesis file at each start.
 //!
-//! Besu looks for them under the name of the consensus. It has one field for block numbers and times, and reads a value as a time
-//! if it is not less than the time of the first time-based fork.
+//! Besu looks for these transitions under the name of the consensus. One field holds either a block number or a time. Besu reads the
+//! value as a time if it is at or after the first time-based fork.
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::address::Address;
@@ -62,8 +62,8 @@ fn first_fork_time(config: &Map<String, Value>) -> Option<u64> {
     forks.filter_map(|(_, time)| time.as_u64()).min()
 }
 
-/// Refuses a block number that Besu would read as a time, and the reverse. `is_time_based` tells whether the chain has had a
-/// time-based fork since it was created.
+/// Refuses a block number that Besu would read as a time, and the reverse. `is_time_based` is true if the chain has had a time-based
+/// fork since it was created.
 fn check_start(
     transition: &Transition,
     first_fork: Option<u64>,
@@ -82,7 +82,8 @@ fn check_start(
             "it precedes the chain's first time-based fork",
             format!("use time {fork} or later"),
         ),
-        // Besu builds the first such block by the time of its parent, validates it by its own time, and halts.
+        // Besu would halt at the first block after the switch: it builds that block with the rules at the parent's time, but validates
+        // it with the rules at the block's own time.
         (Some(_), _) if transition.validator_contract.is_some() => (
             "Besu cannot switch to `validatorContract` at a time",
             "switch at a block on a chain with `fork: berlin`, and then move the chain to a later fork".to_owned(),

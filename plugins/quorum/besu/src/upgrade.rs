@@ -28,7 +28,7 @@ use crate::schedule::{Schedule, Times, config_of, flag};
 /// The name of the hook that chooses times.
 pub const SCHEDULE: &str = "schedule-fork";
 
-/// The name of the hook that checks them between restarts.
+/// The name of the hook that checks the fork times between restarts.
 pub const CHECK: &str = "check-fork";
 
 /// Seconds for the steps of `apply` that precede the restarts.
@@ -73,7 +73,7 @@ pub fn check(
     }
     let probe = ChainProbe::new(topology, host)?;
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
-        // The host asks about every remaining node, so only the next restart must fit.
+        // The host calls this hook before each restart, so only the next restart must finish before the fork.
         let deadline = runner.now_ms() / MILLIS_PER_SECOND + RESTART_SECONDS;
         let loaded = loaded_times(&runner, &probe, &request.subject).await;
         let is_new = |fork: &Fork, time: &u64| {
@@ -126,18 +126,18 @@ pub fn schedule(
     }))
 }
 
-/// A change of the options, as far as it concerns forks.
+/// The parts of a change to the options that affect forks.
 #[derive(Debug)]
 struct Upgrade {
-    /// The times of the last revision whose rollout finished.
+    /// The fork times of the last revision whose rollout finished.
     applied: Times,
-    /// The times of the last revision.
+    /// The fork times of the last revision.
     stored: Times,
-    /// The times that the nodes are to get.
+    /// The fork times that the nodes will get.
     times: Times,
     /// The requested fork, if it needs a time.
     unscheduled: Option<Fork>,
-    /// The last block at which a rule changes by block number, if a time-based fork would follow it.
+    /// The last block at which a rule changes by block number. It matters only if a time-based fork would follow that block.
     last_block_rule: u64,
     has_new_block_rule: bool,
     allow_quorum_loss: bool,
@@ -154,7 +154,7 @@ impl Upgrade {
             Value::Null => Ok(Schedule::default()),
             options => Schedule::deserialize(options).map_err(fault_at("options", "")),
         };
-        // A user who runs the operation changes nothing.
+        // When a user runs the operation directly, the earlier options are null. Treat them as unchanged.
         let or_current = |value: &'_ Value| {
             if value.is_null() {
                 options.clone()
@@ -168,7 +168,7 @@ impl Upgrade {
         );
         let (last, wanted) = (read(&before)?, read(options)?);
         let (stored, first) = (last.times(), Fork::of_config(config));
-        // A time stays until a change of `fork` cancels it.
+        // Keep each stored time, unless a change of `fork` cancels it.
         let mut times = stored.clone();
         times.extend(wanted.times());
         let mut unscheduled = None;
@@ -215,7 +215,7 @@ impl Upgrade {
             || (self.has_new_block_rule && !self.times.is_empty())
     }
 
-    /// Checks the times against the running chain, and chooses those that are missing or missed.
+    /// Checks the fork times against the running chain. Chooses a new time for each fork that has none, or whose time was missed.
     fn decide(mut self, survey: &Survey, block_period: u64) -> Result<Report, Diagnostics> {
         let count = survey.own as u64;
         let per_node = RESTART_SECONDS + (count * block_period).min(MAX_ROTATION_SECONDS);
@@ -245,7 +245,7 @@ impl Upgrade {
             if wanted == stored && stored == applied {
                 continue;
             }
-            // Without an answer from any node, only the user can know that a time is safe.
+            // If no node responds, the times cannot be checked, so accept them only with the user's consent.
             let is_forced = survey.nodes.is_empty() && self.allow_quorum_loss;
             if let Some(time) = wanted.filter(|time| !is_forced && !survey.can_finish(fork, *time))
             {
@@ -259,7 +259,8 @@ impl Upgrade {
                 self.times.insert(fork, next);
             }
             let mut replaced = survey.loaded(fork);
-            // A node also reports the time of a later fork for the forks that activate with it.
+            // Ignore times that belong to a later fork. A node reports such a time for every earlier fork that activates together with
+            // that fork.
             replaced.retain(|time| {
                 self.stored
                     .range(fork..)

@@ -42,7 +42,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
     let enhanced = privacy.is_some_and(|privacy| privacy.privacy_enhancements);
     let (text, genesis_info) = match &options.genesis {
         Some(text) => {
-            // This refuses `alloc`.
+            // Fail if the option `alloc` is set, because it cannot apply to an existing genesis file.
             quorum_service::alloc::of(at)?;
             let genesis_info =
                 existing_genesis::read(text, nodes, at, &options, &version, &consensus, enhanced)?;
@@ -59,7 +59,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
         mut notes,
     } = genesis_info;
     let minimum = gas_limit::lowered_minimum(&text);
-    // Keys from an earlier release must give their original pods.
+    // A chain whose keys come from an earlier release must render the same pods as it did then.
     let (gas_limit, note) = if gas_limit::has_previous_default(nodes, at) {
         (minimum, None)
     } else {
@@ -161,7 +161,7 @@ fn generate(
     if config.multiple_private_states {
         check_private_states(at)?;
     }
-    // Raft ignores a lower minimum, and has no time limit for a block.
+    // Do not lower the minimum for Raft, which ignores it and has no time limit for a block.
     let can_lower = consensus.kind != "raft"
         && *version >= FIRST_WITH_MINIMUM_GAS
         && !gas_limit::has_previous_default(nodes, at);

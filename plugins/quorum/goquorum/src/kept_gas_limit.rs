@@ -1,5 +1,6 @@
-//! GoQuorum moves the gas limit of block 0 toward its own bounds. Equal values of `--miner.gastarget` and `--miner.gaslimit`
-//! prevent that with every consensus, because the client applies both flags after its minimum.
+//! Keeps the gas limit constant. By default, GoQuorum moves the limit from its value in block 0 toward the client's built-in bounds.
+//! Equal values of `--miner.gastarget` and `--miner.gaslimit` prevent that with every consensus, because the client applies both flags
+//! after its minimum.
 
 use chain_plugin_sdk::{Diagnostic, warning};
 use quorum_formats::version::Version;
@@ -10,10 +11,10 @@ use crate::options::Options;
 /// The first version with both flags.
 const FIRST_WITH_FLAGS: Version = Version::new(2, 2, 2);
 
-/// Returns the limit that the flags keep, and a warning if later blocks will not have `initial`, the limit of block 0.
-/// `minimum` is the lowered minimum of the genesis file.
+/// Returns the gas limit to enforce with flags. Also returns a warning if the limit will move away from `initial`, its value in
+/// block 0. `minimum` is the lowered minimum of the genesis file.
 ///
-/// The limit of an imported file is kept only on request, because its network may have left that limit long ago.
+/// The limit of an imported file is kept only on request, because its network may have moved to another limit long ago.
 pub fn select(
     initial: u64,
     minimum: Option<u64>,
@@ -22,7 +23,7 @@ pub fn select(
 ) -> (Option<u64>, Option<Diagnostic>) {
     let has_flags = *version >= FIRST_WITH_FLAGS;
     let is_requested = options.gas_limit == Some(initial);
-    // Generators and the specs of earlier releases have this value as a default.
+    // Genesis generators and earlier releases use this value by default, so it does not count as a request from the user.
     let is_default = initial == PREVIOUS && (options.genesis.is_some() || !is_requested);
     if is_requested && has_flags && !is_default {
         return (Some(initial), None);

@@ -26,7 +26,7 @@ pub const ACCOUNT: &str = "account-address";
 /// The name of the item that holds the keystore's password.
 pub const PASSWORD: &str = "password";
 
-/// How many node keys are tried for an address with a stable order. About one in three has one.
+/// The maximum number of node keys to try until an address has a stable proposer order. About one address in three does.
 const MAX_KEY_ATTEMPTS: usize = 64;
 
 /// The public parts of a node's identity.

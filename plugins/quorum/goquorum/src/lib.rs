@@ -106,7 +106,7 @@ impl Plugin for GoQuorum {
             resources: requests(quorum_service::rpc_proxy::CPU_REQUEST, "1Gi"),
             permissions: vec![external_key::PERMISSION.to_owned()],
             operations: operations::operations(),
-            // This also covers the standard parameters of scrypt, which take 256 MiB at once.
+            // This budget also covers scrypt with its standard parameters, which needs 256 MiB at once.
             budget: genesis_settings::budget().into(),
             ..Descriptor::default()
         })

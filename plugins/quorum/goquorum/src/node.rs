@@ -55,7 +55,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     let options = Options::of(at)?;
     let mut enodes = peers::enodes(nodes, at, nodes.all())?;
     enodes.extend(peers::successors(nodes, at)?);
-    // With a Raft port, the client keeps a host name that does not resolve yet.
+    // Add a Raft port to each bootnode's URL. With that port, the client keeps a host name even if it does not resolve yet.
     enodes.extend(discovery::bootnodes(&options).static_peers(&enodes, Some(RAFT_PORT)));
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
     let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes)
@@ -165,7 +165,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         }
     }
     if let Some((address, port)) = rpc_proxy::client_address(&nodes.extra) {
-        // The last flag wins, also over a user's flag that repeats the usual address.
+        // Append these flags, because the last value wins. They then also override a user's flag that repeats the default address.
         let prefix = if arguments.iter().any(|flag| flag == "--http") {
             "--http."
         } else {

@@ -140,7 +140,7 @@ pub fn operations() -> Vec<Operation> {
             "run acceptance tests: check peers, the chain head, public contracts and the visibility of private contracts",
         ),
     ]);
-    // These hooks find a fork between parties in the log.
+    // These hooks read the client's log to detect a fork between parties.
     for operation in &mut all {
         if matches!(operation.hook.as_str(), "quorum" | "repair") {
             operation.exec = vec![CONTAINER.to_owned()];

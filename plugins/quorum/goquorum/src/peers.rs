@@ -16,7 +16,7 @@ pub const LIST: &str = "permissioned-nodes.json";
 /// The name of the file that lists the founders. A founder's position in it is its Raft ID.
 pub const FOUNDERS: &str = "static-nodes.json";
 
-/// Builds a node list from `these`, keeping their order.
+/// Builds a node list from the nodes in `these`, keeping their order.
 pub fn list<'a>(
     nodes: &Nodes,
     at: &CallContext<'_>,

@@ -12,15 +12,15 @@ use crate::options::Options;
 
 const FLAG: &str = "miner.recommit";
 
-/// The interval in request timeouts if empty blocks are not delayed. Rebuilding is of no use then, because each block starts a new
-/// candidate. Rounds double in length, so this lets the first eight rounds expire.
+/// The recommit interval as a multiple of the request timeout, if empty blocks are not delayed. Rebuilding is then useless, because
+/// each block starts a new candidate. Rounds double in length, so this interval lets the first eight rounds expire.
 const ROUNDS: u64 = 256;
 
-/// How much longer than the request timeout the interval is if empty blocks are delayed. The client notices a transaction on an
-/// idle chain only when it rebuilds, so the interval must be as short as possible.
+/// The time by which the recommit interval exceeds the request timeout, if empty blocks are delayed. On an idle chain, the client
+/// notices a transaction only when it rebuilds the block, so the interval must be as short as possible.
 const MARGIN_MS: u64 = 2000;
 
-/// The flag for a chain that uses QBFT now or from a later block on. `None` if the user has set the flag.
+/// Returns the flag for a chain that uses QBFT, now or after a transition. Returns `None` if the user has set the flag.
 pub fn argument(
     options: &Options,
     consensus: &ConsensusFacts,

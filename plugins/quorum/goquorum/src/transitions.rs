@@ -37,7 +37,7 @@ const SINCE: [(&str, Version); 6] = [
 /// The client exceeds this gas limit only if a flag allows it.
 const MOST_GAS_LIMIT: u64 = 800_000_000;
 
-/// A block that no chain reaches.
+/// A block number that no chain reaches.
 const NEVER: u64 = 9_007_199_254_740_991;
 
 /// Adds the genesis copy and the script that all nodes need if the chain has transitions.

@@ -27,7 +27,7 @@ pub fn file(nodes: &Nodes, host: &dyn Host) -> Result<String, Diagnostics> {
     let rule = |alert: Alert| {
         json!({
             "alert": alert.name,
-            // This Prometheus scrapes only one chain.
+            // Remove the chain's label matchers, because this Prometheus scrapes only one chain.
             "expr": alert.query.replace("{$chain}", ""),
             "for": format!("{}s", alert.seconds),
             "labels": {"severity": if alert.can_wait { "warning" } else { "critical" }, "chain": chain},

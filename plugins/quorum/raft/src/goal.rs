@@ -21,7 +21,7 @@ pub enum Goal {
         node_id: String,
         /// The enode URL that the members connect to.
         enode: String,
-        /// Whether it is added without a vote.
+        /// Whether the member is added without a vote.
         learner: bool,
     },
     /// The node is no longer a member.

@@ -9,7 +9,7 @@ use serde_json::json;
 /// The name of the operation.
 pub const NAME: &str = "raft-role";
 
-/// The time that the node has to answer. A node that does not answer is restarted in its turn.
+/// The timeout for a node's answer. If the node does not answer, it restarts in the normal order.
 const REQUEST_TIMEOUT_MS: u32 = 3000;
 
 /// Asks the node that the request is about for its role.

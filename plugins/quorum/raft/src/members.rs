@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 
 use crate::goal::{Goal, Progress};
 
-/// The pause between a request and the next look at the members.
+/// The pause between a request and the next check of the member list.
 const POLL_INTERVAL_MS: u32 = 1000;
 
-/// How often a change is requested before the operation fails.
+/// The maximum number of times that a change is requested before the operation fails.
 const MAX_ATTEMPTS: u32 = 60;
 
 /// The members that requests are sent to.

@@ -22,7 +22,7 @@ pub struct MembershipChange(pub(crate) AsyncOperation);
 
 /// What an operation does. Nodes are given by their ids.
 enum Change {
-    /// Nothing; this is the result.
+    /// No change is needed. Holds the report to return.
     None(Report),
     /// `join`: adds a node of this party.
     Join(String, Goal),
@@ -77,7 +77,7 @@ impl Change {
         match request.operation.as_str() {
             "join" => {
                 let node = nodes.subject(&subject)?;
-                // A node with a stored Raft ID is looked up too: it may have been removed since, and added again.
+                // Query the members even if the node has a stored Raft ID, because it may have been removed and added again.
                 if is_founding_member(nodes, host, node) {
                     let text = format!("{} is an initial member of the chain", node.name);
                     return Ok(Self::None(report(text, &Value::Null, Vec::new())));

@@ -1,7 +1,7 @@
 //! The `quorum` hook, which reports the voting members as a member lists them. If no member responds, it uses the stored list.
 //!
 //! A node becomes a member before it starts (`join`), and stops being a member before it is removed (`leave`). A removed node therefore
-//! never counts as down, but many nodes added at once would.
+//! never counts as down. New nodes count as down until they start, which matters if many are added at once.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::quorum::Group;

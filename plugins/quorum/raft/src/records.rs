@@ -1,5 +1,5 @@
-//! What operations remember about the membership. Raft IDs are rendered into the pods, and the hook `quorum` answers from these
-//! records when the disruption budget is rendered.
+//! The membership records that operations store. Pods are rendered with the stored Raft IDs, and the hook `quorum` uses the records to
+//! size the disruption budget.
 
 use std::collections::BTreeSet;
 
@@ -50,7 +50,7 @@ impl StoredMembership {
         state.unwrap_or_default()
     }
 
-    /// Records whether a node has a vote, unless the record says so already.
+    /// Records whether a node has a vote. Writes nothing if the record is up to date.
     pub async fn store_vote(
         mut self,
         runner: &StepRunner,

@@ -1,6 +1,6 @@
 //! Records how a node was created: the Tessera version that initialized its database, and which secrets the user provided.
 //!
-//! Kept items never change, so later runs can tell which H2 version wrote the files, whatever the current image is. Nodes from earlier
+//! Kept items never change, so later runs know which H2 version wrote the files, regardless of the current image. Nodes from earlier
 //! plugin versions have no such record, and skip these checks.
 
 use chain_plugin_sdk::descriptor::KeptSpec;

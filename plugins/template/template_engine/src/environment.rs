@@ -20,24 +20,24 @@ use crate::{Failure, escaping, filters};
 pub const OPEN: char = '\u{e000}';
 pub const CLOSE: char = '\u{e001}';
 
-/// Instructions that one run of a template may execute.
+/// The maximum number of instructions that one run of a template may execute.
 const FUEL: u64 = 10_000_000;
-/// Levels of includes and macro calls. The sandbox's stack overflows before the engine's default is reached.
+/// The maximum depth of includes and macro calls. The sandbox's stack overflows before the engine's default limit is reached.
 const RECURSION_LIMIT: usize = 100;
 
 /// How values are printed.
 enum Printer {
-    /// As placeholders. The values are collected, and inserted after the output is parsed.
+    /// Values are printed as placeholders. They are collected, and inserted after the output is parsed.
     Placeholders(Vec<Json>),
-    /// With [escapes](escaping) for JSON and TOML.
+    /// Values are printed with [escapes](escaping) for JSON and TOML.
     Escaped,
-    /// Unchanged, unless they contain a line break.
+    /// Values are printed unchanged, unless they contain a line break.
     SingleLine,
 }
 
 impl Printer {
     fn print(&mut self, output: &mut Output<'_>, value: &Value) -> Result<(), Error> {
-        // Only `{{ A if B }}` without `else` reaches this function as an undefined value.
+        // An undefined value reaches this function only from `{{ A if B }}` without `else`.
         let json = if value.is_undefined() {
             Json::from("")
         } else {

@@ -1,12 +1,13 @@
 //! Escapes values in JSON and TOML files, whose double-quoted strings have the same escapes.
 //!
 //! Templates can capture their own output in a macro or a `{% set %}` block, and pass it to filters. A filter could split an escape
-//! sequence, and printing the result could escape it twice. So each special character is first printed as one private-use character,
-//! its stand-in. [`finish`] writes the escape sequences after the template has run.
+//! sequence, and printing the result could escape it twice. So each special character is first replaced with a stand-in, which is one
+//! character from Unicode's private use area. [`finish`] writes the escape sequences after the template has run.
 
-/// The stand-in of a special character has this offset from the character's code.
+/// The offset between the code of a special character and the code of its stand-in.
 const OFFSET: u32 = 0x10_FF00;
-/// Stand-ins in a printed list or map. They stay JSON syntax, unless the template has put them inside a string.
+/// The stand-ins for JSON syntax in a printed list or map. They become plain syntax again, unless the template has put them inside a
+/// string.
 const SYNTAX_QUOTE: char = '\u{10FF80}';
 const SYNTAX_BACKSLASH: char = '\u{10FF81}';
 

@@ -35,7 +35,7 @@ pub fn quoting() -> [(&'static str, Value); 4] {
         ("shellquote", Value::from_function(shellquote)),
         ("escape", Value::from_function(minijinja::filters::escape)),
         ("e", Value::from_function(minijinja::filters::escape)),
-        // It calls `escape` if its format string is safe.
+        // `format` belongs here, because it calls `escape` if its format string is marked as safe.
         ("format", Value::from_function(minijinja::filters::format)),
     ]
 }
@@ -79,7 +79,7 @@ fn b64encode(value: Value) -> Result<String, Error> {
     Ok(BASE64_STANDARD.encode(exact_bytes(&value)?))
 }
 
-// The errors of the decoders do not show the value, which may be a key.
+// The decoders' errors omit the value, because it may be a key.
 fn b64decode(value: Value) -> Result<Value, Error> {
     let decoded = BASE64_STANDARD.decode(bytes(&value)?);
     decoded
@@ -103,7 +103,7 @@ fn hexdecode(value: Value) -> Result<Value, Error> {
         .map_err(|_| invalid("hexdecode: expected an even number of hexadecimal digits"))
 }
 
-/// The built-in filter, which also turns bytes into numbers.
+/// Like the built-in filter, but also turns bytes into numbers.
 fn list(state: &State<'_, '_>, value: Value) -> Result<Value, Error> {
     match value
         .as_bytes()

@@ -26,7 +26,7 @@ pub type PublicKeys = BTreeMap<String, String>;
 pub struct Key {
     #[serde(rename = "type")]
     algorithm: Algorithm,
-    /// Characters of a password, or random bytes.
+    /// The number of characters of a password, or the number of random bytes.
     length: u32,
     encoding: Encoding,
     /// The subject kinds that have the key.

@@ -112,7 +112,7 @@ impl TemplatePlugin {
         for path in self.bundle.files.keys().filter(|_| is_chain) {
             if let Some(name) = path.strip_prefix("once/") {
                 let (name, bytes) = (name.to_owned(), self.file(path, self.scope(context)?)?);
-                // No later version can correct the file.
+                // Validate JSON now, because the file is generated once and no later version can correct it.
                 let is_json = name.rsplit('.').next() == Some("json");
                 if is_json && let Err(error) = serde_json::from_slice::<IgnoredAny>(&bytes) {
                     return Err(format!("{path}: the result is not JSON: {error}"));

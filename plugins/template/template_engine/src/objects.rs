@@ -231,7 +231,8 @@ impl Output<'_> {
             let path = format!("{folder}/{name}");
             self.plugin.bundle.files.contains_key(&path)
         };
-        // The chain's stored file is read-only, and a program must be able to change a file on its volume.
+        // Render a separate copy of a file that is seeded onto a volume. The program must be able to change it, but the chain's stored
+        // file is read-only.
         let is_seeded = matches!(
             mount.delivery,
             Some(MountDelivery::SeedOnce | MountDelivery::SeedStart)

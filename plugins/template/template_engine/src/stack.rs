@@ -1,4 +1,4 @@
-//! The parts of a stack that its author does not write: equal nodes, and their Services.
+//! The parts of a stack that the engine provides for the author: a set of identical nodes, and their Services.
 
 use std::collections::BTreeMap;
 

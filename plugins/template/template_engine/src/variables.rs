@@ -97,8 +97,8 @@ impl Variables {
             .map_or("", |(found, _)| &found.kind)
     }
 
-    /// Returns the subject whose copy of `key` is used for `subject`: the subject itself, its nearest ancestor that has the
-    /// key, or else the first subject that has it.
+    /// Returns the subject that provides `key` for `subject`: the subject itself, its nearest ancestor that has the key, or else the
+    /// first subject that has it.
     pub fn owner(&self, key: &Key, subject: &str) -> Option<&str> {
         let find = |id: &str| self.subjects.get(id).map(|(subject, _)| subject);
         let lineage = std::iter::successors(find(subject), |child| find(child.parent.as_deref()?));

@@ -13,7 +13,7 @@ use crate::commands::completion::answer::REQUEST;
 
 /// Creates the link. Fails if another file has its name.
 pub(super) fn create(link: &Path, binary: &str) -> anyhow::Result<Outcome> {
-    // The entry on PATH stays valid after an upgrade with krew.
+    // Prefer the program's path on PATH, which stays valid after an upgrade with krew.
     let program = which::which(binary).or_else(|_| std::env::current_exe())?;
     if link.read_link().is_ok_and(|target| target == program) {
         return Ok(Outcome::Unchanged);

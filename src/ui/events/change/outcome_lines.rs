@@ -73,7 +73,7 @@ impl OutcomeLines {
     }
 }
 
-/// Prints the result of a dry run in the words of a real apply.
+/// Prints the result of a dry run with the same wording as a real apply.
 pub fn print_preview(preview: &Preview, style: Style, printer: &Printer) -> io::Result<()> {
     let mut lines = OutcomeLines::new(style, Some(preview.comparison), preview.objects.len());
     for (cluster, name) in &preview.namespaces {

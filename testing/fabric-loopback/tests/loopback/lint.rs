@@ -91,7 +91,7 @@ fn restart_without_data(network: &mut Network, name: &str) {
     loopback.restart(name).unwrap();
 }
 
-/// Returns whether a node has crashed. Waits briefly first, because the crash can come just after the response.
+/// Returns whether a node has crashed. Waits briefly first, because a node can crash just after it responds.
 fn has_died(network: &mut Network, name: &str) -> bool {
     sleep(Duration::from_millis(100));
     !network.wire.loopback.is_running(name).unwrap()
@@ -178,7 +178,7 @@ fn compare_lint_with_nodes(
         let said = submit_to_nodes(&mut network, &block);
         let line = format!("{name}: check {severity:?} ({codes}), nodes {said:?}");
         let line: String = line.chars().take(300).collect();
-        // Nodes may refuse or accept a channel that can never work.
+        // If a channel can never work, nodes may either refuse or accept it.
         let agree = match severity {
             Some(Severity::Refused) => said != NodeResult::Taken,
             Some(Severity::Broken) => true,

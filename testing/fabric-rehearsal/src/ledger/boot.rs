@@ -107,7 +107,7 @@ impl TlsMaterial {
         let (names, _) = Names::of(container);
         let read = |name: &str| {
             let path = variable(container, name)?;
-            // Orderers take a list of roots.
+            // Strip the brackets, because orderers take a list of root certificates.
             file(container, path.trim_matches(['[', ']']))
         };
         Ok(Self {

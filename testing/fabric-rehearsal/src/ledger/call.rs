@@ -46,7 +46,8 @@ pub fn invoke(
         }
         data.version
     } else {
-        // Keep this lookup out of the read set: the package that an organization runs does not affect the transaction.
+        // Use a separate simulation, so that this lookup stays out of the read set. The package that an organization runs must not
+        // affect the transaction.
         let mut aside = Simulation::new(chain);
         let Some(definition) = lifecycle::committed(&mut aside, name)? else {
             return fault(format!(

@@ -67,8 +67,8 @@ impl Ledger {
             .collect()
     }
 
-    /// Builds an endorsement plan. Groups the endorsers by organization, and lists the layouts that use at most one peer per
-    /// organization and the layout that uses all peers.
+    /// Builds an endorsement plan with one group of endorsers per organization. The candidate layouts use at most one peer per
+    /// organization, except for one layout that uses all peers.
     fn plan(&self, viewer: &str, chain: &Chain, chaincode: &str) -> EndorsementDescriptor {
         let mut plan = EndorsementDescriptor::default();
         let (mut combinations, mut all) = (vec![Vec::new()], Vec::new());

@@ -1,4 +1,4 @@
-//! Caches successful signature checks. A client sends the same certificates with each request, and a fault injection sweep sends the
+//! Caches successful signature checks. A client sends the same certificates with each request, and a failure injection test sends the
 //! same messages in each run.
 
 use std::collections::BTreeSet;

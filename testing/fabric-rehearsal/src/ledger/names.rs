@@ -83,7 +83,7 @@ impl Ledger {
         }
     }
 
-    /// Returns whether a peer can replay a channel: each past configuration must lead it to an orderer that was not removed.
+    /// Returns whether a peer can replay a channel's blocks. Each past configuration must list an orderer that has not been removed.
     fn can_replay(&self, peer: &str, joined: &Chain) -> bool {
         let Some(chain) = self.chain(&joined.name) else {
             return true;

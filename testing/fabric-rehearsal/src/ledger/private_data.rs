@@ -17,8 +17,8 @@ use super::Ledger;
 use super::chain::ReadWriteSet;
 
 impl ReadWriteSet {
-    /// Encodes the written namespaces and collections in Fabric's format. An extra last entry holds the whole set as JSON in its name
-    /// field.
+    /// Encodes the written namespaces and collections in Fabric's format. For the simulator's use, an extra entry at the end stores the
+    /// whole read-write set as JSON in its name field.
     pub(super) fn encode(&self) -> Vec<u8> {
         let entry = |namespace: String| NsReadWriteSet {
             namespace,

@@ -27,7 +27,8 @@ pub(super) struct Damage {
     lost_approvals: BTreeSet<StateKey>,
     /// Orderers that crash on the leader's heartbeat.
     crashing: BTreeSet<String>,
-    /// Slow peers, each with a height, the time at which the peer had it, and the milliseconds per block.
+    /// The peers that are catching up slowly. Each value holds a height, the time when the peer had that height, and the milliseconds
+    /// that the peer needs per block.
     pub slow: BTreeMap<String, (u64, u64, u64)>,
     /// The channel and block range for which each peer lacks private data.
     pub skipped: BTreeMap<String, (String, std::ops::Range<u64>)>,
@@ -136,7 +137,8 @@ impl Ledger {
         copies.any(has_forked).then_some(PEER_PANIC)
     }
 
-    /// Returns the key of the channel that an orderer gets by joining with the genesis block of `joined`.
+    /// Joins an orderer to a channel, and returns the channel's key. If the first block of `joined` belongs to a known channel, the
+    /// orderer joins that channel. Otherwise `joined` is added as a new channel.
     pub(super) fn join_chain(&mut self, node: &str, joined: Chain) -> String {
         let block = joined.blocks.first();
         let header = block.and_then(|block| block.header.as_ref());
@@ -153,7 +155,7 @@ impl Ledger {
             return self.add_chain(joined);
         };
         let key = key.clone();
-        // The orderer takes its Raft ID from the old block, and no other consenter knows that ID anymore.
+        // The orderer reads its Raft ID from the old block, but the other consenters no longer know that ID.
         if joined.ordering.has(&orderer.tls) && !chain.ordering.has(&orderer.tls) {
             let key = own_copy(&joined.name, node);
             self.chains.insert(key.clone(), joined);

@@ -186,7 +186,7 @@ impl Ledger {
         let active = taking_part.filter(up).count();
         let active = u64::try_from(active).unwrap_or(0);
         if chain.ordering.bft {
-            // The gauge is set only when the orderer starts. The model keeps the value of block 0.
+            // A real orderer sets this gauge only at startup. The simulator always reports the value from block 0.
             let founders = chain.founders.try_into().unwrap_or(0);
             line("consensus_BFT_cluster_size", founders);
             line(

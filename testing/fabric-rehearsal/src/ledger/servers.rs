@@ -52,7 +52,7 @@ pub(super) fn connect(peer: &Peer, package_id: &str) -> Result<(), (i32, String)
     };
     match servers.get(&connection.address) {
         Some(served) if served == package_id => Ok(()),
-        // A real peer gives this answer after five minutes, and commits no block in the meantime.
+        // A real peer returns this error after five minutes, and commits no block in the meantime.
         Some(_) => fault(format!(
             "could not launch chaincode {package_id}: timeout expired while starting chaincode {package_id} for transaction"
         )),

@@ -1,4 +1,4 @@
-//! Records which requests change the network, for fault injection sweeps.
+//! Records which requests change the network, so that tests know where to inject failures.
 
 use std::collections::BTreeSet;
 
@@ -28,8 +28,8 @@ impl Ledger {
         });
     }
 
-    /// Stops recording and returns the zero-based indexes of the requests after which the state differed from before.
-    /// That includes changes caused only by elapsed time. Returns `None` if recording was not started.
+    /// Stops recording, and returns the zero-based indexes of the requests during which the state changed, even if only because time
+    /// passed. Returns `None` if recording was not started.
     pub fn watched(&mut self) -> Option<BTreeSet<usize>> {
         self.watch.take().map(|watch| watch.changing)
     }

@@ -75,8 +75,8 @@ fn ends(network: &mut Network, ledger: &mut Ledger, step: &Step) -> (Value, Valu
     (ledger.summary(), network.kinds())
 }
 
-/// Injects a fault at each request of a step, and also stops the process before and during its amendment.
-/// After a rerun, the state must be the same as without faults.
+/// Injects a failure at each request of a step, and also stops the process before and during its amendment. A rerun must reach the same
+/// state as an undisturbed run.
 fn stands(start: &(Network, Ledger), step: &Step) {
     let (mut network, mut ledger) = start.clone();
     ledger.watch();

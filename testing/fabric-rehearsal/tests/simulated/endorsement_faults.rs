@@ -1,4 +1,4 @@
-//! Injects faults into multi-party chaincode operations. Each definition must be committed once, and each call must run once.
+//! Injects failures into multi-party chaincode operations. Each definition must be committed once, and each call must run once.
 
 use chain_rehearsal::Blob;
 use fabric_rehearsal::driver::Faults;
@@ -6,8 +6,8 @@ use fabric_rehearsal::sweep::{distinct_faults, sweep};
 
 use crate::steps::{BY_ONE, BY_TWO, Step, audit_faults, both, run_steps};
 
-/// Injects a fault at each request of each step, then reruns that step and runs the remaining steps.
-/// The result must be the same as without faults.
+/// Injects a failure at each request of each step, then reruns that step and runs the remaining steps. The result must be the same as
+/// in an undisturbed run.
 fn stands(steps: &[Step]) {
     let mut parties = both().parties();
     parties.all_join();

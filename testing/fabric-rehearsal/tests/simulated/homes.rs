@@ -113,7 +113,7 @@ impl Parties {
         Self { homes, ledger }
     }
 
-    /// Runs an operation as one party, with injected faults.
+    /// Runs an operation as one party, with injected failures.
     pub fn run_with_faults(
         &mut self,
         party: usize,
@@ -136,7 +136,7 @@ impl Parties {
         )
     }
 
-    /// Runs an operation as one party, without faults.
+    /// Runs an operation as one party, without injected failures.
     pub fn run_operation(
         &mut self,
         party: usize,

@@ -60,7 +60,7 @@ pub fn done(
     run(network, ledger, operation, subject, args, &[], faults)
 }
 
-/// Runs an operation without faults, and returns its result.
+/// Runs an operation without injected failures, and returns its result.
 pub fn attempt(
     network: &mut Network,
     ledger: &mut Ledger,
@@ -71,7 +71,7 @@ pub fn attempt(
     done(network, ledger, operation, subject, args, &Faults::none())
 }
 
-/// Runs an operation to completion, without faults.
+/// Runs an operation to completion, without injected failures.
 pub fn run_operation(
     network: &mut Network,
     ledger: &mut Ledger,
@@ -88,7 +88,7 @@ pub fn run_operation(
     })
 }
 
-/// Runs an operation to completion, and asserts that every injected fault leads to the same final state.
+/// Runs an operation to completion, and asserts that it reaches the same final state after every injected failure.
 pub fn stands_every_fault(
     network: &mut Network,
     ledger: &mut Ledger,

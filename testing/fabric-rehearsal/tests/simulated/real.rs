@@ -251,7 +251,7 @@ fn bft_bears_the_loss_of_one() {
     bears_the_loss_of_one(started(&programs, bft()));
 }
 
-/// Injects each fault at each of the first requests, on a fresh network each time, and then runs `check`.
+/// Injects each kind of failure at each of the first requests, on a fresh network each time, and then runs `check`.
 fn survives(programs: &Programs, spec: fn() -> Spec, usual: usize, check: fn(&mut RunningNetwork)) {
     let numbers = |name: &str, usual: usize| {
         let said = std::env::var(name).ok();

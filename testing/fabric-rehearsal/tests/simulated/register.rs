@@ -1,5 +1,5 @@
-//! Tests registration with a simulated Fabric CA server. With a fault at any request, each identity is registered once, and the
-//! password shown to the user is valid.
+//! Tests registration with a simulated Fabric CA server. Even if a request fails, each identity is registered once, and the password
+//! shown to the user is valid.
 
 use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Diagnostics, Report};
@@ -146,7 +146,7 @@ fn what_is_lost_on_the_way_is_made_good() {
                 Some(server.known["alice"].secret.clone()),
                 "{what}"
             );
-            // The password is reset only if the process was killed before it showed the first password.
+            // The rerun resets the password only if the first run was killed before it showed the password.
             let unseen = fault == Fault::KilledAfter && at == 2;
             assert_eq!(server.changed, u32::from(unseen), "{what}");
             // The identity is now registered, so another run shows no password.
@@ -202,7 +202,7 @@ fn refusals_say_what_to_do() {
     format!("{fault:?}").assert_contains("--ca fabric_ca");
 }
 
-/// A new server has no affiliations. The operation creates the requested affiliation, even with a fault at any request.
+/// A new server has no affiliations. The operation creates the requested affiliation, even if a request fails.
 #[test]
 fn an_affiliation_exists_when_somebody_is_registered_under_it() {
     let args = json!({"org": "org1", "name": "alice", "affiliation": "sales.europe"});

@@ -194,7 +194,7 @@ fn a_real_server_registers_what_it_is_asked_to() {
     let reset = json!({"org": "org1", "name": "alice", "type": "admin", "reset": true});
     let second = secret(&asked(&mut server, &reset, &Faults::none()).unwrap()).unwrap();
     assert!(!server.enrolls("alice", &first) && server.enrolls("alice", &second));
-    // Inject the faults at the registration itself, which is the third request.
+    // Inject the failures at the registration itself, which is the third request.
     for (name, fault) in [
         ("bob", Fault::LostAfter),
         ("carol", Fault::KilledAfter),

@@ -68,7 +68,8 @@ fn a_gate_stands_every_fault_and_opens_no_sooner_than_the_node_is_back() {
     }
 }
 
-/// A Gateway that has not reconnected to the last orderer would lose its quorum when the next one stops.
+/// Peers need time to reconnect to the orderer that was just restarted. Otherwise a Gateway loses its quorum when the next orderer
+/// stops.
 #[test]
 fn peers_get_time_to_reconnect_to_a_bft_orderer() {
     let (mut network, mut ledger) = brought_up(Release::V3_1, Orderers::Bft, 4);

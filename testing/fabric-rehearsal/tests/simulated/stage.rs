@@ -179,7 +179,7 @@ impl RunningNetwork {
         }
     }
 
-    /// Runs an operation without faults, and panics if it fails.
+    /// Runs an operation without injected failures, and panics if it fails.
     pub fn run(&mut self, operation: &str, subject: &str, args: &Value) -> Report {
         self.try_run(operation, subject, args, &Faults::none())
             .unwrap_or_else(|faults| panic!("{operation}: {faults:#?}"))

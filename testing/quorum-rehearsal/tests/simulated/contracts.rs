@@ -1,5 +1,5 @@
-//! Tests the `test-contract` and `accept` operations. With a fault at any request, exactly one contract is deployed, it holds the
-//! written value, and only its participants can read it.
+//! Tests the `test-contract` and `accept` operations. Even if a request fails, exactly one contract is deployed, it holds the written
+//! value, and only its participants can read it.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ fn readers(network: &Network) -> Vec<usize> {
     readers
 }
 
-/// Injects each fault once at each request. If a fault makes the operation fail, reruns it without faults.
+/// Injects each kind of failure once at each request. If the operation then fails, reruns it undisturbed.
 fn every_fault_once(what: &OperationCall, nodes: u32, wanted: &[usize]) {
     let fresh = Network::private(nodes);
     let mut network = fresh.clone();
@@ -89,7 +89,7 @@ fn acceptance_begins_again_and_comes_to_the_same_end() {
                 end = run(&mut network, &what, &BTreeMap::new());
             }
             assert!(matches!(end.turn, Turn::Done(_)), "{faults:?}: {end:?}");
-            // A completed test may be repeated in full, but no test is left half done.
+            // A rerun may repeat a whole test that had completed, but must not leave a test half done.
             let found = readers(&network);
             assert!(
                 found.contains(&2) && found.contains(&4) && found.len() <= 4,

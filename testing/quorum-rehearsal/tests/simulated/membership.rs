@@ -1,4 +1,4 @@
-//! Tests Raft membership. With a fault at any request, a node is added or removed exactly once, and the stored state matches.
+//! Tests Raft membership. Even if a request fails, a node is added or removed exactly once, and the stored state matches.
 
 mod repair;
 

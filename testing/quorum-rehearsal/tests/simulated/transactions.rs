@@ -116,7 +116,7 @@ fn a_chain_with_rules_for_senders_needs_the_test_account() {
         Severity::Error,
         "not committed in 3 s",
     );
-    // Like a concurrent run, the next run finds its transaction in the pool.
+    // The next run finds the same transaction already in the pool, as a concurrent run would.
     network.ledger.pool.ignored = false;
     assert_commits(&mut network);
     assert_eq!(network.ledger.pool.transactions.len(), 2);
@@ -251,7 +251,7 @@ fn a_lost_request_does_not_hide_an_endless_loop() {
         ..transaction(2, PREVIOUS)
     });
     let call = OperationCall::new("health", "chain", json!({}));
-    // Without the first answer, no node responds, which the hook `status` reports.
+    // Skip request 0. If it is lost, no node appears to respond, and the `status` hook reports that instead.
     for request in 1..run(&mut fresh.clone(), &call, &BTreeMap::new()).sent {
         let end = run(&mut fresh.clone(), &call, &[(request, FAULTS[0])].into());
         assert!(

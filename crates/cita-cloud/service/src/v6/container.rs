@@ -201,7 +201,7 @@ fn healthy(port: u16) -> [String; 4] {
     [
         "grpc-health-probe".to_owned(),
         format!("-addr=localhost:{port}"),
-        // With the default of one second, busy nodes become unready. The kubelet ends the probe after five.
+        // With the default timeout of one second, busy nodes become unready. The kubelet ends the probe after five seconds.
         "-connect-timeout=4s".to_owned(),
         "-rpc-timeout=4s".to_owned(),
     ]

@@ -80,7 +80,7 @@ fn joined(old: Descriptor, current: Descriptor) -> Descriptor {
                 == (need.phase, &need.role, need.from, &need.kind)
         };
         if !all.needs.iter().any(is_known) {
-            // The older releases may have no such role.
+            // Make the need optional, because older releases may not have this role.
             all.needs.push(Need {
                 optional: true,
                 ..need
@@ -117,7 +117,7 @@ fn with_image(call: &Call, old: &Descriptor) -> Call {
         .iter_mut()
         .find(|(name, _)| *name == old.container);
     if let (Some((_, given)), Some(default), Some((_, current))) = (given, default, current)
-        // A mirror only adds a prefix to the default. Anything else was set by the user.
+        // A registry mirror only adds a prefix to the default image. Any other image was set by the user, and is kept.
         && given.ends_with(&default.default)
     {
         *given = current;

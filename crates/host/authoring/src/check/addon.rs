@@ -20,7 +20,7 @@ pub(super) fn sample_stack(subject: &CheckedPlugin<'_>) -> Option<SharedPlugin> 
     given.chain(stacks()).next().cloned()
 }
 
-/// Returns whether a plugin is an add-on that lists no releases, and `release` is the stack's default.
+/// Returns whether a plugin is an add-on that lists no releases, and `release` is the stack's default release.
 pub(super) fn is_rehearsed_with(plugin: &Descriptor, stack: &Descriptor, release: &str) -> bool {
     is_addon(plugin) && plugin.series.is_empty() && release == stack.default_release
 }

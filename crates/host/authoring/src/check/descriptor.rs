@@ -111,7 +111,7 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
                 None,
             );
         }
-        // A base also has needs for releases that the derived plugin does not support.
+        // Check only the plugin's own needs. Its base plugin also has needs for releases that the derived plugin does not support.
         if !super::addon::is_for_any_stack(descriptor)
             && subject.plugin.declared().needs.contains(need)
         {

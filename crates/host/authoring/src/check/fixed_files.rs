@@ -59,7 +59,7 @@ pub fn check(new: &CheckedPlugin<'_>, before: &SharedPlugin, runtime: &Runtime, 
         None => releases.iter().map(|(name, _)| Some(*name)).collect(),
     };
     for release in releases {
-        // Other checks report a dropped release, and a version that cannot render the chain.
+        // Skip a dropped release, and a version that cannot render the chain. Other checks report both.
         let (Ok(first), Ok(second)) = (resolved(&old, release), resolved(new, release)) else {
             continue;
         };

@@ -221,7 +221,7 @@ fn secret(
 
 /// Checks that a default satisfies its schema, because the host fills it in.
 fn check_default(check: &mut Check, schema: &Value, path: &str, name: &str, default: &Value) {
-    // Only the default is checked here, so other required options may be missing.
+    // Remove `required`, because only the default is checked here and other required options may be missing.
     let mut alone = schema.clone();
     if let Some(map) = alone.as_object_mut() {
         map.remove("required");

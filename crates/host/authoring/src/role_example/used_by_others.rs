@@ -8,7 +8,7 @@ use crate::sample_chain::SampleChain;
 use chain_render::run_state::covers;
 use chain_runtime::contract::Content;
 
-/// Adds those items and files to `subjects`, as the role's plugin produced them in the sample chain.
+/// Adds the items and files that other plugins use to `subjects`, as the role's plugin produced them in the sample chain.
 pub(super) fn add_what_others_use(
     subjects: &mut BTreeMap<String, SubjectExample>,
     sample: &SampleChain,

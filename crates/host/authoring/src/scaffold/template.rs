@@ -48,7 +48,7 @@ fn fill_line(line: &str, values: &Values) -> String {
         };
         filled.push_str(before);
         match values.get(name) {
-            // A value may be a filled template, which ends with a newline.
+            // Strip the final newline, because a value may be a filled template, which ends with one.
             Some(value) => {
                 let value = value.strip_suffix('\n').unwrap_or(value);
                 filled.push_str(&value.replace('\n', &next_line));

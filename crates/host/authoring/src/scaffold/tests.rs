@@ -93,7 +93,7 @@ fn needs_plugins_every_project_renders_the_same_nodes_as_its_base() {
                     assert!(files["templates/pod.yaml"].contains("volume: "), "{case}");
                     continue;
                 };
-                // With the name of its base, the plugin gets the same entropy.
+                // Give the plugin the name of its base, so that it gets the same entropy.
                 files.insert(
                     "plugin.yaml",
                     manifest.replace("name: mine", &format!("name: {base}")),

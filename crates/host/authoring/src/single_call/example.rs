@@ -210,7 +210,7 @@ impl<'a> Example<'a> {
         let (mut answers, own) = (Answers::default(), self.service.key());
         let near = subject.map(|id| self.with_ancestors(id));
         let is_near = |about: &str| {
-            // `provision` creates the data about its subject, so that data does not exist yet.
+            // `provision` is the call that creates the data about its subject, so that data does not exist yet.
             let is_there = phase != Phase::Provision || subject != Some(about);
             is_there && near.as_ref().is_none_or(|near| near.contains(&about))
         };

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 /// The contract fields that hold bytes. `Bytes` is a variant of a file's content.
 const BYTES: [&str; 5] = ["Bytes", "body", "bytes", "seed", "stdin"];
 
-/// The contract fields that hold JSON as a string. So does a fragment's `body`, but fragments never occur in an input.
+/// The contract fields that hold JSON as a string. A fragment's `body` does too, but fragments never occur in an input.
 const JSON: [&str; 6] = ["args", "extra", "facts", "more", "options", "table"];
 
 /// Converts byte lists to text, and JSON strings to JSON values.

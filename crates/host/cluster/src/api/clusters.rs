@@ -43,7 +43,7 @@ impl Clusters {
         Ok(Self { home, others })
     }
 
-    /// Like [`Self::open`] and [`Self::identify`], but omits each cluster for which they fail.
+    /// Like [`Self::open`] and [`Self::identify`], but omits each cluster for which either call fails.
     pub async fn reachable(
         flags: &ConnectFlags,
         home: Connection,

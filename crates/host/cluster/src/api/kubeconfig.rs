@@ -25,7 +25,7 @@ use chain_process::proxy::Proxy;
 
 pub use file::read_kubeconfig_file;
 
-/// What [`parse_server`] accepts, for errors.
+/// Describes the formats that [`parse_server`] accepts, for error messages.
 pub(crate) const SERVER_FORMAT: &str = "expected a URL such as https://HOST:6443";
 
 /// Returns the configuration of `context`, and the `proxy-url` of its cluster. Honors `--cluster` and `--user`.
@@ -98,7 +98,7 @@ fn server_url(
     }
     let missing = || ClusterError::Kubeconfig(Box::new(KubeconfigError::MissingClusterUrl));
     let server = cluster.server.as_ref().ok_or_else(missing)?;
-    // Without a scheme, kubectl uses HTTP and sends no credentials. That suits only a server that needs none.
+    // Without a scheme, kubectl uses HTTP and sends no credentials. That works only for a server that needs no credentials.
     let needs_tls = cluster.certificate_authority.is_some()
         || cluster.certificate_authority_data.is_some()
         || cluster.insecure_skip_tls_verify == Some(true)
@@ -120,9 +120,9 @@ pub(crate) fn parse_server(server: &str, default_scheme: &str) -> Option<Uri> {
     (has_host && matches!(url.scheme_str(), Some("http" | "https"))).then_some(url)
 }
 
-/// Leaves in `user` only the credentials that client-go would use. A token file is taken out and returned.
+/// Removes from `user` the credentials that client-go would not use. Also removes the token file, and returns it.
 pub(crate) fn select_credentials(user: &mut AuthInfo) -> Result<Option<TokenFile>, ClusterError> {
-    // kube shows a secret only when it serializes it, and panics on a token that is not valid in a header.
+    // kube exposes a secret only through serialization. The token must be checked, because kube panics if it is not valid in a header.
     let fields = json!(user);
     let token = fields.get("token").and_then(|token| token.as_str());
     let token = token.map(str::trim).filter(|token| !token.is_empty());

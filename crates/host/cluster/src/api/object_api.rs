@@ -120,7 +120,7 @@ impl ApiKind {
         }
     }
 
-    /// The kind as kube's dynamic API takes it.
+    /// Returns the kind in the form that kube's dynamic API takes.
     pub(crate) fn resource(&self) -> kube::api::ApiResource {
         kube::api::ApiResource {
             group: self.group.clone(),

@@ -71,7 +71,8 @@ pub struct ListQuery<'a> {
     pub without_managed_fields: bool,
 }
 
-/// Parses one page of a list. A large page takes tens of milliseconds, so it gets a thread while the command's other requests continue.
+/// Parses one page of a list. A large page takes tens of milliseconds, so a separate thread parses it while the command's other
+/// requests continue.
 async fn parse_page(page: Bytes, skipped: &'static [Skip]) -> serde_json::Result<Value> {
     const LARGE_BYTES: usize = 64 << 10;
     let is_small = page.len() < LARGE_BYTES;

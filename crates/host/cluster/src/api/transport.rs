@@ -46,7 +46,7 @@ enum Traffic {
     Streams,
 }
 
-/// Sends a request through the connection pools of one TLS configuration.
+/// The connection pools of one TLS configuration, through which requests are sent.
 type Pools = Arc<dyn Fn(Traffic, http::Request<Body>) -> PendingResponse + Send + Sync>;
 type PendingResponse = BoxFuture<'static, Result<http::Response<Incoming>, BoxError>>;
 
@@ -120,7 +120,7 @@ fn pools(
             .build::<_, Body>(connector)
     };
     let (requests, streams) = (pool(&REQUESTS), pool(&[]));
-    // Below authentication and renewal, so that the time in a credential plugin does not count as silence.
+    // This layer is below authentication and renewal, so that time spent in a credential plugin does not count as server silence.
     Arc::new(
         move |traffic: Traffic, request: http::Request<Body>| -> PendingResponse {
             let http = match traffic {

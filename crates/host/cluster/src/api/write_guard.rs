@@ -1,4 +1,4 @@
-//! Lets the caller of a command check its lock before every write to an API server, whichever code sends that write.
+//! Lets a command check its lock before every write to an API server, regardless of which code sends the write.
 
 use futures::future::BoxFuture;
 

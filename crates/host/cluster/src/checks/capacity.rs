@@ -17,7 +17,8 @@ use chain_model::finding::Code;
 /// The resources to check, each with its display unit and the size of that unit.
 const RESOURCES: [(&str, &str, f64); 2] = [("cpu", "", 1.0), ("memory", "Gi", 1_073_741_824.0)];
 
-/// The most Kubernetes nodes whose pods [`shortage`] reads. In a larger cluster, that list would delay every `create`.
+/// The maximum number of Kubernetes nodes for which [`shortage`] lists all pods. In a larger cluster, that list would delay every
+/// `create`.
 const SMALL_CLUSTER: usize = 10;
 
 /// Compares the requests of a chain's objects with the cluster's capacity. `uid` is the chain's UID.
@@ -38,7 +39,7 @@ pub async fn check(
     Ok(findings)
 }
 
-/// What a cluster lacks for a new chain.
+/// The resources that a cluster lacks for a new chain.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Shortage {
@@ -114,7 +115,7 @@ fn check_machines(
 ) -> Vec<Finding> {
     let is_open = |node: &&Value| node.pointer("/spec/unschedulable") != Some(&Value::Bool(true));
     let open: Vec<&Value> = nodes.iter().filter(is_open).collect();
-    // An autoscaler may have removed all Kubernetes nodes, which says nothing about their size.
+    // An autoscaler may have removed all Kubernetes nodes. Their size is then unknown.
     if open.is_empty() {
         return Vec::new();
     }

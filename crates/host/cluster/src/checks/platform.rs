@@ -66,7 +66,7 @@ pub async fn check_architectures(
     }
     let nodes = hosts(connection, true).await?.unwrap_or_default();
     let available: BTreeSet<&str> = nodes.iter().map(|node| label(node, ARCHITECTURE)).collect();
-    // A cluster without nodes may scale up for the pods.
+    // Skip the check for a cluster without Kubernetes nodes, because it may scale up for the pods.
     let unschedulable = workloads
         .into_iter()
         .find(|(_, required)| !nodes.is_empty() && required.is_disjoint(&available));

@@ -85,7 +85,7 @@ fn class_of(claim: &Value) -> Option<&str> {
     claim.pointer("/spec/storageClassName")?.as_str()
 }
 
-/// The amounts that a plan adds.
+/// The quota usage that a plan adds.
 #[derive(Default)]
 struct PlannedUsage(Amounts);
 

@@ -218,7 +218,7 @@ pub fn role_yaml(name: &str, namespace: &str, rights: impl IntoIterator<Item = R
             quoted(&mut verbs.iter()),
         );
     }
-    // Each value is quoted, so each line break is one of the above.
+    // Every value is quoted, so the only line breaks are the ones written above.
     LINE.join(yaml.lines())
 }
 

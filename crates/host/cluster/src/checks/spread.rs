@@ -17,7 +17,7 @@ fn template(workload: &Value) -> &Value {
     workload.pointer("/spec/template").unwrap_or_default()
 }
 
-/// Returns the topology key across which the first placement of a workload must spread.
+/// Returns the topology key across which new pods of a workload must be spread when they are first scheduled.
 pub fn required_key(workload: &Value) -> Option<&str> {
     Some(annotation(template(workload), SPREAD_ACROSS)).filter(|key| !key.is_empty())
 }
@@ -88,7 +88,7 @@ fn too_few_domains(key: &str, pods: &[&Value], hosts: &[Value]) -> Option<Findin
     Some(Code::Placement.finding(severity, message, hint(key).to_owned()))
 }
 
-/// Returns the required constraints that version 0.2.0 gave to all pods of a strictly spread chain.
+/// Returns the required spread constraints that version 0.2.0 added to all pods of a strictly spread chain.
 fn required_constraints(pod: &Value) -> impl Iterator<Item = &Value> {
     list(pod, &["spec", "topologySpreadConstraints"])
         .iter()
@@ -100,8 +100,9 @@ fn required_constraints(pod: &Value) -> impl Iterator<Item = &Value> {
         })
 }
 
-/// Reports the `selected` pods whose spread constraints can keep them from their volumes. The finding is an error for those that the
-/// scheduler would refuse now. `all` has the chain's pods in the same namespaces. Sends no request for pods without such constraints.
+/// Reports the `selected` pods whose spread constraints could prevent them from being scheduled where their volumes are. The finding is
+/// an error if the scheduler would refuse the pod now. `all` has the chain's pods in the same namespaces. Sends no request for pods
+/// without such constraints.
 pub async fn check_return(
     connection: &Connection,
     selected: &[&Value],

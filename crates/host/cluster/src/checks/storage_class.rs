@@ -90,7 +90,8 @@ fn lacks_class(claim: &Value, classes: &[Value]) -> bool {
         }
 }
 
-/// A PV that an administrator has created needs no StorageClass. So the findings are warnings if `volumes` is unknown.
+/// Returns the findings for PVCs without a StorageClass. They are only warnings if `volumes` is unknown, because a PV that an
+/// administrator has created needs no class.
 fn findings(claims: &[&Value], classes: &[Value], volumes: Option<&[Value]>) -> Vec<Finding> {
     let mut by_class = BTreeMap::<_, Vec<&str>>::new();
     for claim in claims {
@@ -136,7 +137,7 @@ fn findings(claims: &[&Value], classes: &[Value], volumes: Option<&[Value]>) -> 
     findings.collect()
 }
 
-/// Returns whether `live` is a PVC that never had a volume, and that only a replacement can turn into `wanted`.
+/// Returns whether `live` is a PVC that was never bound, and that must be recreated to match `wanted`.
 pub(crate) fn needs_replacement(live: &Value, wanted: &Value) -> bool {
     // A PVC with a source or a selector waits for existing data.
     let is_empty = || {

@@ -71,7 +71,7 @@ impl fmt::Display for ClientError {
     }
 }
 
-/// The text of one error, which is empty for a mere wrapper, and the cause to describe next.
+/// The text of one error, and the cause to describe next. The text is empty if the error only wraps its cause.
 type Description<'a> = (String, Option<&'a (dyn Error + 'static)>);
 
 fn describe<'a>(error: &'a (dyn Error + 'static)) -> Description<'a> {
@@ -106,7 +106,7 @@ fn describe_auth(error: &AuthError) -> Description<'_> {
             "" => format!("the plugin failed ({})", out.status),
             stderr => format!("the plugin failed ({}): {stderr}", out.status),
         },
-        // The parser's message quotes the output, which may contain a token.
+        // Omit the parser's message, because it quotes the output, which may contain a token.
         AuthError::AuthExecParse(_) => "the plugin did not print a valid ExecCredential".to_owned(),
         // The rest of this message is a debug dump.
         AuthError::AuthExec(text) => text.split(": ").next().unwrap_or(text).to_owned(),

@@ -22,9 +22,9 @@ const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 /// The state of a pod's Kubernetes node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HostState {
-    /// The kubelet reports.
+    /// The kubelet is reporting its status.
     Up,
-    /// The Kubernetes node may be powered off, or only cut off. Its pods may still run.
+    /// The Kubernetes node may be powered off, or only unreachable. Its pods may still be running.
     Silent,
     /// An administrator or the cloud provider has deleted the Node, or has set the out-of-service taint.
     Fenced,
@@ -43,7 +43,7 @@ impl HostState {
     }
 }
 
-/// A pod that does not recover by itself.
+/// A pod that cannot recover by itself from the failure of a Kubernetes node.
 #[derive(Debug, Clone)]
 pub struct Outage {
     /// The affected pod.
@@ -59,8 +59,9 @@ pub fn host_of(pod: &Value) -> &str {
     text(pod, &["spec", "nodeName"])
 }
 
-/// Returns whether a pod's own status shows that its kubelet is silent. The node controller then clears `Ready`, which a kubelet
-/// does only together with `ContainersReady` or for a readiness gate. The controller evicts the pod some minutes later.
+/// Returns whether a pod's status shows that its kubelet has stopped reporting. The node controller then clears only `Ready`. A kubelet
+/// clears `Ready` only together with `ContainersReady`, or because of a readiness gate. The controller evicts the pod some minutes
+/// later.
 pub(crate) fn has_silent_kubelet(pod: &Value) -> bool {
     let is_overdue = meta(pod, "deletionTimestamp")
         .parse()
@@ -71,7 +72,7 @@ pub(crate) fn has_silent_kubelet(pod: &Value) -> bool {
         || (is_overdue && condition(pod, "DisruptionTarget", "reason") == "DeletionByTaintManager")
 }
 
-/// Returns whether the scheduler blames the volumes of a pod, and neither a drain nor a lack of resources.
+/// Returns whether the scheduler reports a pod's volumes as the obstacle, and not a drain or a lack of resources.
 fn has_volume_conflict(pod: &Value) -> bool {
     let mentions = |texts: &[&str]| {
         texts

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::labels::meta;
 use crate::scheduling::{claims, condition};
 
-/// The part of a reason that follows the name of a PVC that is not provisioned.
+/// The text that follows a PVC's name in the reason for a PVC that is not provisioned.
 const NO_VOLUME: &str = "has no volume";
 const NOT_OBSERVED: &str = "the controller has not observed the change yet";
 const NO_POD: &str = "no pod has been created yet";
@@ -241,7 +241,7 @@ pub(crate) fn pod_reason(pod: &Value, events: &[Value]) -> Option<String> {
         return Some(reason);
     }
     let message = Some(one_line(field(waiting, "message"))).filter(|text| !text.is_empty())?;
-    // Only events name the probe or the mount that fails. The scheduler's events are outdated by now.
+    // Only events name the failing probe or mount. Skip the scheduler's events, which are outdated by now.
     let is_cause =
         |event: &Value| is_warning(event) && field(event, "reason") != "FailedScheduling";
     Some(match latest_event(events, "Pod", pod, is_cause) {
@@ -280,7 +280,7 @@ fn secret_store_failure(event: &str) -> Option<String> {
     Some(format!("{cause}{}", detail.unwrap_or_default()))
 }
 
-/// Names the last init container that runs. Earlier ones that still run are sidecars.
+/// Returns the name of the last running init container. Any earlier init containers that still run are sidecars.
 pub(crate) fn running_init(pod: &Value) -> Option<String> {
     let mut inits = list(pod, &["status", "initContainerStatuses"]).iter();
     let status = inits.rfind(|status| status.pointer("/state/running").is_some())?;

@@ -209,7 +209,7 @@ impl StatusReader<'_> {
         let mut kinds: BTreeSet<String> = BTreeSet::new();
         for head in self.heads {
             kinds.extend(head.group_kinds.iter().cloned());
-            // Only its Jobs show that a manual run of a schedule has failed.
+            // List Jobs too, because only a Job shows that a manual run of a schedule has failed.
             if head.group_kinds.contains("CronJob.batch") {
                 kinds.insert("Job.batch".to_owned());
             }

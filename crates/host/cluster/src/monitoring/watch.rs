@@ -240,7 +240,7 @@ pub(crate) async fn list_events<'a>(
     let Some(kind) = ApiKind::known("", "Event") else {
         return Vec::new();
     };
-    // A provisioner that does not run causes no warning.
+    // Also list the provisioning events, because a provisioner that is not running causes no warning.
     let of_volumes = pods.into_iter().any(may_wait_for_volume);
     let of_volumes = of_volumes.then_some("reason=ExternalProvisioning");
     let mut events = Vec::new();
@@ -420,7 +420,7 @@ impl WatchedObjects {
         }
     }
 
-    /// The pods whose names begin with the workload's. A chain may have thousands of others.
+    /// Returns the pods whose names start with the workload's name. A chain may have thousands of other pods.
     fn pods_named_after(&self, id: &ObjectId) -> Vec<&Value> {
         let from = (id.namespace.clone(), id.name.clone());
         self.pods

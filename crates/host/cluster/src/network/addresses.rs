@@ -299,7 +299,7 @@ fn host_matches(pattern: &str, host: &str) -> bool {
 fn backend_matches(backend: &Value, inside: ServicePort<'_>) -> bool {
     let text = |path: &str| backend.pointer(path).and_then(Value::as_str);
     let number = backend.pointer("/port/number").and_then(Value::as_u64);
-    // A Service port named `PORT-proxy` is a way to reach `PORT`.
+    // A Service port named `PORT-proxy` also leads to `PORT`.
     let is_port =
         |name: &str| name == inside.port || name.strip_suffix("-proxy") == Some(inside.port);
     text("/name") == Some(inside.service)

@@ -49,7 +49,8 @@ pub async fn request(
     let mut pinned = service.clone();
     set(&mut pinned, &["spec"], "ports", ports.into());
     let kind = connection.kind_of("v1", "Service").await?;
-    // The second apply releases the fields, so that they do not count as drift. Kubernetes keeps a node port that an update omits.
+    // The second apply gives up ownership of the ports, so that they do not count as drift. Kubernetes keeps a node port that an update
+    // omits.
     for (object, create_only) in [(&pinned, !exists), (service, false)] {
         let mode = ApplyMode {
             create_only,

@@ -39,14 +39,14 @@ pub fn isolates(policy: &Value, pod: &Value) -> bool {
         && selects(policy.pointer("/spec/podSelector").unwrap_or_default(), pod)
 }
 
-/// Returns whether a policy is one that `metrics` has printed for a chain.
+/// Returns whether a policy was generated for a chain by the `metrics` command.
 pub fn is_for_metrics(policy: &Value, chain: &str) -> bool {
     meta(policy, "name").starts_with(&format!("{chain}-metrics-"))
         && label(policy, UID).is_empty()
         && matches!(list(policy, &["spec", "ingress"]), [rule] if !list(rule, &["ports"]).is_empty())
 }
 
-/// Reports the pods that only metrics policies select. `cluster` is the cluster's name in the spec.
+/// Reports the pods that are selected only by metrics policies. `cluster` is the cluster's name in the spec.
 pub async fn check_pods(
     connection: &Connection,
     cluster: &str,
@@ -65,8 +65,8 @@ pub async fn check_pods(
     .await
 }
 
-/// Reports the pods that only metrics policies would select after a plan is applied. Sends no request if the plan's own policies
-/// select all pods.
+/// Reports the pods that would be selected only by metrics policies after a plan is applied. Sends no request if the plan's own
+/// policies select all pods.
 pub async fn check_plan(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -91,7 +91,7 @@ pub async fn check_plan(
                     .iter()
                     .any(|policy| meta(policy, "namespace") == *namespace && isolates(policy, pod))
         });
-    // Kubernetes deletes a metrics policy with the policies that own it.
+    // Kubernetes deletes a metrics policy together with the policies that own it.
     let remains = |policy: &Value| {
         !is_of_chain(policy, plan.uid)
             && (!is_for_metrics(policy, plan.chain)
@@ -100,8 +100,8 @@ pub async fn check_plan(
     check(connection, plan.chain, pods, remains, "would block").await
 }
 
-/// Reports the `pods` that only metrics policies select. `pods` pairs each pod with its namespace, and `is_counted` filters the live
-/// policies.
+/// Reports the `pods` that are selected only by metrics policies. `pods` pairs each pod with its namespace, and `is_counted` filters
+/// the live policies.
 async fn check<'a>(
     connection: &Connection,
     chain: &str,

@@ -75,7 +75,7 @@ pub struct ApplyOptions {
     pub fresh: bool,
     /// A server dry run has accepted one new object of each shape, so the real apply skips the check for unknown fields.
     pub checked: bool,
-    /// A tool applies the chain from Git: objects are compared as that tool would apply them, and are not changed.
+    /// Whether a GitOps tool applies the chain. Objects are then compared as that tool would apply them, and are not changed.
     pub from_git: bool,
     /// If set, only an annotation with this time is applied, which makes each workload replace its pods. See [`restart`].
     pub restarted_at: Option<String>,

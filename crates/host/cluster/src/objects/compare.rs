@@ -132,8 +132,8 @@ fn same(sent: &Value, live: &Value, fields: &Value) -> bool {
     }
 }
 
-/// Whether the server may have added all keys that only `live` has. `managedFields` does not show the removal of a key inside an
-/// atomic value, such as a node selector or the rules of a `NetworkPolicy`.
+/// Returns whether every key that exists only in `live` could be a server default. `managedFields` does not show the removal of a key
+/// inside an atomic value, such as a node selector or the rules of a `NetworkPolicy`.
 fn adds_only_defaults(live: &Value, sent: &Value) -> bool {
     match (live, sent) {
         (Value::Object(live), Value::Object(sent)) => {

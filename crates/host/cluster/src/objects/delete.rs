@@ -85,8 +85,8 @@ fn has_owner(object: &Value) -> bool {
         .is_some_and(|owners| !owners.is_empty())
 }
 
-/// Whether an object is deleted with the chain. A tool that restores or syncs it may have replaced its field managers, so an
-/// object that a revision lists needs only the chain's UID.
+/// Whether an object is deleted together with the chain. If a revision lists the object, it only needs the chain's UID, because a
+/// restore or sync tool may have replaced its field managers.
 fn is_deleted(plan: &DeletePlan<'_>, id: &ObjectId, object: &Value) -> bool {
     let is_known =
         plan.inventory.contains(id) || !annotation(object, EXTERNAL_SECRET_HASH).is_empty();

@@ -1,4 +1,4 @@
-//! Makes the kubelet update a mounted `ConfigMap` now. By itself, it does so only every 60 to 90 seconds.
+//! Makes the kubelet update a mounted `ConfigMap` immediately. Otherwise the update takes 60 to 90 seconds.
 
 use std::collections::BTreeSet;
 

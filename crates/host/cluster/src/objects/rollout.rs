@@ -149,7 +149,7 @@ async fn restarts_pods<H: Hooks>(
     Ok(after.pointer("/spec/template") != live.pointer("/spec/template"))
 }
 
-/// Counts a group as busy until it is dropped.
+/// A guard that marks a group as busy until the guard is dropped.
 struct Busy<'a> {
     groups: &'a watch::Sender<()>,
     receiver: watch::Receiver<()>,
@@ -342,7 +342,7 @@ async fn update_group<H: Hooks>(
     }
 }
 
-/// Whether the plugin wants a running member to go last. Such a member, usually a leader, also waits for the other groups: a
+/// Whether the plugin wants a running member to be updated last. Such a member, usually a leader, also waits for the other groups. A
 /// client that retries once survives an election or the restart of another node, but not both at the same time.
 async fn goes_last<H: Hooks>(
     applier: &Applier<'_, H>,

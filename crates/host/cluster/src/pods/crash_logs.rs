@@ -9,7 +9,7 @@ use crate::labels::meta;
 use crate::logs::{LogOptions, LogTarget, collect_newest};
 use crate::volume_usage::{OUT_OF_SPACE, TIMEOUT};
 
-/// Words that mark a line as an error, in lower case. The words of the first group mark the end of a program.
+/// The lowercase words that mark a line as an error. The words in the first group indicate that the program is exiting.
 const ERROR_WORDS: [&[&str]; 2] = [
     &["panic:", "panicked", "fatal", "caused by"],
     &["error", "exception", "failed"],
@@ -18,7 +18,7 @@ const ERROR_WORDS: [&[&str]; 2] = [
 /// The longest quote, in characters.
 const MAX_QUOTE: usize = 300;
 
-/// The most pods whose logs are read for one status.
+/// The maximum number of pods whose logs are read for one status.
 const MAX_QUOTED_PODS: usize = 16;
 
 /// Finds the init container whose failure keeps a pod from starting. Returns its index, its status, and the pointer to the failure.
@@ -80,7 +80,7 @@ impl CrashLogs {
                 container: text(status, &["name"]).to_owned(),
                 label: String::new(),
             };
-            // A stack trace may follow the message.
+            // Read 200 lines, because a stack trace may follow the error message.
             let options = LogOptions {
                 tail: Some(200),
                 previous: status.pointer("/state/running").is_some(),

@@ -136,7 +136,7 @@ pub fn stream(targets: Vec<(kube::Client, LogTarget)>, options: &LogOptions) -> 
 fn timing_for(options: &LogOptions) -> LogTiming {
     let mut timing = LogTiming::default();
     if !options.follow || options.previous {
-        // The lines are merged by time, so one log that does not arrive holds back all others.
+        // Use shorter timeouts. The lines are merged by time, so one log that does not arrive holds back all others.
         (timing.answer, timing.give_up, timing.silence) = (
             Duration::from_secs(10),
             Duration::from_secs(5),

@@ -185,7 +185,7 @@ pub(crate) fn pack(from: &Path, name: &str, sparse: bool, output: impl Write) ->
             archive.append_data(&mut header, &name, io::empty())?;
             for child in std::fs::read_dir(&path)? {
                 let child = child?;
-                // A link could lead back to its own folder.
+                // Skip symbolic links, because a link could lead back to its own folder.
                 if !child.file_type()?.is_symlink() {
                     let name = format!("{name}/{}", child.file_name().to_string_lossy());
                     pending.push((child.path(), name));

@@ -20,8 +20,8 @@ use tungstenite::Message;
 use crate::copy::{CHUNK, CopyError};
 use crate::exec::{ExecError, ExecRequest, exit_code, refused};
 
-/// Follows a shell command that reads an archive from stdin. When the command fails, the shell reports that on stdout and
-/// consumes the rest of the input. If nothing read it, the container runtime would stop forwarding, and the error would be lost.
+/// A suffix for a shell command that reads an archive from stdin. If the command fails, the shell reports that on stdout and consumes
+/// the rest of the input. If nothing read the input, the container runtime would stop forwarding, and the error would be lost.
 pub(crate) const ON_FAILURE: &str =
     r#">&2 || { code=$?; echo failed; cat >/dev/null; exit "$code"; }"#;
 
@@ -109,7 +109,8 @@ impl TarProcess {
         Ok(length)
     }
 
-    /// Sends the next bytes of the archive. Returns false if the command has failed or exited; [`finish`](Self::finish) says why.
+    /// Sends the next bytes of the archive. Returns false if the command has failed or exited; [`finish`](Self::finish) returns the
+    /// reason.
     pub(crate) async fn write(&mut self, bytes: &[u8]) -> Result<bool, CopyError> {
         for chunk in bytes.chunks(CHUNK) {
             if !self
@@ -133,12 +134,12 @@ impl TarProcess {
         Ok(())
     }
 
-    /// Sends an empty line. After a break, the received bytes can still be read, and the next read then fails.
+    /// Sends an empty line. After a broken connection, the received bytes can still be read, and the next read then fails.
     pub(crate) async fn send_line(&mut self) {
         let _ = self.write_all(b"\n").await;
     }
 
-    /// Returns why a command has ended that should have kept running.
+    /// Returns the reason why a command ended although it should have kept running.
     pub(crate) async fn failure(self) -> CopyError {
         let disconnected = self.disconnected();
         self.finish().await.err().unwrap_or(disconnected)

@@ -89,7 +89,7 @@ pub(crate) fn with_changes(object: &Value, digest: &str, stored: Head) -> Result
     Ok(merge(stored, changed.head))
 }
 
-/// Adds to the state from Git what only the cluster knows: the lock, the state of operations, observed addresses, and which hooks were
+/// Merges the cluster-only data into the state from Git: the lock, the state of operations, observed addresses, and which hooks were
 /// called.
 fn merge(mut git: Head, mut known: Head) -> Head {
     for (id, record) in &mut git.subjects {

@@ -1,4 +1,5 @@
-//! Finds the running pods that have a key Secret mounted, and reads its items from them. A mount outlasts its Secret.
+//! Finds the running pods that have a key Secret mounted, and reads its items from them. The mounted files remain after the Secret is
+//! deleted.
 
 use std::time::Duration;
 
@@ -61,7 +62,7 @@ struct Entry<'a> {
     path: &'a str,
 }
 
-/// Returns the keys that the pod's volumes have from objects of one `kind`, which is `secret` or `configMap`.
+/// Returns the keys that the pod's volumes mount from objects of one `kind`, which is `secret` or `configMap`.
 fn entries<'a>(pod: &'a Value, kind: &'a str) -> impl Iterator<Item = Entry<'a>> {
     list(pod, &["spec", "volumes"])
         .iter()

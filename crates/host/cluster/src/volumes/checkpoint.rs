@@ -19,14 +19,14 @@ use crate::volume_stream::{SAVE, VolumeDownload, bytes_in, run};
 pub const RENEW_EVERY: Duration = Duration::from_secs(30);
 /// The name of the shell in the `postStart` hook that watches the checkpoints of a container.
 const HOOK_NAME: &str = "chain-checkpoint";
-/// How much longer than the timeout a lease lasts.
+/// The extra time by which a checkpoint's lease outlasts the timeout.
 const LEASE_MARGIN: Duration = Duration::from_mins(2);
 const BLOCK: u64 = 512;
 
-/// Deletes `ready` first, which tells a reader that files are missing.
+/// A script that deletes a checkpoint. It deletes `ready` first, so that a reader knows that files are missing.
 const DELETE: &str = r#"own=$2/.chain-checkpoint; rm -f "$own/ready" && rm -rf "$own""#;
 const RENEW: &str = r#"echo $(($(date +%s) + $1)) 1<>"$2/.chain-checkpoint/lease""#;
-/// Tries a hard link, and looks for the programs that the copy needs.
+/// A script that tests whether hard links work, and looks for the programs that the copy needs.
 const TRY: &str = r#"for program in awk dd df head md5sum mkfifo stat tail tar tr xargs; do
 command -v $program >/dev/null || { echo "the image lacks $program" >&2; exit 1; }
 done

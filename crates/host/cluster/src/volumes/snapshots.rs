@@ -218,7 +218,7 @@ async fn wait_for(
     }
 }
 
-/// Makes the deletion of the snapshot and the copy of a PVC delete their data too. Returns the objects that may keep the data.
+/// Ensures that deleting a PVC's snapshot and copy also deletes their data. Returns the objects that may still keep the data.
 pub async fn release_storage(
     connection: &Connection,
     claim: &str,

@@ -64,7 +64,7 @@ pub async fn check(
         return Ok(());
     };
     let namespace = &connection.namespace;
-    // A killed run may have left a pod with the real name.
+    // Use a separate name, because a killed run may have left a pod with the real name.
     let name = format!("{}-dry-run", meta(volumes.workload, "name"));
     let object = manifest(&name, namespace, volumes);
     let Err(error) = connection.try_create(&kind, namespace, &object).await else {

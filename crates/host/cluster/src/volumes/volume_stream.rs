@@ -33,8 +33,8 @@ for it in * .[!.]* ..?*; do
 done
 exec tar xpf -"#;
 
-/// Deletes paths in the folder that the last argument names. Also deletes the owner's marker, which `chain-init` writes, and
-/// the seeded files that the marker lists as `once PATH ALGORITHM HASH`.
+/// A script that deletes paths in the folder that its last argument names. It also deletes the owner marker that `chain-init` writes,
+/// and the seeded files that the marker lists as `once PATH ALGORITHM HASH`.
 const DISOWN: &str = r#"for folder; do :; done
 cd "$folder" || exit
 [ ! -e .chain-seed ] || while read -r verb entry; do
@@ -108,12 +108,12 @@ enum Source {
 
 /// A volume that is being read. After a broken connection, the download continues at the next byte.
 ///
-/// An exec stream can lose its last bytes and still report success. So the pod follows a complete archive with a random
-/// marker, and keeps the stream open until that marker has arrived.
+/// An exec stream can lose its last bytes and still report success. So the pod sends a random marker after a complete archive, and
+/// keeps the stream open until that marker has arrived.
 pub struct VolumeDownload {
     source: Source,
     marker: String,
-    /// The bytes to add to the stream, each after a number of received bytes since the previous addition.
+    /// The bytes to insert into the stream. Each entry has the number of bytes to receive after the previous insertion.
     additions: VecDeque<(u64, Vec<u8>)>,
     /// The received bytes that `read` has not returned yet.
     pending: Vec<u8>,
@@ -184,7 +184,7 @@ impl VolumeDownload {
     pub async fn read(&mut self, length: usize) -> Result<Vec<u8>, CopyError> {
         let (mut bytes, mut chunk) = (std::mem::take(&mut self.pending), vec![0; CHUNK]);
         bytes.reserve(length + self.marker.len() + CHUNK);
-        // The last bytes may be the start of the marker.
+        // Read ahead, because the last bytes may be the start of the marker.
         while !self.is_complete && bytes.len() < length + self.marker.len() {
             if let Some((_, addition)) = self.additions.pop_front_if(|(after, _)| *after == 0) {
                 bytes.extend(addition);

@@ -13,7 +13,7 @@ use crate::exec::{ExecRequest, exec};
 use crate::labels::meta;
 use crate::outage::host_of;
 
-/// The limit of each request.
+/// The timeout of each request.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 /// What programs log when a disk is full, in lowercase.
 pub(crate) const OUT_OF_SPACE: [&str; 3] = [
@@ -106,7 +106,7 @@ pub async fn measure(connection: &Connection, pod: &Value) -> BTreeMap<String, U
 }
 
 fn parse_row(row: &str) -> Option<Usage> {
-    // The device and the mount point may contain spaces.
+    // Parse backward from the percent sign, because the device and the mount point may contain spaces.
     let mut numbers = row.split_once("% ")?.0.split_whitespace().rev().skip(1);
     let mut next = || numbers.next()?.parse::<u64>().ok()?.checked_mul(1024);
     Some(Usage {

@@ -53,7 +53,7 @@ impl Unlock {
 
     /// Uses a passphrase.
     pub fn passphrase(passphrase: SecretString) -> Self {
-        // Earlier releases took the byte order mark of a file as part of the passphrase.
+        // Also try the passphrase with a byte order mark, because earlier releases read the mark of a file as part of the passphrase.
         let with_mark = SecretString::from(["\u{feff}", passphrase.expose_secret()].concat());
         let identities = [passphrase, with_mark].map(|passphrase| -> Identity {
             let mut identity = age::scrypt::Identity::new(passphrase);

@@ -313,7 +313,7 @@ async fn attempt(
         copier.check(node).await?;
     }
     copier.copy_together(stopped(nodes)).await?;
-    // A chain that does not recover after the last copy may need this backup.
+    // Keep the backup even if the chain does not recover after the last copy, because the user may then need it.
     let failed_before: BTreeSet<String> = pauses.without_checkpoint.borrow().clone();
     let recovery = match pauses.copy(&groups, &mut copier).await {
         Err(error) if *pauses.without_checkpoint.borrow() != failed_before => {
@@ -363,7 +363,8 @@ async fn contents(
 ) -> Result<Contents> {
     let entropy = draw()?;
     Ok(Contents {
-        // Earlier releases refuse a newer format. They would leave the replicas empty.
+        // Use a newer format only if the backup needs it. Earlier releases refuse that format, because they would leave the replicas
+        // empty.
         format: if !order.replicas.is_empty() {
             FORMAT
         } else if stopped(nodes).count() > 1 || request.is_consistent() {

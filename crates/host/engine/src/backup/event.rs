@@ -25,7 +25,7 @@ pub enum BackupEvent<'a> {
         claim: &'a str,
         bytes: u64,
     },
-    /// The snapshot of a PVC could not be deleted.
+    /// The temporary snapshot of a PVC could not be deleted.
     SnapshotLeft(&'a str, &'a ClusterError),
     /// The copy of this node is truncated.
     Truncated(&'a str, &'a Resolved),

@@ -36,7 +36,7 @@ impl Meter {
             measure.await;
         };
         let reporting = async {
-            // A restore reads one volume after another, so the first byte may come late.
+            // Start measuring at the first byte. A restore reads one volume after another, so that byte may come late.
             while self.bytes.get() == 0 {
                 sleep(PAUSES.0 / 20).await;
             }

@@ -30,7 +30,7 @@ pub struct Replica {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ReplicaVolume {
     pub claim: String,
-    /// The paths that belong to the source alone.
+    /// The paths that are specific to the source node, and are not restored to the replica.
     pub exclude: Vec<String>,
 }
 
@@ -88,7 +88,8 @@ pub fn select(
         for members in classes.into_values() {
             let is_voter = |(node, _): &(&NodeVolumes, _)| voters.contains(&node.id);
             let mut voting = members.iter().filter(|member| is_voter(member)).peekable();
-            // If all voters seem to lag behind another node, that node has blocks that they did not produce.
+            // If all voters seem to lag behind another node, that node has blocks that the voters did not produce. Do not use it as a
+            // source.
             if voting.peek().is_some()
                 && voting.all(|(node, _)| sources.unhealthy.contains(&node.id))
             {

@@ -27,7 +27,7 @@ use crate::Interrupt;
 
 /// S3's limit on the parts of one object.
 const MAX_PARTS: usize = 10_000;
-/// The expected size fills this many parts. The other parts are a margin.
+/// The number of parts that the expected size should fill. The remaining parts up to S3's limit are a margin.
 const PLANNED_PARTS: u64 = 9_000;
 const MIN_PART: u64 = 64 << 20;
 /// S3's limit on the size of one part.
@@ -91,7 +91,7 @@ fn root_cause(error: &(dyn StdError + 'static)) -> String {
 
 impl From<S3Error> for io::Error {
     fn from(error: S3Error) -> Self {
-        // The archive reader reports the kind `Other` as an invalid archive.
+        // Avoid the kind `Other`, which the archive reader would report as an invalid archive.
         Self::new(io::ErrorKind::ConnectionAborted, error)
     }
 }
@@ -223,7 +223,7 @@ impl Upload {
         if settings.get_config_value(&Key::Checksum).is_some() {
             return start(&settings);
         }
-        // Object Lock requires checksums, but some servers reject them.
+        // Try with checksums first. Object Lock requires them, but some servers reject them.
         let with_checksums = settings.clone().with_checksum_algorithm(Checksum::SHA256);
         match start(&with_checksums).and_then(Self::probe) {
             Ok(()) => start(&with_checksums),

@@ -21,7 +21,7 @@ use crate::stored::ChainContext;
 use crate::{Error, Interrupt, Progress, Result};
 use chain_cluster::exec::ExecRequest;
 
-/// The exit code of a shell for a missing program.
+/// The exit code that a shell returns for a missing program.
 const NO_PROGRAM: i32 = 127;
 /// How the tar of `BusyBox` reports a GNU sparse entry.
 const SPARSE_UNSUPPORTED: &str = "unknown typeflag: 0x53";

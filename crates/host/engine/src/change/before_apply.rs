@@ -33,7 +33,7 @@ impl Plan {
         };
         match ChainContext::quietly(engine, &self.chain.primary, stored.head.clone()).await {
             Err(error @ (Error::Cluster(_) | Error::Store(_))) => Err(error),
-            // The request may be what makes the stored spec valid again.
+            // Ignore an invalid stored spec, because this request may be the fix.
             chain => Ok(chain.ok().map(Box::new)),
         }
     }
@@ -45,7 +45,7 @@ impl Plan {
             progress.emit(ChangeEvent::OptionsChanging(&report.text));
         }
         let removals = self.removals(&reports);
-        // Commands such as `scale` name the removal themselves, so they do not ask.
+        // Do not ask for confirmation in commands such as `scale`, where the user has explicitly requested the removal.
         let command = &self.request.command.name;
         let asks = command == "apply" || command.starts_with("rollback");
         Ok((!removals.is_empty()).then(|| Step {
@@ -58,7 +58,7 @@ impl Plan {
         }))
     }
 
-    /// Describes what the plan takes off the ledger: the steps of the hook `before-apply`, and the subjects that have a hook
+    /// Describes what the plan removes from the ledger: the steps of the hook `before-apply`, and the subjects that have a hook
     /// `before-remove`. Fails if a plugin refuses the change.
     pub async fn ledger_removals(&self) -> Result<Vec<String>> {
         let reports = Box::pin(self.call_before_apply(true, &Progress::default())).await?;
@@ -100,7 +100,7 @@ impl Plan {
             .collect()
     }
 
-    /// Lets the plugins change the ledger. Returns whether they stored state, which the rendered objects then lack.
+    /// Lets the plugins change the ledger. Returns whether they stored state, in which case the rendered objects are outdated.
     pub(super) async fn update_ledger(&mut self, progress: &Progress) -> Result<bool> {
         let reports = self.call_before_apply(false, progress).await?;
         let Some(before) = self.stored_chain.as_ref().filter(|_| !reports.is_empty()) else {
@@ -159,7 +159,7 @@ impl Plan {
                 allow_quorum_loss: self.request.options.allow_quorum_loss,
                 ..changes
             };
-            // Many changes need no key, so the plugin decides whether a missing key is an error.
+            // Ignore errors. Many changes need no key, so the plugin decides whether a missing key is an error.
             let secrets = network.secrets(hook, "chain").await.unwrap_or_default();
             let executor = network.executor(progress, None);
             let report =

@@ -9,8 +9,8 @@ use super::Plan;
 use super::disruption::workload;
 
 impl Plan {
-    /// Returns a warning if this command creates the chain, and a cluster lacks CPU or memory for it. An autoscaler may still
-    /// make room, so that is no error.
+    /// Returns a warning if this command creates the chain, and a cluster lacks CPU or memory for it. That is not an error, because an
+    /// autoscaler may add capacity.
     pub(super) async fn check_capacity(&self) -> Option<Finding> {
         if self.prepared.stored.is_some() {
             return None;
@@ -37,7 +37,7 @@ impl Plan {
     fn capacity_hint(&self, fitting_nodes: usize) -> String {
         let (resolved, options) = (&self.request.resolved, &self.request.options);
         let spec = &resolved.spec;
-        // A purge leaves the folders on a shared PVC, and other parties may already know the nodes.
+        // Do not suggest starting over if a purge would leave folders on a shared PVC, or if other parties may already know the nodes.
         let can_start_over = spec.storage.claim.is_none() && options.party.is_none();
         let is_counted = matches!(spec.nodes, Some(Nodes::Count(_))) && self.parts.len() == 1;
         let smaller = Suggestion::repeat_with("--nodes", &fitting_nodes.to_string());

@@ -44,7 +44,7 @@ impl<'a> ClusterChecks<'a> {
         }
     }
 
-    /// Checks each cluster. Also returns free values, if other chains use some of the plan's values.
+    /// Checks each cluster. If other chains use some of the plan's values, such as node ports, also returns free replacements.
     pub async fn run(
         mut self,
         primary: NamespaceTask,
@@ -116,7 +116,7 @@ impl<'a> ClusterChecks<'a> {
         let (first, second, of_platform) =
             join3(first, second, Box::pin(check_platform(prepared, part))).await;
         let first = first.map_err(|error| error.of_cluster(&part.cluster))?;
-        // If the second round finds the Service that uses a taken node port, its finding replaces the one about the claim.
+        // If the second round finds the Service that uses a taken node port, that finding replaces the finding about the claim.
         let (ports, first): (Vec<Finding>, Vec<Finding>) = first
             .into_iter()
             .partition(|finding| finding.claim.as_deref().is_some_and(is_node_port));
@@ -130,7 +130,7 @@ impl<'a> ClusterChecks<'a> {
         Ok(states)
     }
 
-    /// Returns how a new chain can do without its other namespaces, if its stack has an option for that.
+    /// Returns a hint on how a new chain can use a single namespace, if its stack has an option for that.
     fn single_namespace_hint(&self) -> Option<String> {
         let plan = self.plan;
         let mut options = properties(&plan.request.resolved.stack.plugin.descriptor.options);
@@ -237,7 +237,7 @@ pub(super) async fn check_claims(
     preflight::before_claim(connection, &checks).await
 }
 
-/// Fails with all missing permissions at once, for a user who may not even read whether the chain exists.
+/// Fails with a list of all missing permissions. Used if the user may not even check whether the chain exists.
 pub(super) async fn check_permissions(connection: &Connection, prepared: &Prepared) -> Result<()> {
     let namespaces = BTreeSet::from([connection.namespace.clone()]);
     let findings = check_claims(prepared, connection, &namespaces, &[], true).await?;

@@ -68,7 +68,7 @@ impl Plan {
         let (request, prepared) = (&self.request, &self.prepared);
         let outcome = &prepared.outcome;
         let (mut values, mut again) = (Vec::new(), false);
-        // Chosen values are stored under a role, which the stack does not have.
+        // Skip the stack. Chosen values are stored under a role, and the stack has no role.
         let due = hooks(&outcome.services, CHOOSE_OPTIONS);
         for (service, operation) in due.filter(|(service, _)| !service.role.is_empty()) {
             let before = prepared.changed_options.get(&service.key());
@@ -119,7 +119,7 @@ impl Plan {
         let applied = if prepared.revision.number == head.applied {
             None
         } else {
-            // Many failed revisions push the applied revision out of the history.
+            // After many failed revisions, the last applied revision may no longer be in the history.
             let kept = self.chain.store.list_revisions().await?;
             let number = kept.range(head.applied..).next().unwrap_or(&head.revision);
             Some(NodeSpecs::new(

@@ -17,7 +17,7 @@ use super::part::Part;
 use super::wait::name_of;
 use crate::Result;
 
-/// How many differences of a pod template the reason for a restart names.
+/// The maximum number of pod template differences to list as the reason for a restart.
 const MAX_NAMED: usize = 2;
 
 /// The length of the longest binary value that a diff shows.
@@ -35,7 +35,7 @@ pub struct Diff {
     pub kept: Vec<(ObjectId, bool)>,
     /// The nodes whose pods would restart, each with the reason.
     pub restarts: Vec<(String, Reason)>,
-    /// The same nodes by disruption group.
+    /// The nodes that would restart, by disruption group.
     pub groups: Vec<RestartGroup>,
 }
 
@@ -173,7 +173,7 @@ impl Diff {
             .partition(|(_, outcome)| *outcome == Outcome::Pruned);
         let read = pruned.into_iter().map(|(id, _)| async move {
             let kind: ApiKind = connection.kind_of_id(&id).await?;
-            // Secrets are never read.
+            // Use a stub for a Secret, because Secrets are never read.
             let live = if id.group.is_empty() && id.kind == "Secret" {
                 Some(serde_json::json!({
                     "apiVersion": "v1", "kind": "Secret", "metadata": {"name": id.name, "namespace": id.namespace},

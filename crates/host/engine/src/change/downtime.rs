@@ -1,4 +1,4 @@
-//! Predicts whether a stop or a restart interrupts commits, so that the plan can say so.
+//! Predicts whether a stop or a restart interrupts commits, so that the plan can warn about it.
 
 use std::collections::BTreeSet;
 
@@ -102,7 +102,7 @@ impl Plan {
         let view = view.with_pods(|id| !changes.stopping.contains(id));
         downtime.add(&view, &none, &batches);
         if !changes.added.is_empty() {
-            // A condition may hold only with the new nodes, as after an organization has joined.
+            // A condition may be met only with the new nodes, for example after an organization has joined.
             batches.retain(|batch| batch.is_disjoint(&changes.added));
             downtime.add(&view, &changes.added, &batches);
         }

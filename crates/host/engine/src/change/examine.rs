@@ -14,7 +14,7 @@ use chain_model::finding::{Code, Remedy};
 use chain_model::spec::schedule::object_name;
 use chain_model::state::ObjectId;
 
-/// How many differences of one object a finding names.
+/// The maximum number of differences to list in the finding about one object.
 const MAX_NAMED: usize = 3;
 
 impl Plan {
@@ -81,7 +81,7 @@ impl Plan {
         Box::pin(chain_cluster::apply::request_warnings(connection, &plan)).await?;
         findings.retain(|finding| finding.severity != Severity::Reserved);
         findings.extend(capacity::check(connection, &part.objects, &self.chain.uid).await?);
-        // The checks above have reported the objects that the API server refuses.
+        // Ignore errors, because the checks above have reported the objects that the API server refuses.
         let changed = self.changed_objects(part).await.unwrap_or_default();
         let chain = &self.request.resolved.chain;
         let diff = suggest!("diff", chain);

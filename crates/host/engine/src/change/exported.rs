@@ -105,7 +105,7 @@ impl Plan {
             NodePorts::of_services(&live, home),
         );
         if exported.is_empty() && !assigned.is_empty() {
-            // An earlier release or a read-only user has exported the chain.
+            // Record the current ports if none are recorded. That happens if an earlier release or a read-only user exported the chain.
             return Ok(
                 transaction::edit_head(&self.chain.store, |head| assigned.store(head)).await?,
             );
@@ -119,7 +119,7 @@ impl Plan {
                     && specified.get(name) == Some(&None)
                     && current.get(name) != Some(&*number)
             });
-            // A port for clients that is taken must not move the peer ports.
+            // Check the peer ports separately, so that a client port that is already in use does not move them.
             let mut for_peers = all.clone();
             for_peers.retain(|name, _| dialed.contains(name.as_str()));
             let connection = self.chain.clusters.of(&id.cluster)?;

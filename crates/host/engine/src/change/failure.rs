@@ -14,7 +14,8 @@ use crate::revision::previous_configuration;
 use crate::transaction::edit_head;
 use crate::{Result, with_causes};
 
-/// Commands whose failure a rollback can undo. An operation may have changed the ledger too, so it must be run again instead.
+/// The commands whose failure a rollback can undo. Operations are not listed: they may have changed the ledger too, so they must be run
+/// again instead.
 const REVERSIBLE: [&str; 5] = ["apply", "doctor", "rollback", "scale", "set"];
 
 /// A revision whose rollout failed, and that a rollback can undo.
@@ -102,7 +103,7 @@ impl Plan {
                 if let Some(advice) =
                     Box::pin(versions.refusal_of_rollback(revision.rollback_to)).await
                 {
-                    // The advice matters more than a failure to record it.
+                    // Ignore the error. Showing the advice is more important than recording it.
                     let _ =
                         edit_head(&self.chain.store, |head| head.mark_irreversible(number)).await;
                     let message = compose!("{revision}: {}{HINT}{advice}", with_causes(&error));

@@ -18,10 +18,10 @@ use super::error::wrapped;
 use super::{ChangeError, ChangeEvent, Plan, ResolvedRequest};
 use crate::{Error, Progress, Result};
 
-/// How many taken values are replaced for one request.
+/// The maximum number of conflicting values to replace in one request.
 const MAX_REPLACED: usize = 16;
 
-/// How often a request is retried after an API server refused its node ports.
+/// The maximum number of retries after an API server refused the request's node ports.
 const MAX_REFUSALS: u32 = 8;
 
 /// A free value that replaces a default.
@@ -35,7 +35,7 @@ pub struct Choice {
     pub conflict: String,
 }
 
-/// The free values for the next attempt.
+/// The free values that replace conflicting defaults in the next attempt.
 #[derive(Default)]
 pub(super) struct Replacement {
     choices: Vec<Choice>,
@@ -50,9 +50,9 @@ pub(super) struct Attempts {
     pub has_chosen_options: bool,
     /// Whether a plugin has chosen options that last only for one rollout.
     pub needs_follow_up: bool,
-    /// Whether that rollout has finished.
+    /// Whether the rollout with those temporary options has finished.
     pub is_follow_up: bool,
-    /// How often an API server refused node ports that had been free.
+    /// The number of times that an API server refused node ports that had been free.
     refusals: u32,
     replaced_claims: BTreeSet<String>,
     /// The conflicts that the last replacement resolved.
@@ -269,7 +269,7 @@ impl Plan {
         };
         let find = |skip| find_free_node_ports(&head.chain, &head.uid, first, &blocks, skip);
         match find(skip).await? {
-            // The conflicting block looks free while its Service is being created.
+            // Skip the conflicting block of ports, which looks free while its Service is being created.
             Some(port) if port == first => find(skip + 1).await,
             port => Ok(port),
         }

@@ -44,7 +44,7 @@ impl Plan {
         }
         let head = transaction::current()?.read(&self.chain.store).await?.head;
         let stopped = &self.prepared.changes.stopped;
-        // `repair` checks a node that has lost its data.
+        // Skip a node that has lost its data, because `repair` checks it.
         let pending = head
             .unchecked_nodes()
             .filter(|id| head.lost_volumes(id).is_empty() && !stopped.contains(*id));
@@ -60,7 +60,7 @@ impl Plan {
         self.pass_health_checks(&pending, progress).await
     }
 
-    /// Runs the hooks that are due because the nodes of an applied revision were stopped, once all nodes run.
+    /// Runs the hooks that were postponed because the nodes of an applied revision were stopped. Does nothing until all nodes run.
     pub(crate) async fn finish_hooks(&self, progress: &Progress) -> Result<()> {
         let (head, hooks) = (&self.prepared.head, self.hooks(progress));
         let is_settled = head.applied == head.revision && !head.has_failed(head.revision);

@@ -142,7 +142,7 @@ impl ResolvedRequest {
         let (secrets, rendered) = Box::pin(join(listing, rendering)).await;
         let ((prepared, verb), secrets) = (rendered?, secrets?);
         let lost_keys = secrets.lost(&prepared.head);
-        // Other nodes can stop and start, as they do in a backup.
+        // Nodes that do not need the lost keys may still stop and start, as they do in a backup.
         let is_unaffected = self.scaled.as_ref().is_some_and(|nodes| {
             !lost_keys.is_empty() && !key_check::are_needed(&lost_keys, &prepared, nodes)
         });
@@ -208,7 +208,7 @@ impl ResolvedRequest {
             .review(&engine.catalog, &builds, &file.spec.plugins, &is_needed)
             .await?;
         let stored = declined.check(resolve_file(file.clone(), BTreeMap::new()))?;
-        // The settings of one stack do not fit the spec of another.
+        // Ignore an overlay that names a different stack, because the settings of one stack do not fit the spec of another.
         let is_same_stack = stored.spec.stack == self.resolved.spec.stack;
         let overlay = self.options.overlay.as_ref();
         let Some(overlay) = overlay.filter(|overlay| is_same_stack || !overlay.names_stack())

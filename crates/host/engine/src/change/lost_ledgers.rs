@@ -1,4 +1,4 @@
-//! Passes the stop, restart or removal of a node to the guard, if the node's ledger is outside its volume.
+//! Asks the guard before a node is stopped, restarted or removed, if the node's ledger is outside its volume.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -18,13 +18,13 @@ use crate::guard::{Holders, Step};
 use crate::stored::ChainContext;
 
 impl Plan {
-    /// Returns the loss that applying the plan causes.
+    /// Returns the ledgers that would be lost if the plan were applied.
     pub(super) async fn lost_ledgers(&self) -> Result<Option<Step>> {
         let exposed = self.exposed_nodes().await?;
         if exposed.is_empty() {
             return Ok(None);
         }
-        // Not every plan has listed the live objects.
+        // List the live objects here, because not every plan has listed them.
         let mut parts = Vec::new();
         for part in &self.parts {
             let live = apply::list(&part.connection, &self.apply_plan(part)).await?;
@@ -37,7 +37,7 @@ impl Plan {
         Box::pin(self.loss(exposed, |id| updates.restarted.contains(id))).await
     }
 
-    /// Returns the loss that the restart of some workloads causes.
+    /// Returns the ledgers that would be lost if some workloads restarted.
     pub(super) async fn lost_by_restart(
         &self,
         restarts: impl Fn(&ObjectId) -> bool,
@@ -50,7 +50,7 @@ impl Plan {
     async fn exposed_nodes(&self) -> Result<Vec<Exposed>> {
         let prepared = &self.prepared;
         let (head, services) = (&prepared.head, &prepared.outcome.services);
-        // If the workloads are listed, they save the request for the pods.
+        // If the workloads are already listed, use them instead of requesting the pods.
         let is_listed = self.parts.iter().all(|part| part.listed.is_some());
         let is_suspect = |node: &&Subject| {
             let template = self

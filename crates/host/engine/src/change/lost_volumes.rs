@@ -135,7 +135,7 @@ impl Plan {
             applied,
         );
         let lost = match found.await {
-            // The preflight checks report all missing permissions at once.
+            // Ignore this error, because the preflight checks report all missing permissions at once.
             Err(error) if error.is_forbidden() => return Ok(()),
             lost => lost?,
         };

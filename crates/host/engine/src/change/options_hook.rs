@@ -31,7 +31,7 @@ impl Plan {
             args,
             files: Vec::new(),
             seed: request.entropy.seed,
-            // These hooks read only public options.
+            // Pass no secrets, because these hooks read only public options.
             secrets: Secrets::default(),
         };
         let topology = topology(&request.resolved, outcome.subjects.clone());

@@ -1,7 +1,7 @@
 //! Keeps the permissions that a user has granted to the chain's patches.
 //!
-//! Only the live objects can prove a grant. The stored spec cannot, because a user who may not create a privileged pod could have
-//! edited it.
+//! Only the live objects can prove a grant. The stored spec is not proof, because a user without permission to create privileged pods
+//! could have edited it.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,8 @@ use chain_render::manifest::{PATCHES, Problem, uses_permission};
 use crate::stored::ChainContext;
 use crate::{Engine, Result};
 
-/// Returns the permissions that the `problems` ask for, if the patches are unchanged, and live objects already have those fields.
+/// Returns the permissions that the `problems` require, if the patches are unchanged and the live objects already have the patched
+/// fields.
 pub(super) async fn in_use(
     engine: &Engine,
     wanted: &Resolved,

@@ -41,7 +41,7 @@ impl Engine {
         Ok(Latest::of(chain)?.upgrade(self, &[]).await?.is_some())
     }
 
-    /// Fails if rendering the chain would roll out more than `command` asks for, or needs an add-on that is not accepted.
+    /// Fails if rendering the chain would roll out changes that `command` did not request, or needs an add-on that is not accepted.
     pub(crate) async fn check_may_render(&self, chain: &ChainContext, command: &str) -> Result<()> {
         if chain.resolved.placeholders().next().is_some() {
             self.resolve(
@@ -123,7 +123,8 @@ impl<'a> Latest<'a> {
         let request = Request::new(file_of(self.home, self.head, self.revision).await?, options);
         let plan = Box::pin(engine.plan_unchecked(request, &Progress::default())).await?;
         let diff = Box::pin(plan.diff()).await?;
-        // The finished steps of a rotation change the budgets and its own node, whichever binary renders them.
+        // The finished steps of a key rotation change the disruption budgets and the rotated node. These changes do not come from a new
+        // release.
         let rotations = self.head.journal().rotations;
         let rotated = plan
             .own_subjects()
@@ -132,7 +133,7 @@ impl<'a> Latest<'a> {
         let is_of_rotation = |id: &ObjectId| {
             rotated.contains(id) || (!rotated.is_empty() && id.kind == "PodDisruptionBudget")
         };
-        // An object that is only missing is no change of the output.
+        // An object that is merely missing does not count as a change of the output.
         let differs = plan.prepared.revision.inventory != self.revision.inventory
             || diff
                 .changes
@@ -179,7 +180,7 @@ impl Plan {
         match latest.upgrade(engine, &options.grants).await {
             Ok(None) => return Ok(()),
             Ok(Some(diff)) => progress.emit(ChangeEvent::Upgrading(&diff)),
-            // The request may be what makes the chain valid again. Assume that the output differs.
+            // Ignore the error, because this request may be the fix. Assume that the output differs.
             Err(_) => {}
         }
         self.prepared.head.require_this_host();

@@ -75,7 +75,7 @@ impl Plan {
         // If another chain of this name uses the namespace, the keys belong to that chain, and its state is elsewhere.
         let store_error = checked.as_ref().err().and_then(wrapped::<StoreError>);
         if !keys.is_empty() && !matches!(store_error, Some(StoreError::NamespaceTaken { .. })) {
-            // The checks were about a chain with new keys, so their result does not apply.
+            // Discard the result of the checks, because they assumed a chain with new keys.
             self.check_keys_without_state(&keys).await?;
             self.status = Status::StateLost(keys);
             return Ok(None);
@@ -103,7 +103,7 @@ impl Plan {
             ))
             .await?;
         }
-        // A third-party operation could send data out in the name of a host.
+        // Do not look up host names from a third-party operation, which could leak data through them.
         let resolved = &self.request.resolved;
         if resolved.spec.plugins.is_empty()
             || resolved.source.path.is_some()

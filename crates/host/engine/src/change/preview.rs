@@ -13,9 +13,9 @@ use chain_cluster::object_api::identify;
 /// The method for comparing the objects of a dry run with the live objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Comparison {
-    /// The engine. No object is sent.
+    /// The engine compares the objects itself. No object is sent.
     Client,
-    /// The API server, which also validates the objects.
+    /// The API server compares the objects, and also validates them.
     Server,
 }
 
@@ -37,7 +37,7 @@ impl Plan {
     pub async fn report_dry_run(&mut self, progress: &Progress) -> Vec<Error> {
         let mut parts = std::mem::take(&mut self.parts);
         for part in &mut parts {
-            // Without the live objects, the summary omits the restarts.
+            // Ignore errors. Without the live objects, the summary only omits the restarts.
             let live = apply::list(&part.connection, &self.apply_plan(part))
                 .await
                 .ok();

@@ -50,7 +50,7 @@ impl Plan {
         if options.allow_quorum_loss {
             return Ok(());
         }
-        // The network of other parties keeps running without this party's last node.
+        // If other parties share the network, it keeps running after this party's last node stops.
         let keeps_running =
             keeps_running || (!changes.stopping.is_empty() && self.is_shared(progress).await?);
         // A stopped chain needs no quorum now, but it must keep the voters for its next start.
@@ -144,8 +144,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns a view in which `refusal` finds no reason, or fails with that reason. `refusal` also receives the nodes that it
-    /// must assume to take part. Nodes that are just starting get some time.
+    /// Observes the network until `refusal` returns no reason, and returns that view. Otherwise fails with the reason. Nodes that are
+    /// just starting get some time. `refusal` also receives the nodes that it must assume to take part.
     async fn observe_until_allowed(
         &self,
         changes: &NodeChanges,

@@ -45,7 +45,7 @@ fn scaled_fields(kind: &str) -> &'static [&'static [&'static str]] {
     }
 }
 
-/// Returns our fields of the live object, with the scaled fields of the rendered object.
+/// Returns the fields of the live object that our field manager owns, with the scaled fields taken from the rendered object.
 fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
     let mut patch = json!({
         "apiVersion": ApiKind::known(&id.group, &id.kind).map(|kind| kind.api_version()),
@@ -53,7 +53,7 @@ fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
         "metadata": {"name": id.name, "namespace": id.namespace},
     });
     let mut object = applied_fields(live);
-    // The first apply after a chain has left Git removes the labels and annotations of the tool.
+    // The first apply after a chain is no longer managed through Git removes the GitOps tool's labels and annotations.
     if let Some(metadata) = rendered
         .get("metadata")
         .filter(|_| is_applied_from_git(live) && id.kind != "Job")
@@ -69,7 +69,7 @@ fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
         }
     }
     for path in scaled_fields(&id.kind) {
-        // Only the live object knows the replicas of an add-on.
+        // Read the replica count of an add-on from the live object, which is its only source.
         let running = json!(chain_model::addon::running_replicas(live));
         let wanted = get(rendered, path).map(|value| {
             if id.group == "apps" && *value == 1 {
@@ -92,7 +92,7 @@ fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
 }
 
 impl Engine {
-    /// Renders the latest revision with another list of stopped nodes, and keeps only what scales `nodes`.
+    /// Renders the latest revision with a different list of stopped nodes, and keeps only the changes that scale `nodes`.
     pub(crate) async fn plan_replicas(
         &self,
         chain: &ChainContext,
@@ -184,7 +184,7 @@ impl Engine {
         Ok(plan)
     }
 
-    /// Stops nodes and the nodes below them, and leaves the spec as it is. With `repair`, no cleanup starts them.
+    /// Stops nodes and their descendants without changing the spec. With `repair`, a cleanup does not start them again.
     pub(crate) async fn pause(
         &self,
         chain: &ChainContext,
@@ -257,7 +257,7 @@ impl Plan {
         prepared.changed_options.clear();
         let selected = self.own_subjects().filter(|node| nodes.contains(&node.id));
         let workloads: BTreeSet<ObjectId> = selected.filter_map(workload).collect();
-        // An unfinished revision may not have pruned a node yet. That node stops and starts with the whole chain.
+        // An unfinished revision may have left a removed node unpruned. That node stops and starts together with the whole chain.
         let unpruned = self
             .prepared
             .previous
@@ -307,7 +307,7 @@ impl Plan {
             part.listed = Some((live, std::time::Instant::now()));
         }
         self.parts = parts;
-        // After an unfinished revision or a pause, only the workload shows whether a stop costs a vote.
+        // After an unfinished revision or a pause, only the live workload shows whether stopping the node loses a vote.
         let runs = |workload: &Value| readiness(workload).wanted > 0;
         let stopping = self.own_subjects().filter(|node| {
             nodes.contains(&node.id)
@@ -391,8 +391,8 @@ impl Plan {
         Box::pin(Rollout::new(self, progress).apply_and_prune(false)).await
     }
 
-    /// Stores a copy of the latest revision with the plan's list of stopped nodes. The copy is as unfinished or failed as the
-    /// original. The same write of the state ends the pause of `nodes`, and records `starting` as paused.
+    /// Stores a copy of the latest revision with the plan's list of stopped nodes. The copy inherits the original's unfinished or
+    /// failed status. The same write ends the pause of `nodes`, and records `starting` as paused.
     pub(crate) async fn store_stopped(
         &self,
         nodes: &BTreeSet<String>,

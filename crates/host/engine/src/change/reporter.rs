@@ -43,7 +43,7 @@ impl<'a> ApplyReporter<'a> {
         }
     }
 
-    /// Delivers the updated files to the running pods. After a failure, the kubelet delivers them within 90 seconds.
+    /// Delivers the updated files to the running pods immediately. If that fails, the kubelet delivers them within 90 seconds.
     pub async fn deliver_files(&self) {
         let (plan, updated) = (&*self.rollout.plan, self.updated_files.take());
         for part in plan.parts.iter().filter(|_| !plan.request.is_scheduled) {
@@ -98,7 +98,7 @@ impl Hooks for ApplyReporter<'_> {
             return;
         }
         if Box::pin(self.hooks.prepare_new_nodes(workloads, options.timeout)).await {
-            // The restarts that follow may rely on the new nodes to cover for the old nodes.
+            // Wait for the new nodes to catch up, because the restarts that follow may rely on them to replace the old nodes.
             plan.follow_catch_up(&|id| workloads.contains(&id), progress)
                 .await;
         }

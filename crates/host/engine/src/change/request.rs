@@ -26,7 +26,7 @@ use crate::{Engine, Progress, Result};
 pub struct Request {
     /// The chain file. If it names no namespace, the namespace of the engine's connection is used.
     pub spec: LoadedSpec,
-    /// How to apply it.
+    /// How to apply the chain file.
     pub options: Options,
 }
 
@@ -130,7 +130,7 @@ pub trait SpecOverlay: Send + Sync {
 pub struct ResolvedRequest {
     /// The spec with all defaults.
     pub resolved: Resolved,
-    /// How to apply it.
+    /// How to apply the spec.
     pub options: Options,
     pub(crate) entropy: RunEntropy,
     pub(crate) runtime: Runtime,
@@ -142,7 +142,7 @@ pub struct ResolvedRequest {
     pub(super) intent: crate::Intent,
     /// Applies only the kinds that a schedule's Role can write.
     pub(super) is_scheduled: bool,
-    /// If the request only stops or starts subjects, their IDs. They are rendered as if they were not paused.
+    /// The IDs of the subjects, if the request only stops or starts subjects. They are rendered as if they were not paused.
     pub(super) scaled: Option<BTreeSet<String>>,
     /// The author of the revision.
     pub(super) command: RevisionCommand,
@@ -199,7 +199,7 @@ impl ResolvedRequest {
             });
         }
         let name = options.command.as_ref().unwrap_or(&engine.command).clone();
-        // Revisions with one ID are merged, but a failed revision must stay in the history beside its automatic rollback.
+        // Revisions with the same ID are merged, but a failed revision must stay in the history next to its automatic rollback.
         let suffix = if name.starts_with("rollback") {
             "-rollback"
         } else {

@@ -188,7 +188,7 @@ impl<'a> Rollout<'a> {
         }
         self.recheck_draining();
         self.wait_until_ready().await?;
-        // A node that an earlier command has left unready must not fail a new revision.
+        // Problems of a node that an earlier command left unready must not fail a new revision.
         Box::pin(self.plan.finish_health_checks(!is_new, self.progress)).await?;
         self.remove_drained().await?;
         tracing::info!(target: STEP, "recording revision {} as applied", self.plan.prepared.revision.number);
@@ -285,7 +285,7 @@ impl<'a> Rollout<'a> {
             if plan.request.options.wait {
                 hooks.wait_until_working().await?;
             }
-            // An add-on may need what the hooks create, such as a channel, so it must not delay them.
+            // Wait for add-ons after the hooks, because an add-on may need what the hooks create, such as a channel.
             if plan.request.options.wait && !plan.request.options.skip_health_check {
                 plan.wait_for_addons(self.progress).await?;
             }
@@ -293,7 +293,7 @@ impl<'a> Rollout<'a> {
         };
         let result = Box::pin(waiting).await;
         if result.is_err() {
-            // All objects are applied even so. Record that.
+            // All objects were applied despite the error, so record that.
             if let Err(error) = self.mark_applied().await {
                 self.progress.emit(ChangeEvent::FinishNotRecorded(&error));
             }

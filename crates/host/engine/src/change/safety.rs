@@ -28,7 +28,7 @@ impl Plan {
         Box::pin(self.check_planned_restarts(progress)).await?;
         let ledger = Box::pin(self.check_ledger(progress)).await?;
         Box::pin(self.check_changed_options(progress)).await?;
-        // The guard may ask the user, so it follows all other refusals.
+        // Run the guard last, because it may prompt the user.
         let lost = Box::pin(self.lost_ledgers()).await?;
         let keys = Box::pin(self.last_keys()).await?;
         for step in keys.into_iter().chain(lost).chain(ledger).chain(upgrade) {
@@ -37,7 +37,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns the step of stopping the last pod that has a lost key.
+    /// Returns the guard step for stopping the last pod that still has a lost key.
     async fn last_keys(&self) -> Result<Option<Step>> {
         let stopping = &self.prepared.changes.stopping;
         let stops = |node: &str| {
@@ -48,7 +48,7 @@ impl Plan {
         crate::stored::key_check::last_copies(chain, &self.chain.lost_keys, stops).await
     }
 
-    /// Refuses an older version for data that a newer version has opened. Returns the step of an upgrade.
+    /// Refuses to downgrade a node whose data a newer version has opened. For an upgrade, returns the step for the guard.
     async fn check_versions(&self) -> Result<Option<Step>> {
         if self.request.options.only_stops || self.request.scaled.is_some() {
             return Ok(None);
@@ -130,7 +130,7 @@ impl Plan {
             .await
     }
 
-    /// Refuses to start a node while the workload of another tool that it replaces still runs. Both use one key and one volume.
+    /// Refuses to start a node while its predecessor, the workload of another tool, still runs. Both would use the same key and volume.
     async fn check_predecessors(&self) -> Result<()> {
         // Stopping nodes is always allowed.
         for part in self

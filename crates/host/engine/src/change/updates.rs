@@ -42,7 +42,7 @@ impl Updates {
             let mut existing = Vec::new();
             for sent in &part.objects {
                 let id = identify(sent, &part.cluster, &part.connection.namespace).ok()?;
-                // Secret values are never read, and the name of an immutable object contains a hash of its content.
+                // Skip Secrets, whose values are never read. Skip immutable objects, whose names contain a hash of their content.
                 let is_immutable = sent.get("immutable") == Some(&Value::Bool(true));
                 if id.kind != "Secret" && !is_immutable {
                     existing.extend(listed.get(&id).map(|live| (id, sent, live)));
@@ -71,7 +71,7 @@ impl Updates {
         let is_one_group = groups.iter().any(|group| {
             group.max_unavailable <= 1 && restarted.iter().all(|id| group.members.contains(id))
         });
-        // For voters, the quorum replaces the limit of their group.
+        // For voters, the quorum replaces the `max_unavailable` limit of their rollout group.
         let has_spare_voters = prepared.quorums.iter().any(|quorum| {
             let allowed = AllowedDown::of(quorum, |_: &str| true, &prepared.changes.stopped);
             matches!(allowed, AllowedDown::KeepsQuorum(2..))

@@ -16,7 +16,7 @@ use chain_render::connect::ENV_FILE;
 /// The first line of [`ENV_FILE`]. It marks a folder whose files may be replaced.
 const MARKER: &str = "# Written by kubectl chain connect.\n";
 
-/// The start of the second line, which lists the files that may be replaced. Earlier releases did not write it.
+/// The prefix of the second line, which lists the files that may be replaced. Earlier releases did not write that line.
 const FILES: &str = "# Files:";
 
 /// Returns the variables as commands for a POSIX shell.

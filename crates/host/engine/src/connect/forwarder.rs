@@ -57,7 +57,7 @@ impl<'a> Forwarder<'a> {
         let ids = || endpoints.iter().flat_map(|endpoint| &endpoint.nodes);
         let node = |id: &String| chain.nodes().find(|node| node.id == *id);
         match ids().find(|id| running.contains(*id)).and_then(node) {
-            // A missing permission is reported now, and not for each connection.
+            // Report a missing permission once now, instead of for each connection.
             Some(node) => {
                 ready_pod(chain.clusters.of(&node.cluster)?, &chain.head.chain, node).await?;
             }
@@ -158,7 +158,7 @@ impl<'a> Forwarder<'a> {
         }
         let relayed = stream.relay(local, &to).await;
         if relayed.is_err() {
-            // The process has ended, but the readiness probe has not failed yet.
+            // Prefer the next node. This node's process has ended, but its readiness probe has not failed yet.
             route.preferred.set(index + 1);
         }
         relayed.context(format!("pod {}", to.pod))
@@ -216,11 +216,11 @@ async fn accept(listener: &TcpListener) -> TcpStream {
     loop {
         match listener.accept().await {
             Ok((stream, _)) => {
-                // Without this option, small requests are only slower.
+                // Ignore errors. Without `TCP_NODELAY`, small requests are only slower.
                 let _ = stream.set_nodelay(true);
                 return stream;
             }
-            // For example, too many files are open until other connections close.
+            // Accepting can fail temporarily, for example if too many files are open. Wait for other connections to close.
             Err(_) => sleep(RETRY_DELAY).await,
         }
     }

@@ -70,7 +70,7 @@ impl Engine {
                 Result::<()>::Ok(())
             };
             delete(volumes).await?;
-            // The state must never list a key Secret that is missing.
+            // Update the state first, because it must never list a key Secret that is missing.
             let store = ClusterStore::new(&home, chain, "", &home.namespace);
             edit_head(&store, |head| {
                 head.subjects.retain(|id, record| !is_of(addon, id, record));

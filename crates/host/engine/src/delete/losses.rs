@@ -1,4 +1,4 @@
-//! Describes a deletion for the guard, and finds the folders that a purge leaves on PVCs of the user.
+//! Describes a deletion for the guard, and finds the folders that a purge leaves on user-provided PVCs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -72,7 +72,7 @@ async fn purge(plan: &Plan, chain: Option<&ChainContext>) -> Step {
         .objects
         .iter()
         .filter(|(id, outcome)| id.kind == "PersistentVolumeClaim" && *outcome == Outcome::Deleted);
-    // PVCs in different namespaces may have the same name.
+    // Qualify PVCs in other namespaces, because they may have the same name.
     let claims: Vec<String> = claims
         .map(|(id, _)| {
             if id.namespace == plan.home.namespace {
@@ -88,7 +88,7 @@ async fn purge(plan: &Plan, chain: Option<&ChainContext>) -> Step {
     if !claims.is_empty() {
         step.effects.push(format!("deletes PVC {}", list(&claims)));
         step.copies = Copies::none();
-        // Only another party can have a copy.
+        // Only another party can have a copy of the ledger.
         if let Some(chain) = chain.filter(|chain| !chain.public.parties.is_empty())
             && let Ok(holders) = Holders::observe(chain).await
         {
@@ -99,7 +99,7 @@ async fn purge(plan: &Plan, chain: Option<&ChainContext>) -> Step {
     step
 }
 
-/// Returns the loss of the keys and ledgers that only pods have.
+/// Returns the keys and ledgers that would be lost because they exist only in pods.
 async fn loss_of_pods(chain: &ChainContext) -> Result<Option<Step>> {
     let lost = key_check::lost(chain).await?;
     if let step @ Some(_) =
@@ -138,7 +138,7 @@ fn question(plan: &Plan, purges: bool) -> String {
     LINE.join(lines)
 }
 
-/// Also lists the folders of removed nodes.
+/// Returns the folders that a purge leaves on user-provided PVCs, including the folders of removed nodes.
 fn kept_folders(head: &Head, spec: &ChainSpec, chain: Option<&ChainContext>) -> Vec<KeptFolders> {
     let subjects = chain.map_or(&[][..], |chain| &chain.topology.subjects);
     let mut found: BTreeMap<_, BTreeSet<String>> = BTreeMap::new();

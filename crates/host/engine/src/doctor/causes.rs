@@ -1,10 +1,11 @@
-//! Keeps the advice for a symptom from contradicting the advice for its cause.
+//! Ensures that the advice for a symptom does not contradict the advice for its cause.
 
 use std::cmp::Reverse;
 
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 
-/// Sorts findings by severity, with causes before their symptoms. Replaces the remedies that fail or do harm while a cause remains.
+/// Sorts findings by severity, with causes before their symptoms. Replaces each suggested fix that would fail or do harm while a cause
+/// remains.
 pub(super) fn put_first(findings: &mut [Finding]) {
     let is_cause = |finding: &Finding| {
         finding.severity == Severity::Error
@@ -39,7 +40,7 @@ pub(super) fn put_first(findings: &mut [Finding]) {
         has(Code::Storage) || has(Code::Placement),
     );
     for finding in findings.iter_mut().filter(|finding| !is_cause(finding)) {
-        // Open connections survive a new policy, so each restart disconnects another node.
+        // Do not advise restarts. Open connections survive a new policy, so each restart would disconnect another node.
         let may_restart = finding.remedy != Remedy::Manual
             || matches!(
                 finding.code,

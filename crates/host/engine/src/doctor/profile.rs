@@ -78,7 +78,7 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
     } else {
         ", image: KUBECTL_CHAIN_IMAGE"
     };
-    // Both tasks may stop voters, so each party gets its own hours.
+    // Both tasks may stop voters, so each party gets a different time of day.
     let rank = crate::change::party_rank(&chain.head.uid, &chain.public);
     let mut report = |task: &str, key: &str, hour: u64, settings: &str| {
         let hour = (hour + 4 * rank + rank / 6) % 24;

@@ -15,7 +15,7 @@ use chain_model::state::{Phase, Store as _};
 use chain_process::suggestion::suggest;
 use chain_render::stopped::stopped;
 
-/// Completes the remedies of `findings`.
+/// Adds advice about stopped nodes to the suggested fixes of `findings`.
 pub(super) async fn advise(
     chain: &ChainContext,
     status: &ChainStatus,
@@ -117,8 +117,8 @@ async fn blocking_nodes(chain: &ChainContext, needs_all: bool) -> Result<Vec<Str
     Ok(nodes.map(|node| node.name.clone()).collect())
 }
 
-/// Returns the revision before the last change of an image, if an unready node was stopped during that change. The rollout could
-/// not check that node, so the revision has not failed.
+/// Returns the revision before the last image change, if an unready node was stopped during that change. The rollout could not check
+/// that node, so the revision is not marked as failed.
 async fn before_unchecked_image(chain: &ChainContext, status: &ChainStatus) -> Result<Option<u32>> {
     let mut later = chain.revision.clone();
     for &number in chain

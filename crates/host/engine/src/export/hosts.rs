@@ -12,7 +12,7 @@ use super::{Settings, own_subjects, ports};
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 
-/// The keyword of the stack option without which `expose` does not publish the peer ports.
+/// The keyword that marks a stack option. `expose` publishes the peer ports only if that option is on.
 const KEYWORD: &str = "x-chain-exposes-peers";
 
 /// Whether the spec gives any node an external address.
@@ -40,8 +40,8 @@ pub(super) fn publish_hint(chain: &ChainContext) -> Option<String> {
     ))
 }
 
-/// Returns a warning for each `host` that differs from the node's load balancer, and one for the peer ports that `expose` does not
-/// publish. A NAT device or the user's own route can make either correct, which an export with that `--host` confirms.
+/// Returns a warning for each `host` that differs from the node's load balancer, and a warning if `expose` does not publish the peer
+/// ports. Either case can be correct behind NAT or a custom route. The user confirms that by exporting with that `--host`.
 pub(super) fn check(
     chain: &ChainContext,
     finder: &AddressFinder<'_>,
@@ -70,7 +70,7 @@ pub(super) fn check(
                 let message = format!("{name} has the `host` {host}, but its load balancer has the address {actual}");
                 let export = suggest!("export", chain.head.chain, "--host", host).in_namespace(&chain.resolved.namespace);
                 let mut hint = format!("set `host` to {actual} or to a DNS name, and apply the chain file");
-                // An export confirms only one host.
+                // Suggest `export --host` only if all addresses use this host, because that flag confirms only one host.
                 let mut addresses = own_subjects(subjects).flat_map(|subject| &subject.endpoints).filter_map(|endpoint| endpoint.outside.as_deref());
                 if addresses.all(|address| host_of(address) == Some(host)) {
                     hint = format!("{hint}; if {host} does lead to {name}, as with NAT, run: {export} > bundle.yaml");
@@ -101,8 +101,8 @@ fn host_of(address: &str) -> Option<&str> {
     Some(address.rsplit_once(':')?.0.trim_matches(['[', ']']))
 }
 
-/// Returns the address of a load balancer that has replaced `host`. Another DNS name may be an alias, so it counts only if it has
-/// the same domain, as the names of a cloud provider do.
+/// Returns the address of a load balancer that has replaced `host`. A different DNS name may be an alias, so it counts only if it has
+/// the same domain as `host`. The names from a cloud provider do.
 fn other_address<'a>(host: &str, assigned: &[&'a str]) -> Option<&'a str> {
     let is_comparable = |address: &&str| match (host.parse::<IpAddr>(), address.parse::<IpAddr>()) {
         (Ok(host), Ok(address)) => host.is_ipv4() == address.is_ipv4(),

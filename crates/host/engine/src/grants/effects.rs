@@ -45,7 +45,8 @@ const EFFECTS: [(&str, bool, &str); 38] = [
     ("volume:", true, "mounts volumes of this type, which may contain others' data"),
 ];
 
-/// The endings of variables that usually hold an address or a credential. Others, such as `GNUMAKEFLAGS`, may control programs.
+/// The suffixes of variables that usually hold an address or a credential. Other variables, such as `GNUMAKEFLAGS`, may control
+/// programs.
 const DATA_ENDINGS: [&str; 9] = [
     "ADDRESS", "FROM", "ID", "KEY", "PASSWORD", "PORT", "TOKEN", "URL", "USER",
 ];

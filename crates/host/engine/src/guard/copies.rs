@@ -18,7 +18,7 @@ const ONLY_LEDGER: &str = "the ledger";
 /// The number of blocks that a node may lag behind and still count as up to date.
 const BLOCKS_IN_TRANSIT: u64 = 2;
 
-/// For each ledger that loses a copy, the other copies that were seen. Both are given as they appear in messages.
+/// The surviving copies of each ledger that loses a copy. Ledgers and copies are named as they appear in messages.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Copies(BTreeMap<String, Vec<String>>);
 
@@ -53,7 +53,7 @@ impl Copies {
 /// What the nodes of a network have reported about their ledgers.
 #[derive(Default)]
 pub(crate) struct Holders {
-    /// The own nodes, without add-ons.
+    /// This party's nodes, without add-ons.
     pub nodes: Vec<Subject>,
     /// The IDs of this party's nodes that are ready and do not need a repair.
     pub(super) ready: BTreeSet<String>,
@@ -73,7 +73,7 @@ impl Holders {
         let network = NetworkHooks::new(chain)?;
         let is_intact = |id: &String| chain.head.lost_volumes(id).is_empty();
         let ready = chain.ready_nodes().await?;
-        // A node that has lost its peers is not always ready, but it still has its blocks.
+        // Also ask running nodes that are not ready. A node that has lost its peers may be unready, but it still has its blocks.
         let asked = &chain.running()? | &ready;
         let arguments = Arguments {
             ready: Some(asked.into_iter().filter(is_intact).collect()),
@@ -134,7 +134,7 @@ impl Holders {
                 copies.extend(ledgers.map(|name| (self.title(name), self.holding(name, &others))));
                 continue;
             }
-            // Without heights, a ready node of the same kind is the only evidence.
+            // Without block heights, a ready node of the same kind is the only evidence of another copy.
             let peers = others.iter();
             let peers =
                 peers.filter(|peer| peer.kind == node.kind && self.ready.contains(&peer.id));
@@ -149,7 +149,7 @@ impl Holders {
         answer.filter(|answer| answer.fault.is_empty())
     }
 
-    /// A node that does not answer may hold any ledger of the chain.
+    /// Returns the ledgers that a node holds. A node that does not answer may hold any ledger of the chain.
     fn ledgers_of(&self, node: &Subject) -> BTreeSet<&str> {
         if let Some(answer) = self.reported(node).filter(|own| !own.ledgers.is_empty()) {
             return answer.ledgers.keys().map(String::as_str).collect();
@@ -173,7 +173,7 @@ impl Holders {
             .filter(|member| member.state == Liveness::Alive)
             .filter_map(|member| Some((member.to_string(), *member.heights.get(ledger)?)));
         let newest = self.newest.get(ledger).copied().unwrap_or_default();
-        // A node that has started on an empty volume has only the genesis block.
+        // Require at least height 1, because a node that has started on an empty volume has only the genesis block.
         let least = newest.saturating_sub(BLOCKS_IN_TRANSIT).max(1);
         own.chain(members)
             .filter(|(_, height)| *height >= least)

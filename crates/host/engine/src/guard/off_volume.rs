@@ -1,4 +1,4 @@
-//! Finds the nodes whose arguments keep their ledger in the container. Such a node loses its ledger with its pod.
+//! Finds the nodes whose arguments put the ledger in the container's file system. Such a node loses its ledger when its pod is deleted.
 
 use chain_cluster::Clusters;
 use chain_cluster::live::{LiveObjects, is_terminating};

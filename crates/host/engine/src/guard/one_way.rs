@@ -1,4 +1,5 @@
-//! Upgrades of a program that refuses the data of its newer versions. A plugin declares such a program with `x-chain-one-way`.
+//! Guards the upgrades of a program that cannot open data from its newer versions. A plugin declares such a program with
+//! `x-chain-one-way`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +41,7 @@ pub(crate) struct Moves {
 }
 
 impl Moves {
-    /// Reports both directions as warnings.
+    /// Reports both upgrades and downgrades as warnings.
     pub fn warn(self, progress: &Progress) {
         if let Some(step) = self.upgrade {
             step.report(progress);
@@ -60,13 +61,13 @@ pub(crate) struct Versions<'a, S> {
     pub head: &'a Head,
     pub subjects: &'a [Subject],
     pub store: &'a S,
-    /// Without clusters, each stored revision counts as rolled out.
+    /// The chain's clusters, if any. Without clusters, each stored revision counts as rolled out.
     pub clusters: Option<&'a Clusters>,
 }
 
 fn is_older(image: &str, other: &str) -> bool {
     versions(image, other).is_some_and(|(own, other)| {
-        // A tag without a patch number may be any version of its line.
+        // Compare only major and minor numbers if a tag has no patch number, because such a tag may be any patch release.
         let length = if own.contains(&u32::MAX) || other.contains(&u32::MAX) {
             2
         } else {
@@ -89,14 +90,14 @@ fn image_of(entry: NodeService<'_>) -> Option<&str> {
     entry.get(|entry| entry.image.as_deref())
 }
 
-/// Returns a node's image for comparisons. A stated version replaces the tag.
+/// Returns a node's image for comparisons. If the user has stated a version, it replaces the tag.
 fn release_of(entry: NodeService<'_>, service: &ResolvedService) -> Option<String> {
     let stated = entry.get(|entry| entry.options.get(rule(service, "versionOption"))?.as_str());
     let stated = stated.map(|version| format!("{}:{version}", service.plugin.descriptor.container));
     stated.or_else(|| image_of(entry).map(str::to_owned))
 }
 
-/// Returns the remedy of a conversion of the data that lies between two releases.
+/// Returns the remedy if the data format was converted between two releases.
 fn barrier<'a>(
     service: &'a ResolvedService,
     entry: NodeService<'_>,
@@ -298,7 +299,7 @@ impl<S: Store> Versions<'_, S> {
         })
     }
 
-    /// Returns whether a node has run the image of a revision. Its pod is the better evidence.
+    /// Returns whether a node has run the image of a revision. Uses the node's pod if possible, because that is the best evidence.
     fn has_run(&self, revision: &Revision, image: &str, container: Option<&Container<'_>>) -> bool {
         let has_worked =
             revision.number <= self.head.applied && !self.head.has_failed(revision.number);
@@ -331,7 +332,8 @@ impl<S: Store> Versions<'_, S> {
         Ok(found)
     }
 
-    /// Lists the harmless remedy first. Flags cannot change the image that a node sets itself.
+    /// Returns the hints for a refused downgrade, with the harmless fix first. Flags cannot change an image that is set on a single
+    /// node.
     fn hints(
         &self,
         service: &ResolvedService,
@@ -364,7 +366,7 @@ impl<S: Store> Versions<'_, S> {
                 ),
             )
         } else {
-            // The flag replaces the list.
+            // Repeat the existing arguments, because the flag replaces the whole list.
             let all = arguments(entry, service).chain([argument]);
             let flags =
                 all.map(|argument| format!("--{}-{}={argument}", kebab(role), kebab(option)));

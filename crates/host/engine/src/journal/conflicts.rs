@@ -19,7 +19,7 @@ use serde_json::Value;
 use crate::operate::Request;
 use crate::stored::ChainContext;
 
-/// A fact of at least this length, such as an address, identifies its subject.
+/// The minimum length of a fact that identifies its subject, such as an address.
 const MIN_IDENTITY: usize = 32;
 
 /// The work that must finish before a command can run.
@@ -69,7 +69,7 @@ pub(crate) fn check_restore(head: &Head, latest: &Revision, home: &str, command:
     })
 }
 
-/// Refuses to start nodes that a restore holds because of other parties.
+/// Refuses to start nodes that a restore keeps stopped because of other parties.
 pub(crate) fn check_start(chain: &ChainContext, nodes: &BTreeSet<String>) -> Checked {
     let held = chain.head.journal().unconfirmed;
     held.intersection(nodes).next().map_or(Ok(()), |id| {

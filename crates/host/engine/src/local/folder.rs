@@ -43,7 +43,7 @@ pub struct Written {
     pub modified: Vec<PathBuf>,
     /// The other chain that `gitops/` describes, if any. In that case, `gitops/` is left unchanged.
     pub gitops_owner: Option<String>,
-    /// The rendered data. Freeing it takes 5% of the run time, which a program can save by exiting first.
+    /// The rendered data. Freeing it takes 5% of the run time, so a program can save that time by exiting without dropping it.
     _rendered: (Prepared, Vec<Object>, Vec<OutputFile>),
 }
 

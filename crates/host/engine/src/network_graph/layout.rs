@@ -38,7 +38,7 @@ pub fn ring(groups: &[usize]) -> Vec<Place> {
     let gap = if groups.len() > 1 { GAP } else { 0.0 };
     let slots = count(total) + gap * count(groups.len());
     let mut places = Vec::with_capacity(total);
-    // The first group begins at the top.
+    // The first group begins at the top of the ring.
     let mut slot = 0.0;
     for size in groups {
         for _ in 0..*size {

@@ -24,7 +24,7 @@ pub struct Observations {
 pub struct ObservedNode {
     /// The node's ledgers by name, each with the number of blocks that the node was behind when it reported.
     pub ledgers: BTreeMap<String, (Ledger, u64)>,
-    /// Its peers, if known.
+    /// The node's peers, if known.
     pub peers: Option<Vec<String>>,
     /// Why the node does not respond.
     pub fault: String,
@@ -81,7 +81,8 @@ impl Observations {
             let is_silent = !fault.is_empty();
             node.ledgers = ledgers;
             node.fault = fault;
-            // Peers are queried less often. A node that does not respond has none.
+            // Peer lists are queried less often, so keep the old list if the report has none. A node that does not respond has no
+            // peers.
             if peers.is_some() || is_silent {
                 node.peers = peers;
             }
@@ -109,7 +110,7 @@ impl ObservedLedger {
                 self.blocks.pop_front();
             }
         }
-        // In some chains only the leader knows that it leads, and it is not queried in each turn.
+        // Keep the last known leader. In some chains only the leader knows that it leads, and it is not queried in each turn.
         if seen.leader.is_some() {
             self.leader.clone_from(&seen.leader);
         }

@@ -115,7 +115,7 @@ impl NetworkView {
 }
 
 impl super::OtherParties {
-    /// Returns a warning for each wait.
+    /// Returns a warning for each change that waits for another party.
     pub fn wait_findings(&self) -> impl Iterator<Item = Finding> {
         self.waits.iter().map(|wait| {
             let hint = (!wait.command.is_empty())

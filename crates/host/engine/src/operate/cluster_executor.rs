@@ -65,9 +65,9 @@ pub struct ClusterExecutor<'a, S> {
     pub store: &'a S,
     /// Receives the description of each step.
     pub progress: &'a Progress,
-    /// `None` in a hook, which may not change the chain.
+    /// Applies changes to the chain. `None` in a hook, which may not change the chain.
     pub amend: Option<&'a dyn Amend>,
-    /// `None` in a hook, which may not use the terminal.
+    /// The user's terminal. `None` in a hook, which may not use the terminal.
     pub terminal: Option<&'a dyn Terminal>,
 }
 
@@ -130,7 +130,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
     ) -> Option<Secrets> {
         let (head, subjects) = (scope.head?, &scope.topology.subjects);
         let loading = Secrets::of_operation(self.store, head, scope.public, subjects, user);
-        // The plugin reports a missing key with each request that needs it.
+        // Ignore the error. The plugin reports a missing key with each request that needs it.
         Box::pin(loading).await.ok()
     }
 

@@ -1,7 +1,7 @@
 //! Limits the names of the files that a third-party operation leaves in the user's working directory.
 //!
-//! Programs run a file because of its name (`package.json`), its extension (`*.tf.json`) or its folder (`.github/`). So a name
-//! without a grant gets both a prefix and a suffix, and loses its folders.
+//! Some programs automatically run a file with a certain name (`package.json`), extension (`*.tf.json`) or folder (`.github/`). So
+//! unless the user has granted a name, it gets a prefix and a suffix, and its folders are removed.
 
 use std::collections::BTreeSet;
 
@@ -57,7 +57,7 @@ impl<'a> FileNames<'a> {
         if self.plugin.is_built_in() {
             return report;
         }
-        // An optional file could replace the file of a built-in plugin.
+        // Remove the prefix `optional/`. An optional file could otherwise replace the file of a built-in plugin.
         for file in report.files.iter_mut().filter(|_| !self.has_folders) {
             file.name = file.name.trim_start_matches("optional/").to_owned();
         }
@@ -80,7 +80,7 @@ impl<'a> FileNames<'a> {
             }
             let effect =
                 format!("you have not accepted the file name {name}, so the file is named {safe}");
-            // A `*` from the plugin must not widen the suggested grant.
+            // Replace `*`, so that a file name from the plugin cannot widen the suggested grant.
             let permission = format!("{FILE_PERMISSION}{}", name.replace('*', "_"));
             report
                 .notes
@@ -95,7 +95,7 @@ impl<'a> FileNames<'a> {
         let granted = self.granted.into_iter().flatten();
         let mut patterns =
             granted.filter_map(|permission| permission.strip_prefix(FILE_PERMISSION));
-        // On Windows, a backslash starts another name.
+        // Reject backslashes, which separate path components on Windows.
         !name.contains('\\')
             && patterns.any(|pattern| {
                 pattern

@@ -13,7 +13,7 @@ use crate::{Progress, Result};
 use chain_cluster::status::Fault;
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// The shortest and the longest pause between two checks. In between, the pause is a tenth of the time that has passed.
+/// The shortest and the longest pause between two checks. Within these limits, the pause is a tenth of the elapsed time.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 

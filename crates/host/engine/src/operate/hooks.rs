@@ -37,7 +37,7 @@ use chain_runtime::contract::{Subject, Topology};
 pub struct HookCall {
     /// The name of the operation.
     pub operation: String,
-    /// The name of its plugin.
+    /// The name of the operation's plugin.
     pub plugin: String,
     /// The ID of the subject.
     pub subject: String,
@@ -136,7 +136,7 @@ impl<S: Store> HookRun<'_, S> {
                     return;
                 };
                 tracing::info!(target: chain_process::log_target::STEP, "{AFTER_START} has failed: {error}");
-                // A call that took long has probably waited for a pod that is still pulling its image.
+                // A slow call has probably been waiting for a pod that is still pulling its image.
                 if start.elapsed() < Duration::from_mins(1) || Instant::now() >= deadline {
                     return;
                 }
@@ -396,8 +396,8 @@ impl<S: Store> HookRun<'_, S> {
 /// both.
 pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     let mut rights = BTreeSet::new();
-    // These hooks are optional. Without them, the voters come from the stored records, and only changed options may require a hook's
-    // result.
+    // These hooks are optional. If they cannot run, the voters come from the stored records. Only a change of options may require a
+    // hook's result.
     let optional = [
         BACKUP,
         BEFORE_APPLY,

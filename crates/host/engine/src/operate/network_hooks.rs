@@ -36,7 +36,7 @@ pub(crate) struct Health {
     pub notes: Vec<Diagnostic>,
     /// The messages of the errors that keep the chain from committing.
     pub outages: Vec<String>,
-    /// Whether the chain commits if there is no outage.
+    /// Whether the check is conclusive: if it found no outage, the chain can commit.
     pub is_conclusive: bool,
 }
 
@@ -60,7 +60,7 @@ impl<'a> NetworkHooks<'a> {
         })
     }
 
-    /// What operations may know of the chain.
+    /// Returns the parts of the chain that operations may see.
     pub fn scope(&self) -> OperationScope<'_> {
         OperationScope {
             topology: &self.chain.topology,

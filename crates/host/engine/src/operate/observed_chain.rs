@@ -28,10 +28,10 @@ use chain_render::connect::{ConnectError, describe};
 pub struct ObservedChain {
     stored: ChainContext,
     granted: Grants,
-    /// Always empty, because observing reads no secret.
+    /// The granted secrets. Always empty, because observing reads no secret.
     consents: Consents,
     seen: Observations,
-    /// `None` unless transactions are requested.
+    /// The recent transactions, or `None` if they are not requested.
     transactions: Option<RecentTransactions>,
 }
 
@@ -76,7 +76,7 @@ impl ObservedChain {
     /// Carries the observations of `before` over to this newly loaded chain.
     #[must_use]
     pub fn after(mut self, before: Option<Self>) -> Self {
-        // A chain that was deleted and created again has other blocks.
+        // Keep earlier observations only for the same chain. A chain that was deleted and created again has different blocks.
         if let Some(before) = before.filter(|before| before.stored.head.uid == self.stored.head.uid)
         {
             self.seen = before.seen;
@@ -114,7 +114,7 @@ impl ObservedChain {
         let (services, runtime) = (&self.stored.services, &self.stored.runtime);
         let answer =
             observe_with_transactions(services, &scope, &asked, runtime, &executor).await?;
-        // The dashboard compares this time with the clock of the browser.
+        // Use the local clock, because the dashboard compares this time with the browser's clock.
         self.seen
             .add(answer.observe, chain_process::clock::local_ms());
         if let Some(recent) = &mut self.transactions {
@@ -161,7 +161,7 @@ impl ObservedChain {
         let mut survey = Box::pin(Survey::new(chain, status, observation, hosts, examined)).await;
         if let Some(examined) = examined {
             let mut probe = survey.complete(examined);
-            // Without keys, plugins warn about the checks that they omit.
+            // Drop the plugins' warnings. Without keys, plugins warn about each check that they omit.
             probe
                 .warnings
                 .retain(|warning| !matches!(warning.code, Code::Plugin(_)));

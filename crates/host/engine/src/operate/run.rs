@@ -159,9 +159,9 @@ impl Engine {
             progress,
             may_render: Cell::new(false),
         };
-        // This check precedes the state that the operation stores, which also changes what is rendered.
+        // Check before the operation stores any state, because that state also changes what is rendered.
         match operation.changes() {
-            // A later refusal could leave the ledger half changed.
+            // Check now, because a later refusal could leave the ledger half changed.
             Some(Changes::Spec) => amender.check().await?,
             Some(Changes::Network) => drop(amender.check().await),
             None => {}
@@ -269,7 +269,7 @@ impl Amender<'_> {
         }
         let after = before.reload(engine).await?;
         let old = NetworkHooks::new(before)?.quorums(&[]).await?;
-        // The budgets were rendered with a vote for each new node, but a node may still wait for its vote.
+        // The budgets were rendered as if each new node had a vote, but a node may not have been voted in yet.
         let has_candidate = after.nodes().any(|node| {
             before
                 .head
@@ -285,7 +285,7 @@ impl Amender<'_> {
             Err(Error::Change(
                 ChangeError::RevisionPending { .. } | ChangeError::UpgradePending(_),
             )) => {
-                // This updates only the budgets.
+                // With no nodes, this call only updates the disruption budgets.
                 engine
                     .resume(
                         &after,

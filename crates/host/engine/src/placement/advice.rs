@@ -12,7 +12,7 @@ use chain_render::quorum::{Need, Needs};
 
 use super::layout::{Freedom, Layout, Level};
 
-/// Returns the names of the working nodes that are single points of failure for a need.
+/// Returns the names of the working nodes that are single points of failure for a requirement.
 fn essential<'a>(layout: &'a Layout, need: Need<'_>, down: &BTreeSet<String>) -> Vec<&'a str> {
     let nodes = layout
         .members
@@ -26,7 +26,8 @@ fn names(needs: &[Need<'_>]) -> String {
     list(&names.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
-/// Reports stopped nodes that have used up the fault tolerance, or without which no transaction commits. A lost quorum has its own error.
+/// Reports stopped nodes that have used up the fault tolerance, or that prevent all commits. A lost quorum is reported as a separate
+/// error.
 pub fn stopped_nodes(
     layout: &Layout,
     needs: &Needs,
@@ -60,7 +61,7 @@ pub fn stopped_nodes(
         format!("{effect} {}; stopped: {}", names(&weakened), list(&nodes)),
         None,
     );
-    // A chain that is completely stopped is not expected to commit.
+    // A fully stopped chain is not expected to commit.
     if halts && layout.members.keys().any(|id| !stopped.contains(id)) {
         finding.severity = Severity::Error;
     }
@@ -113,7 +114,8 @@ pub fn has_critical_domain(layout: &Layout, needs: &Needs) -> bool {
         .any(|level| !at_risk(layout, needs, level).is_empty())
 }
 
-/// Names the Kubernetes nodes and zones whose loss would halt the chain. With `is_rebalanced`, restarts have not helped.
+/// Names the Kubernetes nodes and zones whose loss would halt the chain. `is_rebalanced` means that restarts were already tried and did
+/// not help.
 pub fn placement(
     layout: &Layout,
     needs: &Needs,
@@ -132,7 +134,7 @@ pub fn placement(
     let mut groups: Vec<(_, Vec<Need<'_>>)> = Vec::new();
     for level in [Level::Host, Level::Zone] {
         for need in at_risk(layout, needs, level) {
-            // The zone of a critical Kubernetes node is always critical.
+            // If a Kubernetes node is critical, its zone is always critical too.
             let implied: Vec<&str> = layout
                 .critical(&[need], Level::Host)
                 .into_iter()

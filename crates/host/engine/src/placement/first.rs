@@ -1,6 +1,7 @@
 //! Spreads the volumes of nodes before the nodes first start.
 //!
-//! Only placeholder pods have required spread rules. The nodes then follow their volumes, whatever happens to the cluster later.
+//! Temporary placeholder pods with required spread rules bind the volumes. The nodes' pods have no such rules: they are scheduled where
+//! their volumes are, even if the cluster changes later.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,7 +26,7 @@ pub(crate) struct FirstPlacement<'a> {
     pub clusters: &'a Clusters,
     pub store: &'a ClusterStore,
     pub uid: &'a str,
-    /// The image of the placeholders, instead of each node's image.
+    /// The image of the placeholder pods, instead of each node's image.
     pub image: Option<&'a str>,
     pub timeout: Duration,
     /// Ends the placement early, without an error.
@@ -63,7 +64,8 @@ impl FirstPlacement<'_> {
         Ok(())
     }
 
-    /// Places all workloads. A chain may be restored because a zone is lost, so a spread that is impossible causes only a warning.
+    /// Places all workloads. An impossible spread causes only a warning, because the chain may be being restored after the loss of a
+    /// zone.
     pub async fn of_restored_nodes(&self, workloads: &[Workload<'_>]) -> Result<(), ClusterError> {
         let mut is_strict = workloads
             .iter()
@@ -116,10 +118,10 @@ impl FirstPlacement<'_> {
             return Ok(());
         }
         add_temporary(self.store, &pods).await?;
-        // An interrupted command may have left some.
+        // Delete the placement pods that an interrupted command may have left.
         delete_temporary(self.clusters, self.uid, &pods, self.timeout).await?;
         let placing = async {
-            // The scheduler must first count the nodes that an earlier attempt has placed.
+            // Start with the nodes that an earlier attempt has placed, so that the scheduler counts them.
             for is_placed in [true, false]
                 .into_iter()
                 .filter(|_| placed.contains(&false))

@@ -11,9 +11,9 @@ use serde_json::Value;
 #[derive(Clone, Default)]
 pub struct Host {
     pub cluster: String,
-    /// Empty if unknown.
+    /// The zone, or empty if it is unknown.
     pub zone: String,
-    /// Null if the user may not list Nodes.
+    /// The Node object, or null if the user may not list Nodes.
     pub object: Value,
 }
 
@@ -48,14 +48,14 @@ pub enum Level {
     Zone,
 }
 
-/// What a move may ignore.
+/// The constraints that a move may ignore.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Freedom {
-    /// Nothing: a restart makes the move.
+    /// The move ignores nothing, so a restart is enough.
     Restart,
-    /// The location of the pod's volumes.
+    /// The move ignores the location of the pod's volumes.
     NewVolumes,
-    /// Also the nodes without a vote, which the scheduler cannot distinguish from voters.
+    /// The location of the volumes, and the nodes without a vote. The scheduler cannot distinguish those nodes from voters.
     VotersApart,
 }
 
@@ -130,7 +130,7 @@ impl Layout {
         })
     }
 
-    /// Returns a member that has a less crowded place, with that place. The most crowded member moves first.
+    /// Returns a member that can move to a less crowded Kubernetes node, and that Kubernetes node. The most crowded member moves first.
     pub fn next_move(
         &self,
         freedom: Freedom,
@@ -175,7 +175,7 @@ impl Layout {
             let places = self
                 .usable_hosts(member)
                 .filter(|(_, host)| freedom != Freedom::Restart || can_mount(host));
-            // Without the list of Nodes, only a restart shows whether an empty one exists.
+            // Without the list of Kubernetes nodes, only a restart can show whether an empty one exists.
             let unknown = self.is_partial.then_some(id);
             let best = places
                 .map(|(name, _)| name)

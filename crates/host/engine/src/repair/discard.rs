@@ -1,4 +1,4 @@
-//! Takes data out of use on the volume of a stopped node.
+//! Discards data on the volume of a stopped node.
 
 use std::io;
 
@@ -53,8 +53,8 @@ pub(super) struct Volume<'a> {
 }
 
 impl Volume<'_> {
-    /// Moves paths to `.discarded`. If the volume has no room for them and their replacement, deletes them with `may_delete`, and
-    /// otherwise fails.
+    /// Moves paths to `.discarded`. If the volume has no room for both the old data and its replacement, deletes the paths if
+    /// `may_delete` is set, and otherwise fails.
     pub(super) async fn discard(
         &self,
         paths: &[String],
@@ -62,7 +62,7 @@ impl Volume<'_> {
         may_delete: bool,
     ) -> Result<()> {
         let measured = parse(&self.run(MEASURE, paths).await?);
-        // A database needs some room for its compactions.
+        // Add 10%, because a database needs some room for its compactions.
         let Some((needed, free)) = measured.filter(|(needed, free)| needed + needed / 10 > *free)
         else {
             return self.run(DISCARD, paths).await.map(drop);

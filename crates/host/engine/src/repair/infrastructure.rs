@@ -1,5 +1,5 @@
-//! Frees nodes from failed Kubernetes nodes and pending volume expansions. This runs for all selected nodes before any plugin
-//! examines a node, because one node may need the others to catch up.
+//! Recovers nodes that are blocked by a failed Kubernetes node or a pending volume expansion. This runs for all selected nodes before
+//! any plugin examines a node, because one node may need the others to catch up.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -26,7 +26,8 @@ use crate::{Engine, Error, ErrorContext as _, Progress, Result};
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
-/// Returns the ready nodes whose volume expansion is pending. They are needed for quorum until the other nodes are repaired.
+/// Replaces the pods on failed Kubernetes nodes, and expands volumes. Returns the ready nodes whose volume expansion is pending. They
+/// are needed for quorum until the other nodes are repaired.
 pub(super) async fn recover<'a>(
     engine: &Engine,
     chain: &'a ChainContext,
@@ -138,7 +139,7 @@ async fn review(
     }
     super::guard(engine, request, step.clone(), progress).await?;
     if !request.dry_run && !engine.intent.yes && !lost.is_empty() {
-        // The other copies may have gone while the user read the plan.
+        // Check again, because the other copies may have been lost while the user read the plan.
         step.copies = Holders::observe(chain).await?.without(&lost);
         engine.intent.check_copies(&step)?;
     }
@@ -167,7 +168,7 @@ fn lost_claims<'a>(node: &'a LiveNode<'_>, outage: &Outage) -> impl Iterator<Ite
 }
 
 async fn replace(node: &LiveNode<'_>, outage: &Outage) -> Result<()> {
-    // The Kubernetes node may have returned while the operator read the plan.
+    // Check again, because the Kubernetes node may have returned while the user read the plan.
     let current = chain_cluster::outage::find(node.connection, std::iter::once(&node.pod)).await?;
     if !current
         .iter()

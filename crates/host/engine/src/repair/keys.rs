@@ -24,7 +24,7 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::{ChainContext, key_check};
 use crate::{Result, transaction};
 
-/// The most combinations of contents and media types that are tried for one Secret.
+/// The maximum number of combinations of contents and media types to try for one Secret.
 const MAX_GUESSES: usize = 20_000;
 const MIN_KEY_LENGTH: usize = 8;
 const PRIVATE_KEY_LENGTH: usize = 32;
@@ -57,7 +57,8 @@ fn items<'a>(
         })
 }
 
-/// Returns the media types that an item may have. Only the lost Secret has recorded them, but they are part of its digest.
+/// Returns the possible media types of an item. The type must be guessed: it is part of the Secret's digest, but only the lost Secret
+/// recorded it.
 fn media_types(bytes: &[u8]) -> Vec<&'static str> {
     let special = match bytes.trim_ascii_start() {
         [b'-', b'-', b'-', ..] => "application/x-pem-file",
@@ -76,14 +77,14 @@ struct Guess {
     secret: bool,
 }
 
-/// Tries contents and media types until the vault has this digest. `peers` has the items of other subjects.
+/// Tries contents and media types until the key Secret has this digest. `peers` has the items of other subjects.
 fn find_items(
     mut vault: Vault,
     guesses: &BTreeMap<ItemKey, Guess>,
     digest: &str,
     peers: &BTreeMap<ItemKey, KeptItem>,
 ) -> Option<Vault> {
-    // `rotate` gives one type to all items that it activates.
+    // `rotate` gives the same media type to all items that it activates.
     for is_activated in [false, true] {
         let choices = guesses.iter().map(|(key @ (role, instance, name), guess)| {
             let peer = peers.get(&(
@@ -124,7 +125,7 @@ fn find_items(
     None
 }
 
-/// Returns each value that a key may have, if a plugin has rendered it into these files in another encoding.
+/// Returns the candidate values of a key that a plugin may have rendered into these files in another encoding.
 fn embedded_keys(files: &[Vec<u8>]) -> BTreeSet<Vec<u8>> {
     let mut found = BTreeSet::new();
     for text in files.iter().map(|file| String::from_utf8_lossy(file)) {
@@ -138,7 +139,7 @@ fn embedded_keys(files: &[Vec<u8>]) -> BTreeSet<Vec<u8>> {
                 BASE64.decode(word).ok(),
             ];
             for bytes in decoded.iter().flatten() {
-                // A key pair often has the private key first.
+                // Also try the first bytes alone, because a key pair often starts with the private key.
                 for key in [Some(&bytes[..]), bytes.get(..PRIVATE_KEY_LENGTH)]
                     .into_iter()
                     .flatten()
@@ -180,7 +181,7 @@ async fn secret_files(chain: &ChainContext, subject: &str) -> Result<Vec<Vec<u8>
         .collect())
 }
 
-/// The other key Secrets that help to rebuild one.
+/// The surviving key Secrets, which help to rebuild a lost one.
 #[derive(Default)]
 struct Survivors {
     /// The items in the subject's earlier Secrets, which a later Secret does not repeat.
@@ -218,7 +219,7 @@ impl Survivors {
     }
 }
 
-/// Returns the vault, or the reason why it cannot be rebuilt. `pods` are the running pods that mount its Secret.
+/// Returns the rebuilt key Secret, or the reason why it cannot be rebuilt. `pods` are the running pods that mount the Secret.
 async fn rebuild(
     chain: &ChainContext,
     lost: &LostVault,
@@ -296,7 +297,7 @@ async fn rebuild(
             &survivors.examples,
         )
     };
-    // A later Secret may have renewed a certificate, whose first version only an earlier revision has.
+    // Try earlier revisions too. If a later Secret has renewed a certificate, only an earlier revision has the first version.
     let mut tried = BTreeSet::new();
     for number in chain.store.list_revisions().await?.into_iter().rev() {
         let digest = chain.store.read_revision(number).await?.public;

@@ -1,4 +1,4 @@
-//! The steps that only a `repair` hook may take: stop the node, take data out of use, and start the node again.
+//! The steps that only a `repair` hook may take: stop the node, discard data, and start the node again.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +46,7 @@ pub(super) struct NodeSteps<'a> {
 impl Amend for NodeSteps<'_> {
     fn amend(&self, amendment: Amendment) -> LocalBoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            // Earlier steps may have changed the chain.
+            // Reload the chain, because earlier steps may have changed it.
             let chain = &self.chain.reload(self.engine).await?;
             let steps = NodeSteps { chain, ..*self };
             match amendment {
@@ -91,7 +91,7 @@ impl NodeSteps<'_> {
         Ok(plan.configuration_digest())
     }
 
-    /// Returns the configuration from before the repair, which an interrupted command may have begun.
+    /// Returns the configuration from before the repair. An interrupted command may have started this repair.
     pub(super) async fn configuration(self) -> Result<Configuration> {
         let mut journal = self.chain.head.journal();
         let digest = match journal.repairing.remove(&self.node.id) {
@@ -145,7 +145,7 @@ impl NodeSteps<'_> {
                 }
             };
         }
-        // If this command may not render, `apply` or `rollback` starts and checks the node before it restarts any other.
+        // If this command may not render, a later `apply` or `rollback` starts and checks this node before it restarts any other node.
         let mut gates = hooks(&chain.services, GATE);
         let needs_check =
             !self.configuration.may_render && gates.any(|(_, gate)| about(gate) == self.node.kind);
@@ -202,8 +202,8 @@ impl NodeSteps<'_> {
         Ok(())
     }
 
-    /// The host cannot tell which paths hold blocks. So without another copy, the user confirms any discard, and a whole volume
-    /// counts as the last copy.
+    /// Asks the guard before data is discarded. The host does not know which paths hold blocks. So if no other copy exists, the user
+    /// must confirm any discard, and discarding a whole volume counts as losing the last copy.
     async fn guard_discard(self, volumes: &BTreeMap<String, Vec<String>>) -> Result<()> {
         let copies = Holders::observe(self.chain)
             .await?

@@ -49,8 +49,8 @@ pub(super) async fn name(store: &ClusterStore, head: &Head, home: &str) -> Resul
     Err(error.into())
 }
 
-/// Checks that no other chain, such as the original, uses the chain's other namespaces. The restore would overwrite its keys and
-/// volumes, and deleting that chain would later take them from the restored chain.
+/// Checks that no other chain, such as the original, uses the chain's other namespaces. The restore would overwrite that chain's keys
+/// and volumes, and deleting that chain would later delete them from the restored chain too.
 pub(super) async fn other_namespaces(
     clusters: &Clusters,
     head: &Head,
@@ -103,7 +103,7 @@ pub(super) async fn storage_classes(clusters: &Clusters, spec: &ChainSpec) -> Re
     };
     let mut settings = vec![&spec.storage];
     if let Some(Nodes::List(nodes)) = &spec.nodes {
-        // Nodes in other clusters use the classes of those clusters.
+        // Check only nodes in this cluster. Nodes in other clusters use the StorageClasses of those clusters.
         let here = nodes.iter().filter(|node| node.cluster.is_none());
         settings.extend(here.map(|node| &node.storage));
     }

@@ -14,7 +14,7 @@ use crate::change::ChangeEvent;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
-/// The most temporary pods that run at once. Each has the resource requests of its node.
+/// The maximum number of temporary pods that run at once. Each has the resource requests of its node.
 const MAX_CONCURRENT: usize = 4;
 
 /// Nodes cannot reach their keys.

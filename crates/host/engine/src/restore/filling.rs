@@ -151,7 +151,7 @@ struct Filler<'a> {
 }
 
 impl Filler<'_> {
-    /// Fills the next nodes from each copy. Earlier passes have filled `done` nodes from each.
+    /// Fills the next nodes from each copy. `done` is the number of nodes per copy that earlier passes have filled.
     async fn fill_all(self, nodes: &[NodeVolumes], done: usize) -> Result<()> {
         let saved = self.saved;
         let nodes: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, node)).collect();
@@ -288,7 +288,8 @@ impl Filler<'_> {
         if let Some(open) = upload {
             match open.finish().await {
                 Err(CopyError::Failed { .. }) if self.saved.truncated.contains(&node.id) => {
-                    // A partial database can start a fork. An upload without data empties the volume, although its tar fails.
+                    // Empty the volume, because a partial database can cause a fork. An upload without data does that, even though its
+                    // tar fails.
                     let empty = VolumeUpload::begin(&node.connection.client, pod, claim).await?;
                     let _ = empty.finish().await;
                 }

@@ -9,16 +9,17 @@ use super::RestoreError;
 use crate::backup::places::fixed_address;
 use crate::backup::{Origin, Records};
 
-/// The state record for the namespace `home`. It marks the chain as stopped and as being restored from the backup `id`.
+/// Returns the state record for the namespace `home`. The record marks the chain as stopped, and as being restored from the backup
+/// `id`.
 pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head {
     let mut head = saved.clone();
     head.phase = Phase::Stopped;
     head.lock = None;
     head.applied = 0;
-    // Node ports that are taken in this cluster are chosen again.
+    // Drop the node port claims, so that ports that are in use in this cluster are chosen again.
     head.claims.retain(|claim| !is_node_port(claim));
     for cluster in head.clusters.values_mut() {
-        // A recreated namespace has another UID.
+        // Clear the UID, because a recreated namespace has a different one.
         cluster.uid.clear();
     }
     for record in head.subjects.values_mut() {

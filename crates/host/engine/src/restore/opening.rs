@@ -38,7 +38,7 @@ pub(super) struct Saved {
 }
 
 impl Saved {
-    /// Names the PVCs as the restored nodes do. Only a node that had a PVC from `nodeClaims` has another name.
+    /// Renames the PVCs to match the restored nodes. Only the name of a PVC from `nodeClaims` changes.
     pub(super) fn rename_claims(&mut self, nodes: &[NodeVolumes]) {
         let single = nodes
             .iter()
@@ -74,7 +74,7 @@ impl Saved {
         }
     }
 
-    /// The nodes that get the data of a copied node, beginning with that node unless it is a replica itself.
+    /// Returns the nodes that get the data of a copied node. That node comes first, unless it is itself a replica.
     pub(super) fn targets<'a>(
         &'a self,
         source: &'a NodeData,

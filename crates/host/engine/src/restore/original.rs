@@ -1,4 +1,5 @@
-//! Checks that the chain does not run anywhere else, and records the restored copy with the others so that they refuse to start.
+//! Checks that the chain does not run anywhere else. Records the restored copy in the state of the other copies, so that they refuse to
+//! start.
 
 use chain_cluster::{ClusterStore, Connection};
 use chain_process::suggestion::suggest;

@@ -73,7 +73,7 @@ pub(super) async fn nodes_to_hold(chain: &ChainContext) -> Result<Nodes> {
     })
 }
 
-/// Returns whether these nodes can commit without any other node. Without a known quorum, they may.
+/// Returns whether these nodes can commit without any other node. If the quorum is unknown, assumes that they can.
 fn can_commit(quorums: &[Group], nodes: &Nodes) -> bool {
     let start = Change {
         returning: nodes.clone(),
@@ -193,7 +193,7 @@ impl Starter<'_> {
             if has_answered && !can_commit(quorums, &voters) {
                 return Ok(None);
             }
-            // Every decision of the first quorum needs the newest voter.
+            // Every decision of the first quorum must involve the voter with the newest copy.
             let newest = if quorums.is_empty() {
                 voters.clone()
             } else {
@@ -211,7 +211,7 @@ impl Starter<'_> {
                 Some(Obstacle::Ahead(_)) => self.plan.request.timeout.min(2 * ALONE),
                 _ => self.plan.request.timeout,
             };
-            // The timeout does not run while the voter fetches the newer blocks.
+            // The timeout is suspended while the voter fetches the newer blocks.
             if matches!(obstacle, Some(Obstacle::Ahead(_))) && restored != reached {
                 (since, reached) = (Instant::now(), restored);
             }

@@ -29,7 +29,7 @@ pub(super) async fn renew_expired(
         progress,
     };
     for renewal in operations(&chain.services).filter(|(_, operation)| is_renewal(operation)) {
-        // The margin covers the certificates that would expire during the start.
+        // Add a margin of one day for the certificates that would expire during the start.
         let mut args = json!({RENEW_ARGUMENT: 1});
         if renewal
             .1

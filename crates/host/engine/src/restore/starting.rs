@@ -1,8 +1,8 @@
 //! Starts the nodes of a restored chain in stages, so that no block of the backup is replaced.
 //!
-//! The copies in a backup have different heights. If the older copies formed a quorum alone, they would create other blocks in
-//! place of final ones. So the newest voter starts first, and then exactly as many voters as a quorum needs: each decision
-//! then needs the newest voter. The other nodes start when this quorum has caught up.
+//! The copies in a backup have different heights. If the older copies formed a quorum alone, they would replace final blocks with new
+//! ones. So the voter with the newest copy starts first, followed by just enough voters for a quorum. Every decision then needs that
+//! first voter. The other nodes start when this quorum has caught up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -31,20 +31,20 @@ use crate::{Engine, Interrupt, Progress, Result};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Pause between two checks of a pod that does not respond.
 const EXPLAIN_INTERVAL: Duration = Duration::from_secs(10);
-/// How long the newest voter may run alone without an answer. Some nodes answer only when they have peers.
+/// How long the newest voter may run alone without answering. Some nodes answer only when they have peers.
 pub(super) const ALONE: Duration = Duration::from_mins(1);
 
 /// The voters of the first two stages.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Stages {
-    /// The last-copied voter of each consensus.
+    /// The voter of each consensus group that was copied last.
     pub(super) newest: BTreeSet<String>,
     /// The nodes of the first stage, plus enough of the next newest voters to form a quorum.
     quorum: BTreeSet<String>,
 }
 
 impl Stages {
-    /// `copied` has the nodes that are to run, in the order in which they were copied.
+    /// Creates the stages. `copied` lists the nodes to start, in the order in which they were copied.
     pub(super) fn new(quorums: &[Group], copied: &[&String]) -> Self {
         let mut stages = Self::default();
         for quorum in quorums {
@@ -113,7 +113,7 @@ impl Starter<'_> {
             .copied()
             .filter(|id| !left_stopped.contains(*id))
             .collect();
-        // No later command compares the heights, so stopped voters run for that.
+        // Start even the stopped voters for the height comparison, because no later command compares the heights.
         let excluded = if held.is_subset(&left_stopped) {
             &unusable
         } else {
@@ -183,7 +183,7 @@ impl Starter<'_> {
         Ok(true)
     }
 
-    /// Stops the nodes of `left_stopped` that have run to compare the heights.
+    /// Stops the nodes of `left_stopped` that were started only to compare the heights.
     async fn stop_again(&self, named: &Stopped, left_stopped: &BTreeSet<String>) -> Result<()> {
         if self
             .chain
@@ -201,7 +201,7 @@ impl Starter<'_> {
         self.apply(named.clone(), options).await
     }
 
-    /// Lets these nodes start, if the journal holds them because of other parties.
+    /// Lets these nodes start, if the journal blocks them because of other parties.
     pub(super) async fn release(&self, nodes: &BTreeSet<String>) -> Result<()> {
         if !self.chain.head.journal().unconfirmed.is_disjoint(nodes) {
             edit_journal(&self.chain.store, |journal| {
@@ -220,7 +220,7 @@ impl Starter<'_> {
         self.engine.change(request, self.progress).await.map(drop)
     }
 
-    /// For a backup of a running chain that ignored the plugins' rules: warns and returns true if the chain has such rules.
+    /// Warns if the backup of a running chain ignored the plugins' backup rules. Returns true if the chain has such rules.
     async fn warn_of_ignored_rules(&self) -> Result<bool> {
         let rules = NetworkHooks::new(self.chain)?.backup_rules().await?;
         let reason = Some(rules.requires_stop.as_str()).filter(|reason| !reason.is_empty());

@@ -5,10 +5,10 @@
 use tar::Header;
 
 const BLOCK: usize = 512;
-/// The offset of the flag by which a block of a sparse map announces another block.
+/// The offset of the flag that indicates that a sparse map continues in another block.
 const IS_EXTENDED: usize = 504;
 
-/// Follows the headers of one archive.
+/// Tracks the headers of one tar archive, to detect its end.
 #[derive(Default)]
 pub(super) struct TarEnd {
     /// The received bytes of the next header.

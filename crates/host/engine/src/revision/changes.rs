@@ -6,7 +6,8 @@ use chain_model::spec::changes::changes;
 use chain_model::state::Revision;
 use chain_runtime::recorded::changed_builds;
 
-/// The differences, with the likely purpose of the revision first: a restore, a third-party plugin's upgrade, or a change of the spec.
+/// Returns the differences between two revisions. The likely purpose of the revision comes first: a restore, an upgrade of a
+/// third-party plugin, or a change of the spec.
 pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
     let spec = without_replaced_pins(before, after);
     let mut lines = changes(&spec, &without_replaced_pins(after, before));

@@ -1,4 +1,4 @@
-//! Lets a rollback undo an option that is newer than the target revision.
+//! Lets a rollback undo an option that did not exist yet in the target revision.
 
 use chain_render::options::PREVIOUS_DEFAULT;
 use chain_runtime::Catalog;

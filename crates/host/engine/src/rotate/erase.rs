@@ -85,7 +85,7 @@ struct Contents {
     holders: BTreeSet<String>,
     /// The private items of those keys.
     keys: Vec<Vec<u8>>,
-    /// The next Secret, unless the newest one already has exactly the other items.
+    /// The next Secret, with only the other items. `None` if the newest Secret already has exactly those items.
     copy: Option<Vault>,
 }
 
@@ -190,7 +190,7 @@ impl<S: Store> Eraser<'_, S> {
             Box::pin(self.move_other_items(&contents)).await?;
             contents = self.read().await?;
             self.check_unmounted(&contents).await?;
-            // These pods were replaced since the first check.
+            // Check the node again, because these pods were replaced since the first check.
             if !pods.is_empty() {
                 self.check_node().await?;
             }
@@ -387,7 +387,7 @@ impl<S: Store> Eraser<'_, S> {
         transaction.end_after(self.store, write(&transaction)).await
     }
 
-    /// Makes the pods, or the files of the folder, follow the store.
+    /// Updates the pods, or the files of the folder, to match the store.
     async fn render(&self) -> Result<()> {
         let options = Options {
             command: Some(format!("{ROTATE} {}", self.node.name)),
@@ -430,7 +430,7 @@ impl<S: Store> Eraser<'_, S> {
         }
     }
 
-    /// Writes the next Secret. A render adopts it, as it adopts the Secret of an interrupted command.
+    /// Writes the next Secret. The next render adopts it, in the same way as a Secret from an interrupted command.
     async fn move_other_items(&self, contents: &Contents) -> Result<()> {
         if let Some(copy) = &contents.copy {
             let new = [self.placed(copy)];

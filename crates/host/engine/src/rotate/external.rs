@@ -1,6 +1,6 @@
 //! Rotates to a key that the user has created in a secret store or a token.
 //!
-//! The options of that key stay in a mark until the step that activates it, so the node keeps its old key until then.
+//! The options of the new key are held in a mark in the chain's state until the activation step. The node keeps its old key until then.
 
 use chain_model::spec::{ChainFile, NodeEntry, Nodes};
 use chain_model::state::PublicData;
@@ -71,7 +71,7 @@ pub(super) async fn next_key(
     if stored.as_ref() == Some(&next) {
         return Ok(stored);
     }
-    // An invalid option must not surface after the old key has lost its vote.
+    // Validate the options now, so that an error does not occur after the old key has lost its vote.
     let options = Options {
         dry_run: true,
         ..Options::default()

@@ -72,7 +72,7 @@ pub(super) async fn make(
         return Err(RotateError::Unfinished(command(chain, name_of_id(&id), &rotation.key)).into());
     }
     let keys = keys_of(&chain.services, &chain.public, &subject.id);
-    // The default is the one key that matters most to the network.
+    // If the user names no key, pick the key that matters most to the network.
     let rank = |(name, key): &(&String, &Key)| {
         (
             key.refusal.is_none(),

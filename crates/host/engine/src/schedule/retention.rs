@@ -11,7 +11,7 @@ use crate::backup::storage;
 use crate::transaction::TransactionEvent::CleanupFailed;
 use crate::{ErrorContext as _, Progress, Result};
 
-/// The end of a backup's name. Names sort by time.
+/// The format of the time at the end of a backup's name. It makes the names sort by time.
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ.age";
 
 /// The backups of one schedule in a folder that may also hold other files.
@@ -21,7 +21,8 @@ pub(super) struct Series<'a> {
 }
 
 impl<'a> Series<'a> {
-    /// The names include part of the chain's UID, so a new chain with the same name never deletes the old chain's backups.
+    /// Creates the series. Backup names include part of the chain's UID, so a new chain with the same name never deletes the old
+    /// chain's backups.
     pub fn new(folder: &'a Path, chain: &str, schedule: &str, uid: &str) -> Self {
         let prefix = format!("{chain}-{schedule}-{uid:.8}-");
         Self { folder, prefix }

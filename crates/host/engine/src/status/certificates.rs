@@ -21,7 +21,8 @@ use chain_process::suggestion::suggest;
 /// How long before its expiry a certificate is reported.
 const SOON: SignedDuration = SignedDuration::from_hours(30 * 24);
 
-/// Returns whether the network depends on a subject's certificate: it is a node, or it has subjects below it, as a CA has.
+/// Returns whether the network depends on a subject's certificate. That is true for a node, and for a subject with children, such as a
+/// CA.
 fn is_essential(chain: &ChainContext, id: &str) -> bool {
     let mut subjects = chain.topology.subjects.iter();
     subjects.any(|subject| {
@@ -163,7 +164,7 @@ pub(crate) fn check(chain: &ChainContext) -> Vec<Finding> {
         .into_iter()
         .filter(|expiry| expiry.is_due(now))
     {
-        // A rotation needs a working network, which an expired CA does not allow.
+        // A rotation needs a working network, which is impossible with an expired CA.
         let rotation = rotation(chain, &expiry).filter(|_| expiry.is_valid(now));
         match groups.iter_mut().find(|(other, _)| *other == rotation) {
             Some((_, group)) => group.push(expiry),
@@ -205,7 +206,7 @@ impl Expiry<'_> {
         self.end.duration_since(now) < SOON
     }
 
-    /// A certificate is valid throughout its last second (RFC 5280, section 4.1.2.5).
+    /// Returns whether the certificate is valid. It is valid throughout its last second (RFC 5280, section 4.1.2.5).
     fn is_valid(&self, now: Timestamp) -> bool {
         now.as_second() <= self.end.as_second()
     }

@@ -19,7 +19,7 @@ pub(super) async fn check(
     reads_keys: bool,
 ) -> crate::Result<Health> {
     let running = stored.running()?;
-    // The status reports the unfinished restore, which is the only remedy.
+    // Report nothing here. The status already reports the unfinished restore, and finishing it is the only fix.
     if !stored.head.journal().unconfirmed.is_empty() || is_stopped(stored) {
         return Ok(Health::default());
     }

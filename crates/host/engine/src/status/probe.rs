@@ -41,7 +41,7 @@ struct NodeReply {
     report: Result<Report, OperateError>,
     /// Whether the node's pod responded to any request. True if no request was sent.
     answers: bool,
-    /// Whether each request failed before it reached a program: the port is closed, or port forwarding is not permitted.
+    /// Whether every request failed before it reached the node, because the port is closed or port forwarding is forbidden.
     is_unreachable: bool,
     /// Whether a request timed out, or a container of the pod seems to hang.
     may_hang: bool,
@@ -58,11 +58,11 @@ pub struct Probe {
     pub network_faults: Vec<Finding>,
     /// The findings that may become problems.
     pub warnings: Vec<Finding>,
-    /// Whether no request reached any node, so that `node_faults` says nothing about the nodes themselves.
+    /// Whether no request reached any node. In that case, `node_faults` does not reflect the state of the nodes themselves.
     pub is_unreachable: bool,
 }
 
-/// A [`Probe`], with what the verdict needs to know about it.
+/// A [`Probe`], with the details that are needed to decide whether the chain can commit.
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct Examination {
@@ -70,7 +70,7 @@ pub struct Examination {
     pub probe: Probe,
     /// The messages of the errors that keep the chain from committing.
     pub(crate) outages: Vec<String>,
-    /// Whether the chain commits if there is no outage.
+    /// Whether the probe is conclusive: if it found no outage, the chain can commit.
     pub(crate) is_conclusive: bool,
     /// The IDs of the nodes that do not respond, or that an error names.
     pub(crate) failing: BTreeSet<String>,

@@ -18,7 +18,8 @@ use crate::placement::Layout;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
-/// Without a probe, a chain with more ready nodes than this is judged by its pods, which takes no request per node.
+/// The maximum number of ready nodes to query without a probe. A larger chain is judged by its pod status, which needs no request per
+/// node.
 pub(crate) const MAX_QUICKLY_ASKED: usize = 25;
 
 const NO_READY_NODE: &str = "no node is ready";
@@ -37,13 +38,13 @@ pub enum CommitState {
     Unknown,
 }
 
-/// The verdict on a chain as it is.
+/// Whether the chain can commit now, and why not.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Commits {
-    /// The answer.
+    /// Whether the chain can commit.
     pub state: CommitState,
-    /// Why the answer is not yes.
+    /// The reason, unless the chain can commit.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
 }
@@ -56,7 +57,7 @@ pub struct Survey {
     pub tolerance: Option<FaultTolerance>,
     /// What is known about other parties.
     pub parties: OtherParties,
-    /// A lost quorum, expired certificates, and the members that take no part.
+    /// The findings: a lost quorum, expired certificates, and members that do not take part.
     pub findings: Vec<Finding>,
     /// Whether the chain can commit.
     pub commits: Commits,
@@ -64,7 +65,7 @@ pub struct Survey {
     pub has_evidence: bool,
     /// Describes each of this party's nodes that has a ready pod but does not participate, by ID.
     pub broken: BTreeMap<String, String>,
-    /// The plugin and image tag by which users know the chain.
+    /// The plugin and image tag that identify the chain's software to users.
     pub program: Option<String>,
     /// The names of the nodes whose findings explain why their pods are not ready.
     pub(crate) explained: BTreeSet<String>,
@@ -104,7 +105,7 @@ impl Observation {
         })
     }
 
-    /// Asks the nodes if that is cheap, or if other parties matter, which no Kubernetes object shows.
+    /// Queries the nodes if that is cheap, or if the result depends on other parties, whose state no Kubernetes object shows.
     pub async fn quick(
         chain: &ChainContext,
         status: &ChainStatus,
@@ -126,7 +127,7 @@ impl Observation {
 }
 
 impl Survey {
-    /// Judges an observation. `hosts` has the Kubernetes nodes, and `examined` is the result of a probe.
+    /// Evaluates an observation. `hosts` has the Kubernetes nodes, and `examined` is the result of a probe.
     pub(crate) async fn new(
         chain: &ChainContext,
         status: &ChainStatus,
@@ -222,7 +223,7 @@ impl Survey {
         for (id, description) in &self.broken {
             let warning = Code::VoterAbsent.warning(description.clone(), hint.clone());
             match examined {
-                // The node's cluster has its own finding, and no command could restart the node.
+                // Skip this node. Its cluster has a separate finding, and no command could restart the node.
                 Some(examined) if examined.failing.contains(id) || unreached.contains(id) => {}
                 Some(_) if view.state(id) == Some(Liveness::Down) => {
                     let lead = "if no other finding explains that, check the network policies and firewalls between the nodes, and then run";
@@ -240,7 +241,7 @@ impl Survey {
         findings
     }
 
-    /// Returns what remains true after the last pod of the chain has become unready.
+    /// Returns the parts of the survey that still hold once no pod of the chain is ready.
     #[must_use]
     pub fn without_ready_nodes(mut self) -> Self {
         let codes = [

@@ -143,7 +143,7 @@ fn growth_hint(
             node.subject.name
         );
     }
-    // The flag sets the size of all volumes, and no volume can shrink.
+    // Start from the largest volume, because the flag sets the size of all volumes and no volume can shrink.
     let size = largest(nodes.iter().flat_map(|node| &node.claims)).max(2.0 * size);
     let apply = suggest!(
         "apply",

@@ -206,7 +206,7 @@ impl ChainContext {
             .review(catalog, &builds, &file.spec.plugins, &is_needed)
             .await?;
         catalog.select_recorded(&revision, &BTreeSet::new());
-        // A later request of this engine may need the add-ons.
+        // Change a copy of the catalog, because a later request of this engine may need the add-ons.
         let catalog = &mut catalog.clone();
         catalog.select_placeholders(&file.spec, &head, &revision, true);
         check_builds(&head, &revision, &file, catalog, &namespace, progress)?;

@@ -110,7 +110,8 @@ pub(crate) async fn holders(
     Ok((connection, pods))
 }
 
-/// Returns the step that stops the last pods with lost keys. `stops` receives the label `chain.dev/node` of each such pod.
+/// Returns the guard's step for stopping the last pods that still have the lost keys. `stops` receives the label `chain.dev/node` of
+/// each such pod.
 pub(crate) async fn last_copies(
     (clusters, head): (&Clusters, &Head),
     lost: &[LostVault],

@@ -86,7 +86,7 @@ pub async fn read<'a>(
     Ok(found)
 }
 
-/// Returns the nodes that a failed Kubernetes node keeps down.
+/// Returns the nodes that are down because their Kubernetes node has failed.
 pub async fn outages<'a>(
     nodes: &'a [LiveNode<'a>],
 ) -> Result<Vec<(&'a LiveNode<'a>, Outage)>, ClusterError> {

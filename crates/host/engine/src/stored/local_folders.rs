@@ -22,7 +22,7 @@ fn directory() -> io::Result<PathBuf> {
     Ok(data.ok_or(io::ErrorKind::NotFound)?.join("folders"))
 }
 
-/// The UID comes from the cluster, so it is not used as a file name.
+/// Returns the file name for a chain's UID. The UID comes from the cluster, so it is not used as a file name directly.
 fn file_name(uid: &str) -> String {
     format!("{}.json", digest_of(uid.as_bytes()))
 }

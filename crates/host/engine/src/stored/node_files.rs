@@ -7,8 +7,8 @@ use chain_render::resolve::STACK_ROLE;
 use chain_runtime::Catalog;
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// Removes such paths from the `spec` of `revision`, because stored state must not name a local file. Returns a warning for each,
-/// with the plugin's name.
+/// Removes the paths of node file options from the `spec` of `revision`, because stored state must not name a local file. Returns a
+/// warning for each, with the plugin's name.
 ///
 /// Do not render an existing node from the result: the node would lose its file.
 pub(crate) fn omit_paths(

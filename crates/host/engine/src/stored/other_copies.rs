@@ -191,7 +191,7 @@ impl CopySearch<'_> {
                     }
                     .into());
                 }
-                // The original's cluster is often shut down after a move.
+                // Only report this, because the cluster of the original chain is often shut down after a move.
                 Lookup::Unknown(ref reason) => progress.emit(StoredEvent::OriginalUnchecked {
                     chain,
                     place,
@@ -213,7 +213,7 @@ impl CopySearch<'_> {
 }
 
 async fn is_cluster_of(connection: &Connection, place: &Origin) -> Result<bool, ClusterError> {
-    // A pod cannot read the cluster's UID, and its URL of the API server is the same in many clusters.
+    // A pod cannot read the cluster's UID, and the API server URL that it sees is the same in many clusters.
     if place.context.is_empty() && place.cluster_uid.is_empty() && !place.namespace_uid.is_empty() {
         let state = namespace_state(connection, &place.namespace).await?;
         return Ok(

@@ -114,7 +114,7 @@ impl Network {
             }
         });
         let answers = join_all(answers).await;
-        // If no original node answers, the plugins cannot query them, and their readiness must suffice.
+        // If no original node answers, assume that the plugins cannot query them, and rely on pod readiness alone.
         let can_query = answers
             .iter()
             .any(|(_, is_original, problem)| *is_original && problem.is_none());
@@ -143,7 +143,7 @@ impl Network {
     }
 }
 
-/// Waits until the network can do without `node`.
+/// Waits until the network can keep running without `node`.
 pub(super) async fn wait_for_others(
     node: &Subject,
     members: &[Member],

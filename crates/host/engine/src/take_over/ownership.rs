@@ -1,4 +1,4 @@
-//! Gives the files on a node's PVC to the user of the new pod. The original pod may have run as root, and Kubernetes applies
+//! Makes the user of the new pod the owner of the files on a node's PVC. The original pod may have run as root, and Kubernetes applies
 //! `fsGroup` neither to `hostPath` nor to NFS volumes.
 
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::stored::ChainContext;
 
 const SCRIPT: &str = r#"find /volumes -mindepth 1 ! -user "$0" -exec chown -h "$0:$1" {} +"#;
 
-/// The change of the owner on one PVC.
+/// A change of the owner of the files on one PVC.
 pub(super) struct Ownership {
     /// The node, with root as the user of its workload.
     node: NodeVolumes,

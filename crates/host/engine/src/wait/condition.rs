@@ -8,7 +8,7 @@ use chain_cluster::status::{ChainStatus, NodeStatus};
 /// A state of a chain that a command can wait for.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Condition {
-    /// As [`Condition::NodesReady`], and the network can commit transactions.
+    /// Like [`Condition::NodesReady`], and the network can also commit transactions.
     Ready,
     /// All nodes that are not stopped are ready, and no change is in progress.
     NodesReady,

@@ -210,7 +210,7 @@ impl Disk {
         let mut written: Vec<&str> = missing.map(|folder| folder.path.as_str()).collect();
         let parents = folders.iter().chain(&files);
         self.check_folders(parents.filter_map(|file| folder_of(file)), Some(0o777))?;
-        // Links come last, because a hard link or a copy needs its target.
+        // Write links last, because a hard link or a copy needs its target.
         let (plain, links): (Vec<&File<'_>>, Vec<_>) =
             (files.iter()).partition(|file| matches!(file.content, Content::Bytes(_)));
         for batch in [plain, links] {
@@ -254,7 +254,7 @@ impl Disk {
         written
     }
 
-    /// Outside of the state, the name is fixed, so that the next run replaces a file that an interrupted run has left.
+    /// Outside the state folder, the temporary name is fixed, so that the next run replaces a file that an interrupted run has left.
     fn temporary_path(&self, file: &File<'_>) -> PathBuf {
         let path = Path::new(&file.path);
         let name = path.file_name().unwrap_or_default().display();

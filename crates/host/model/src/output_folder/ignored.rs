@@ -64,7 +64,7 @@ fn patterns(files: &[File<'_>]) -> BTreeSet<String> {
         }
         _ => format!("/{}", escaped(&file.path)),
     });
-    // An interrupted run leaves keys in temporary files.
+    // Also ignore temporary files, because an interrupted run leaves keys in them.
     let fixed = [
         format!("/{STATE}/"),
         format!("/{vaults}"),

@@ -118,7 +118,7 @@ impl Record {
         self.disk(is_separate).digest(path)
     }
 
-    /// Reads the record in a state folder, without the pending files that were never written.
+    /// Reads the record from a state folder. Drops the pending entries whose files were never written.
     fn load(&self, state: &Disk, has_secrets_folder: bool) -> Result<Entries, FileError> {
         let parsed = state
             .read(RECORD)?
@@ -154,7 +154,7 @@ impl Record {
             })
         };
         Ok(move |file: &File<'_>| {
-            // Identities and links never change, so other content is the user's.
+            // Identities and links never change, so a file with different content belongs to the user.
             if file.is_identity || matches!(file.content, Content::SymbolicLink(_)) {
                 return false;
             }
@@ -163,7 +163,8 @@ impl Record {
                 Some(folder) => format!("{folder}/chain/objects.yaml"),
                 None => format!("{chain}.yaml"),
             };
-            // Earlier releases left the workload of a removed node behind, and the node may return.
+            // Accept a file that has the chain's UID, because earlier releases left the workload of a removed node behind, and the node
+            // may return.
             (!self.entries.contains_key(&manifest) && has_uid(&manifest))
                 || (gitops.is_some() && has_uid(&file.path))
         })

@@ -102,7 +102,7 @@ fn a_file_of_the_user_stops_the_write_before_any_change() {
     place.put("out/demo/README.md", "mine");
     place.assert_refused(place.write(&files), "out/demo/README.md");
     assert_eq!(place.read("out/demo.yaml"), None);
-    // Without the UID, this file is no sign of an earlier release.
+    // Without the chain's UID, this file does not count as output of an earlier release.
     place.put("out/demo.yaml", "mine");
     place.assert_refused(place.write(&files), "out/demo.yaml");
     assert_eq!(place.read("out/demo/README.md").unwrap(), "mine");

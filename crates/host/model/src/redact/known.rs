@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use super::Redactor;
 
-/// A shorter secret may be an ordinary word, such as the chain's name. Hiding it would break the commands in hints.
+/// The minimum length of a secret to hide. A shorter secret may be an ordinary word, such as the chain's name, and hiding it would
+/// break the commands in hints.
 const MIN_DISTINCT_LENGTH: usize = 12;
 
 /// Who has written a text.
@@ -15,18 +16,18 @@ const MIN_DISTINCT_LENGTH: usize = 12;
 pub enum Author {
     /// The host or a built-in plugin.
     Host,
-    /// A third-party plugin, in whose text even short secrets are hidden.
+    /// A third-party plugin. Even short secrets are hidden in its text.
     Plugin,
 }
 
 #[derive(Default)]
 struct Known {
     seen: HashSet<Vec<u8>>,
-    /// Most commands print few messages, so the fragments are computed on demand.
+    /// Secrets whose fragments are not computed yet. Most commands print few messages, so the fragments are computed on demand.
     pending: Vec<Vec<u8>>,
-    /// The parts that no ordinary message contains.
+    /// The parts of secrets that no ordinary message contains.
     distinct: Redactor,
-    /// Also the short and the ordinary parts.
+    /// All parts of secrets, including the short and the ordinary parts.
     all: Redactor,
 }
 

@@ -24,7 +24,7 @@ const PUBLIC_FIELDS: [&str; 13] = [
     "uid",
 ];
 
-/// The endings of option and variable names whose values are hidden in all objects.
+/// The suffixes of option and variable names whose values are hidden in all objects.
 const SECRET_SUFFIXES: [&str; 12] = [
     "accesskey",
     "apikey",

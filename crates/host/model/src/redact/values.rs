@@ -16,7 +16,7 @@ use crate::spec::redact::hide_url_passwords;
 const FRAGMENT_LENGTH: usize = 12;
 /// Shorter secrets would match almost any text.
 const MIN_SECRET_LENGTH: usize = 4;
-/// Longer secrets are files, such as databases, which also contain padding.
+/// The maximum length of a key. Longer secrets are files, such as databases, which also contain padding.
 const MAX_KEY_LENGTH: usize = 256;
 /// The length of 128 bits in base64.
 const MIN_ENCODED_LENGTH: usize = 22;

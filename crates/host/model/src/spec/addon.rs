@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 
 use super::{Expose, Placement, Service, Storage, env};
 
-/// The most add-ons that one chain may have.
+/// The maximum number of add-ons in one chain.
 pub const MAX_ADDONS: usize = 64;
 /// The longest name of an add-on. The name is part of the names of workloads and volumes.
 pub const MAX_NAME: usize = 20;
@@ -68,7 +68,7 @@ pub struct Addon {
     pub expose: Expose,
 }
 
-/// An add-on has other defaults than the chain.
+/// Adapts the description of `expose`, because the defaults of an add-on differ from the chain's.
 fn describe_expose(schema: &mut Schema) {
     let mut describe = |key: &str, text: &str| {
         if let Some(description) = schema.pointer_mut(&format!("/properties/{key}/description")) {

@@ -15,7 +15,8 @@ use serde_json::{Value, json};
 use crate::object::{list, set, text};
 
 const KEY: &str = "env";
-/// The key of the variables in `resources`. A file cannot have it, because `resources` has only the keys of Kubernetes.
+/// The key under which `resources` holds the variables. A chain file cannot set this key, because `resources` accepts only Kubernetes
+/// keys.
 const IN_RESOURCES: &str = "\0env";
 /// The fields of a [`Variable`].
 const FIELDS: &[&str] = &["name", "value", "valueFrom"];
@@ -25,7 +26,7 @@ const FIELDS: &[&str] = &["name", "value", "valueFrom"];
 #[serde(rename_all = "camelCase")]
 struct Variable {
     name: String,
-    // The API server drops an empty value, so every later comparison would find a change.
+    // Omit an empty value. The API server would drop it, and every later comparison would then find a change.
     #[serde(skip_serializing_if = "String::is_empty")]
     value: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -228,7 +229,7 @@ pub(super) fn extend_schema(schema: &mut Schema) {
     }
 }
 
-/// A map that keeps its entry `env` from the derived implementation. `#[serde(flatten)]` would lose the line numbers of errors.
+/// A map that hides its entry `env` from the derived implementation. `#[serde(flatten)]` would lose the line numbers of errors.
 pub(super) struct WithoutEnv<A> {
     map: A,
     variables: Vec<Variable>,
@@ -274,7 +275,7 @@ impl<A> WithoutEnv<A> {
     }
 }
 
-/// Reads a key with the seed, unless the key is `env`.
+/// Deserializes a key with the wrapped serde seed, unless the key is `env`.
 struct OtherKey<'a, K>(&'a mut Option<K>);
 
 impl<'de, K: DeserializeSeed<'de>> DeserializeSeed<'de> for OtherKey<'_, K> {

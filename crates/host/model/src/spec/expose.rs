@@ -1,4 +1,4 @@
-//! The keys of `expose` that [`Expose`] has no fields for. That type cannot grow without breaking its users.
+//! The keys of `expose` that have no field in [`Expose`]. Adding fields to that type would break its users.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

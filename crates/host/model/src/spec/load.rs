@@ -65,7 +65,7 @@ pub struct LoadedSpec {
     pub accepted_plugins: BTreeSet<String>,
 }
 
-/// A chain file of which only the [`Settings`](super::Settings) are checked.
+/// A view of a chain file that validates only its [`Settings`](super::Settings).
 #[derive(serde::Deserialize)]
 struct SettingsFile {
     #[serde(rename = "spec")]
@@ -82,7 +82,7 @@ impl LoadedSpec {
                 cause: "the file is empty".to_owned(),
             });
         }
-        // The keys of another kind of object would only cause misleading errors.
+        // Check the kind first, because the keys of another kind of object would only cause misleading errors.
         let word = |key: &str| tree.get(key).and_then(plugin_yaml::Node::text);
         if let (Some(version), Some(kind)) = (word("apiVersion"), word("kind"))
             && !version.starts_with(shared_keys::PREFIX)
@@ -186,13 +186,13 @@ impl LoadedSpec {
     /// Validates the fields that the host owns: names, counts, images, sizes and ports. Plugin options are not checked here.
     pub fn check(&self) -> Result<(), SpecError> {
         let spec = &self.file.spec;
-        // An invalid setting of the host could have been a key of the stack, so `parse` has not reported it.
+        // `parse` does not report an invalid host setting, because the key might have belonged to the stack. Report it now.
         if let Some(path) = self.path.clone().filter(|_| spec.has_stray_key()) {
             let raw = RawFile {
                 path,
                 text: self.text.clone(),
             };
-            // `ChainSpec` reads the newer settings without their positions.
+            // Read `SettingsFile` first, because `ChainSpec` reads the newer settings without their positions.
             let tree = raw.tree()?;
             tree.read::<SettingsFile>()
                 .and_then(|_| tree.read::<ChainFile>())

@@ -29,7 +29,7 @@ impl ForeignTexts {
         Self(Arc::new(texts))
     }
 
-    /// A text with several lines is the content of a file. It names nothing, so it need not be copied.
+    /// A text with several lines is file content and cannot be a path, so it need not be stored here.
     fn contains(&self, text: &str) -> bool {
         text.contains('\n') || self.0.contains(text)
     }
@@ -82,7 +82,7 @@ pub struct LocalInput {
     pub is_secret: bool,
     /// Whether a flag of this command has set the value.
     pub is_flag: bool,
-    /// Whether the chain file pins another build of the plugin, for which the value may not have been a path.
+    /// Whether the chain file pins a different build of the plugin. That build may not have treated the value as a path.
     pub is_for_other_build: bool,
 }
 

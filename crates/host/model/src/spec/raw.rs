@@ -160,9 +160,9 @@ impl RawFile {
 /// A line that separates documents. It ends a document even inside a block scalar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum DocumentMarker {
-    /// `---`
+    /// The document start marker `---`.
     Begins,
-    /// `...`
+    /// The document end marker `...`.
     Ends,
 }
 
@@ -211,7 +211,7 @@ pub(super) fn line_excerpt(line: &str, in_secret: bool) -> String {
     let line = if is_sensitive(line) {
         hide_value(line)
     } else if in_secret {
-        // Even what looks like a key may be the rest of a secret that spans several lines.
+        // Hide the whole line. Even text that looks like a key may be the rest of a multi-line secret.
         "…".to_owned()
     } else {
         line.to_owned()

@@ -1,6 +1,6 @@
 //! Reads the values in a stack's kinds that the stack declares with `x-chain-scalars`.
 //!
-//! The file is parsed before its stack is known, so the first reading guesses: `1.10` stays text, and `0x1F` becomes 31. That is
+//! The file is parsed before its stack is known, so the first pass guesses the types: `1.10` stays text, and `0x1F` becomes 31. That is
 //! wrong for a JSON document such as a database index, and for text such as an environment variable.
 
 use std::collections::BTreeMap;
@@ -18,9 +18,9 @@ const KEYWORD: &str = "x-chain-scalars";
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct DeclaredKeys {
-    /// Unquoted numbers are numbers.
+    /// Keys whose unquoted numbers are read as numbers.
     json: Vec<String>,
-    /// Every scalar is the text that was written.
+    /// Keys whose scalars are read as the text that was written.
     text: Vec<String>,
 }
 
@@ -57,7 +57,8 @@ impl DeclaredKeys {
     }
 }
 
-/// Replaces guessed values. They are found by content, because flags may have added, removed or reordered entries.
+/// Replaces the values whose type the parser guessed. They are found by content, because flags may have added, removed or reordered
+/// entries.
 fn correct(value: &mut Value, readings: &mut Vec<Reading<'_>>) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(|item| correct(item, readings)),

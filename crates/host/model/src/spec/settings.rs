@@ -1,4 +1,4 @@
-//! The home of every new key under `spec`. [`ChainSpec`](super::ChainSpec) cannot get fields without breaking its users.
+//! Declares every new key under `spec`. Adding fields to [`ChainSpec`](super::ChainSpec) would break its users.
 //!
 //! A field of [`Settings`] is a key directly under `spec`. Parsing, storing, the schema, `explain` and the precedence of a stack's
 //! key all follow from its declaration. Read it as `spec.shared.settings`.

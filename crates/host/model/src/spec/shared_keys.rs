@@ -51,7 +51,7 @@ pub struct SharedKeys {
     pub(super) local_inputs: Vec<LocalInput>,
 }
 
-/// Two specs with the same settings are equal, however they were written.
+/// Two specs with the same settings are equal, regardless of how the keys were written.
 impl PartialEq for SharedKeys {
     fn eq(&self, other: &Self) -> bool {
         self.settings == other.settings && self.expose == other.expose
@@ -120,7 +120,7 @@ impl ChainSpec {
         }
     }
 
-    /// Leaves these keys to the stack.
+    /// Hands these keys over to the stack, so that they are no longer read as the host's settings.
     pub fn yield_keys<'a>(&mut self, of_stack: impl Iterator<Item = &'a str>) {
         for key in of_stack.filter(|key| is_shared(key)) {
             self.shared.of_stack.insert(key.to_owned());
@@ -140,7 +140,7 @@ impl ChainSpec {
         }
     }
 
-    /// Returns whether a key has a value that is not the host's setting, although the stack does not use the key.
+    /// Returns whether a key is invalid as a host setting, and is not used by the stack either.
     pub(super) fn has_stray_key(&self) -> bool {
         keys().any(|key| self.kinds.contains_key(key) && !self.shared.of_stack.contains(key))
     }

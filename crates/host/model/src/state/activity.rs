@@ -193,7 +193,7 @@ impl Head {
             );
         }
         if self.is_unfinished() {
-            // The rollout that completes the revision does the rest.
+            // The rollout that completes the revision also handles everything else.
             return findings;
         }
         for node in journal
@@ -209,7 +209,7 @@ impl Head {
                 remedy,
             );
         }
-        // `repair` checks its own node.
+        // Skip a node under repair, because `repair` checks that node itself.
         let is_intact = |id: &&String| {
             self.lost_volumes(id).is_empty() && journal.nodes().all(|node| node != *id)
         };

@@ -67,7 +67,7 @@ impl DirectoryStore {
         Self::on_disk(Disk::open_without_link(path), chain)
     }
 
-    /// Takes the result of opening the folder.
+    /// Creates a store from the result of opening its folder.
     pub(crate) fn on_disk(disk: Result<Disk, FileError>, chain: &str) -> Result<Self, StoreError> {
         Ok(Self {
             chain: chain.to_owned(),
@@ -423,7 +423,7 @@ impl Store for DirectoryStore {
         }
         for directory in [PUBLIC, FOLDERS] {
             for name in self.folder.names(directory)? {
-                // A name that is not a digest belongs to the user.
+                // Skip a file whose name is not a digest, because it belongs to the user.
                 let digest = name.split('.').next().unwrap_or_default();
                 if !named.contains(&name) && public_file(digest).is_ok() {
                     self.folder.remove(directory, &name)?;

@@ -11,9 +11,9 @@ use super::{Head, PublicData, Store, StoreError, Vault, VaultRef};
 
 /// The fact that maps the name of each external key to its location.
 pub const FACT: &str = "externalKeys";
-/// The mark with the names of a subject's keys that no key Secret has.
+/// The mark that lists a subject's keys that are not stored in any key Secret.
 const ONLY_EXTERNAL: &str = "chain.dev/external-keys";
-/// The mark with a subject's [`NextKey`].
+/// The key of the state entry (mark) that holds a subject's [`NextKey`].
 const NEXT_KEY: &str = "chain.dev/next-key";
 
 /// A key in a secret store or a token.
@@ -31,7 +31,7 @@ pub struct ExternalKey {
     pub name: String,
     /// Where the key is, for messages.
     pub location: String,
-    /// The options that name another key in the same store.
+    /// The names of the options that select a different key in the same store.
     pub options: Vec<String>,
 }
 
@@ -96,7 +96,7 @@ impl Head {
         self.parsed_mark(subject, ONLY_EXTERNAL).unwrap_or_default()
     }
 
-    /// Adds to [`Self::only_external_keys`]. Earlier releases would not know the rule.
+    /// Adds to [`Self::only_external_keys`]. Earlier releases do not know this rule.
     pub fn mark_only_external(&mut self, key: &ExternalKey) {
         let mut names = self.only_external_keys(&key.subject);
         names.insert(key.name.clone());

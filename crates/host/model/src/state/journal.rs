@@ -15,7 +15,7 @@ use super::{Head, ObjectId, Revision};
 
 const JOURNAL: &str = "chain.dev/journal";
 
-/// How far the restore of the backup with this ID has come.
+/// The progress of the restore from the backup with this ID.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Restore {
@@ -78,16 +78,16 @@ impl Journal {
         self.awaiting_rollout.retain(|id| !nodes.contains(id));
     }
 
-    /// Removes the entries about objects, for a chain whose objects will be created again. Repairs, rotations and
-    /// restores are about data, so they stay.
+    /// Removes the entries about objects, for a chain whose objects will be created again. Keeps repairs, rotations and restores,
+    /// because they concern data.
     pub fn keep_only_repairs(&mut self) {
         self.paused.clear();
         self.awaiting_rollout.clear();
         self.temporary.clear();
     }
 
-    /// Returns whether a restore is unfinished. After a revision by another command, such as `start`, the user has taken charge
-    /// of the nodes that the restore did not start, unless they are `unconfirmed`.
+    /// Returns whether a restore is unfinished. If another command, such as `start`, has stored a revision since, the user is
+    /// considered to manage the remaining nodes. The restore then counts as unfinished only if some nodes are `unconfirmed`.
     pub fn is_restoring(&self, latest: Option<&Revision>) -> bool {
         let command = latest.and_then(|revision| revision.command.as_ref());
         match self.restore {
@@ -152,7 +152,7 @@ impl Head {
         };
         self.mark_restored(filling);
         self.mark_starting(starting);
-        // Version 0.2.0 would start these nodes.
+        // Require this version of the host, because version 0.2.0 would start the unconfirmed nodes.
         if !journal.unconfirmed.is_empty() {
             self.require_this_host();
         }

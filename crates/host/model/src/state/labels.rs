@@ -48,7 +48,7 @@ pub const INGRESS_SPEC: &str = "chain.dev/ingress-spec";
 pub const ARCHITECTURE: &str = "kubernetes.io/arch";
 /// The label with the zone of a Kubernetes node.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
-/// The pod annotation with the topology key across which the first placement of the pod's volumes must spread.
+/// The pod annotation with a topology key. When the pod's volumes are first placed, they must be spread across that key.
 pub const SPREAD_ACROSS: &str = "chain.dev/spread-across";
 /// The `minDomains` of a required spread. With fewer zones or Kubernetes nodes, each gets at most one pod of a group.
 pub const MIN_DOMAINS: usize = 3;
@@ -80,7 +80,8 @@ pub const CLUSTER: &str = "chain.dev/cluster";
 /// The `type` of key Secrets.
 pub const VAULT_TYPE: &str = "chain.dev/vault";
 
-/// Labels that have the same value on all nodes of a chain. In a selector, they change nothing but its text.
+/// Labels that have the same value on all nodes of a chain. Adding one to a selector changes its text, but not the pods that it
+/// matches.
 pub const NEUTRAL: [&str; 2] = ["app.kubernetes.io/instance", MANAGED_BY];
 
 /// Returns whether two Services of a chain select the same pods.

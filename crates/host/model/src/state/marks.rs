@@ -38,9 +38,9 @@ pub(super) const CHAIN: &str = "chain";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct OtherCopies<Place: Ord> {
-    /// Copies that this one replaced.
+    /// The copies that this chain replaced.
     pub restored_from: BTreeSet<Place>,
-    /// Copies that replaced this one.
+    /// The copies that replaced this chain.
     pub restored_to: BTreeSet<Place>,
 }
 
@@ -105,7 +105,7 @@ impl Head {
         })
     }
 
-    /// If a restored copy has replaced this chain, the advice to give in place of any command that starts it.
+    /// If a restored copy has replaced this chain, returns the advice to show instead of any command that would start this chain.
     pub fn replaced_hint(&self, home: &str) -> Option<String> {
         let copies = self.mark(CHAIN, COPIES)?;
         let place = copies.pointer("/restoredTo/0/namespace")?.as_str()?;
@@ -155,7 +155,7 @@ impl Head {
     pub fn mark_failure(&mut self, revision: u32, rollback_to: u32) {
         let mut failures = self.failures();
         failures.insert(revision, rollback_to);
-        // The history has no more revisions than this.
+        // Keep only the newest failures, because the history has no more revisions than this.
         let newest = failures.into_iter().rev().take(2 * KEPT_REVISIONS as usize);
         let newest: BTreeMap<u32, u32> = newest.collect();
         self.set_mark(CHAIN, FAILURES, Some(json!(newest)));
@@ -186,7 +186,7 @@ impl Head {
         self.parsed_mark(CHAIN, IRREVERSIBLE) == Some(self.revision)
     }
 
-    /// Records that a failed revision works after all.
+    /// Records that a revision that had failed now works.
     pub fn clear_failure(&mut self, revision: u32) {
         let mut failures = self.failures();
         failures.remove(&revision);

@@ -38,8 +38,8 @@ impl ObjectId {
         }
     }
 
-    /// Splits the name of a PVC, `WORKLOAD-VOLUME`, at each dash, because both parts may contain dashes. The longest workload
-    /// name comes first, and the first one that exists owns the PVC.
+    /// Returns every way to split a PVC name of the form `WORKLOAD-VOLUME`, because both parts may contain dashes. The longest workload
+    /// name comes first. The first workload that exists owns the PVC.
     pub fn workloads_and_volumes(&self) -> impl Iterator<Item = (&str, &str)> {
         let dashes = self.name.rmatch_indices('-');
         dashes.filter_map(|(index, _)| Some((self.name.get(..index)?, self.name.get(index + 1..)?)))
@@ -135,9 +135,9 @@ pub struct RevisionCommand {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Setting {
-    /// The user has not set it.
+    /// A default: the user has not set the value.
     Default(Value),
-    /// The user has set it.
+    /// The user has set the value.
     User(Value),
 }
 

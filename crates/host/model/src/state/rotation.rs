@@ -8,7 +8,7 @@ use super::Head;
 
 /// The key for a subject's unfinished [`Rotation`].
 pub(super) const ROTATION: &str = "chain.dev/rotation";
-/// The key for the number of key Secrets that a removed subject had when an ancestor's key was replaced.
+/// The key for the number of key Secrets that a removed subject had when the key of one of its ancestors was replaced.
 const OUTDATED: &str = "chain.dev/outdated-keys";
 
 /// The plan and progress of a key rotation.
@@ -44,7 +44,7 @@ impl Rotation {
                 .any(|step| step.action == Action::Activate)
     }
 
-    /// Returns whether the next step lies between a stop and a start of the subject.
+    /// Returns whether the subject must stay stopped, because the next step is between its stop and its start.
     pub fn keeps_stopped(&self) -> bool {
         let last = self
             .finished()
@@ -96,7 +96,7 @@ impl Head {
         }
     }
 
-    /// Returns whether a subject needs new keys when it is added again. The write that lists the new keys makes this false.
+    /// Returns whether a subject needs new keys when it is added again. The result becomes false once the state lists the new keys.
     pub fn has_outdated_keys(&self, subject: &str) -> bool {
         self.subjects
             .get(subject)

@@ -347,7 +347,7 @@ pub fn public_digest(public: &PublicData) -> Result<String, StoreError> {
 const THIS_HOST: &str = env!("CARGO_PKG_VERSION");
 
 impl Head {
-    /// Keeps earlier versions from changing the chain, because they would undo the output of this version.
+    /// Prevents earlier versions from changing the chain, because they would undo the output of this version.
     pub fn require_this_host(&mut self) {
         if semver(&self.minimum_host) < semver(THIS_HOST) {
             THIS_HOST.clone_into(&mut self.minimum_host);

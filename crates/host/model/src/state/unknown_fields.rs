@@ -55,7 +55,7 @@ macro_rules! preserve_unknown_fields {
 preserve_unknown_fields!(Head, "Head", "chain.dev/unknown-state-fields");
 preserve_unknown_fields!(SubjectRecord, "SubjectRecord", "chain.dev/unknown-fields");
 
-/// Finds the record whose marks hold the unknown fields.
+/// Finds the record that stores the unknown fields in its marks.
 trait Carrier {
     fn carrier(&self) -> Option<&SubjectRecord>;
     fn carrier_mut(&mut self) -> Option<&mut SubjectRecord>;

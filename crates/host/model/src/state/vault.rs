@@ -75,7 +75,7 @@ pub struct Vault {
 }
 
 impl Vault {
-    /// Keeps the private items out of all later messages.
+    /// Registers the private items for redaction, so that no later message shows them.
     #[doc(hidden)]
     #[must_use]
     pub fn redacted_from_now(self) -> Self {

@@ -11,7 +11,7 @@ pub(super) fn is_allowed(
     is_granted: impl Fn(&str) -> bool,
 ) -> bool {
     match (act, owner) {
-        // A renewal applies to the items of all plugins.
+        // A renewal is not allowed either, because it applies to the items of all plugins.
         (Act::Amend(_), _) | (Act::Renew(_) | Act::Other(_), None) => false,
         // `SUBJECT:ITEM` names an item of any subject.
         (Act::Renew(items), Some(owner)) => {
@@ -20,7 +20,7 @@ pub(super) fn is_allowed(
                 && subjects.all(|(id, _)| chain_model::addon::owner_of_id(id) == Some(addon))
         }
         (_, Some(owner)) => owner == addon,
-        // An add-on could give its main container the name of a node's container.
+        // Require a grant, because an add-on could give its main container the name of a node's container.
         (Act::Exec(Exec { container, .. }) | Act::Logs(Logs { container, .. }), None) => {
             is_granted(SIDECAR) || is_granted(&format!("exec:{container}"))
         }

@@ -11,7 +11,7 @@ use super::{LONGEST_STEP, OperationScope, StepExecutor, addon_steps, done, failu
 use crate::run_state::ServiceView;
 use crate::service::ResolvedService;
 
-/// Carries out a step, and notes when it ended. A step that changes the chain holds `changing`, so no other step starts meanwhile.
+/// Runs a step, and records when it ended. A step that changes the chain holds `changing`, so that no other step starts meanwhile.
 pub(super) async fn run_step<A: StepExecutor>(
     step: Step,
     scope: &OperationScope<'_>,

@@ -141,7 +141,8 @@ fn inputs(act: &Act) -> Vec<&[u8]> {
     }
 }
 
-/// An operation that can read secrets shows no bodies, even if its plugin marks no step.
+/// Returns whether HTTP bodies are logged. An operation that can read secrets logs no bodies, even if its plugin marks no step as
+/// sensitive.
 fn shows_bodies(operation: &Operation, step: &Step) -> bool {
     !step.sensitive && operation.secrets.is_empty()
 }

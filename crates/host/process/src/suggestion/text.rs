@@ -7,11 +7,11 @@ use super::{Scope, split_at_separator};
 /// Subcommands of `kubectl chain` that work on an existing chain.
 const CHAIN_VERBS: &str = "apply backup connect cp dashboard delete describe diff doctor events exec export graph history logs metrics \
     port-forward repair report restart rollback rotate run scale set start status stop take-over test wait";
-/// Its other subcommands that connect to a cluster.
+/// The other subcommands of `kubectl chain` that connect to a cluster.
 const OTHER_VERBS: &str = "create get join list restore";
 /// Subcommands of `kubectl` that hints use.
 const KUBECTL_VERBS: &str = "annotate apply create delete describe edit exec get label logs patch port-forward rollout scale";
-/// Words that show that a sentence continues after a command without a delimiter.
+/// Words that indicate that a sentence continues after an undelimited command.
 const PROSE: &str = "a again and are can does first for here if in is it of on or shows lists that the them then there this to \
     what when which who why will with";
 

@@ -91,7 +91,7 @@ fn new_subject(resolved: &Resolved, addon: &ResolvedService, kind: &str, now_ms:
     }
 }
 
-/// A pod without a PVC is a Deployment, which can use a rolling update.
+/// Returns the kind of an add-on's workload. A pod without a PVC gets a Deployment, which can use a rolling update.
 fn workload_kind(plugin: &Descriptor, kind: &str) -> &'static str {
     let has_disk = plugin.volumes.iter().any(|volume| {
         matches!(volume.medium.as_str(), "" | "disk")

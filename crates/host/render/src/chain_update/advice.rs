@@ -1,4 +1,4 @@
-//! What a plugin's schema says about changing an option of an existing chain.
+//! Reads the hints and warnings that a plugin's schema declares for changing an option of an existing chain.
 
 use chain_model::object::{get, list, text};
 use chain_model::state::Revision;
@@ -51,7 +51,7 @@ pub(super) fn limited_effects(
                     .get("options")
                     .and_then(|options| options.get(name));
                 let new = service.options.public.get(name);
-                // An upgrade or another plugin adds options with their defaults.
+                // An option that appears with its default value is not a change. An upgrade or a different plugin adds such options.
                 let is_changed = old != new
                     && (old.is_some()
                         || service.options.given.contains(name) && new != schema.get("default"));

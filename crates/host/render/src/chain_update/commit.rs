@@ -82,7 +82,7 @@ impl Prepared {
             name: vault_name(&resolved.chain, &vault.subject, vault.version),
             vault,
         };
-        // The API server assigns each node port only once.
+        // A node port needs no further check, because the API server assigns each node port only once.
         let is_settled = |claim: &String| {
             is_node_port(claim) || (self.head.revision > 0 && self.head.claims.contains(claim))
         };

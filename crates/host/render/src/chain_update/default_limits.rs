@@ -1,4 +1,4 @@
-//! Applies the limits of flags to the defaults of a third-party plugin.
+//! Checks that the defaults of a third-party plugin stay within the same limits as the user's flags.
 //!
 //! The option schema checks defaults and flags alike, and `resolve` checks the default number of nodes.
 
@@ -11,7 +11,7 @@ use super::volume_sizes::is_too_small;
 use crate::options;
 use crate::resolve::{Resolved, ResolvedService};
 
-/// Refuses a default that the user could not set. A chain may keep the plugin builds that it already has.
+/// Refuses a default value that the user would not be allowed to set. Plugin builds that the chain already uses are exempt.
 pub(super) fn check(resolved: &Resolved, last: Option<&Revision>) -> Result<(), PluginError> {
     let pins = || last.iter().flat_map(|last| last.lock.values());
     for service in resolved.all().chain(resolved.overrides.values()) {

@@ -9,9 +9,9 @@ use crate::options::{PREVIOUS_DEFAULT, properties};
 use crate::resolve::Resolved;
 use chain_model::state::Revision;
 
-/// Returns the request with each option that the user left out set to its previous default, if the last revision has that value.
-/// An option that is newer than the last revision also has its previous default, but stays out of the spec.
-/// Returns `None` if there is no such option.
+/// Keeps the previous defaults of an existing chain. Sets each omitted option to its previous default, if the last revision has that
+/// value. An option that is newer than the last revision also gets its previous default, but is not added to the spec. Returns the
+/// changed request, or `None` if no option is affected.
 pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
     let stack = std::iter::once((&resolved.stack, Some(&last.spec)));
     let services = resolved
@@ -35,7 +35,7 @@ pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
                 .and_then(|options| options.get(name))
             {
                 Some(value) if value == previous => kept.push((place, previous)),
-                // A revision records every default, so its plugin did not have the option.
+                // A revision records every default. So if the option is missing, the plugin did not have it yet.
                 None if schema.get("default").is_some() => newer.push((place, previous)),
                 _ => {}
             }
@@ -56,7 +56,7 @@ pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
         changed.choose(&place, value);
     }
     changed.spec = spec;
-    // The next revision records these values, so they need no entry among the chosen ones.
+    // The next revision records these values anyway, so do not add them to the chosen values.
     changed.chosen.clone_from(&resolved.chosen);
     Some(changed)
 }

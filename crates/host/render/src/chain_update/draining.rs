@@ -49,7 +49,7 @@ pub(super) fn forget_drained(head: &mut Head) {
 
 /// Returns the `extra` of a subject, if the state record must store it.
 fn extra_to_record(subject: &Subject) -> Option<Value> {
-    // Most subjects have no digest, and large chains have thousands of them.
+    // Check the text before parsing it. Most subjects have no digest, and large chains have thousands of subjects.
     if subject.foreign || !subject.extra.contains(DIGEST) {
         return None;
     }
@@ -57,7 +57,7 @@ fn extra_to_record(subject: &Subject) -> Option<Value> {
     extra.get(DIGEST).is_some().then_some(extra)
 }
 
-/// Records the `extra` of the subjects that ask for it. A changed digest makes the hook `after-ready` due.
+/// Records the `extra` of the subjects that request it. If a digest has changed, the hook `after-ready` must run.
 pub(super) fn record_extras(head: &mut Head, subjects: &[Subject], resolved: &Resolved) {
     let services: Vec<ResolvedService> = resolved.all().cloned().collect();
     for subject in subjects {
@@ -107,7 +107,7 @@ pub(super) fn recover_extras(
     }
     let mut earlier = resolved.clone();
     earlier.spec.kinds = kinds;
-    // The old entries may not fit the new services. Then no subject of the old services can stay.
+    // The old entries may be invalid with the new services. In that case, none of the old subjects can be kept.
     let subjects = expand(&earlier, Some(head), foreign, head.born_ms, runtime).unwrap_or_default();
     for subject in &subjects {
         if let Some(record) = head.subjects.get_mut(&subject.id) {

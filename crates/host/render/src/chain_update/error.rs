@@ -80,7 +80,7 @@ pub enum ChainUpdateError {
         /// A suggested fix.
         hint: String,
     },
-    /// An option that cannot change once the chain exists, or a value that only an existing chain may keep.
+    /// The spec changes an option that is immutable once the chain exists, or has a value that only an existing chain may keep.
     #[error("{message}{HINT}{hint}")]
     Fixed {
         /// A description of the rejected change.

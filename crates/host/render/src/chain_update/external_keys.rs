@@ -1,4 +1,4 @@
-//! Keeps a node from returning to a key that no key Secret has.
+//! Prevents a node from switching from an external key back to a stored key if no key Secret has that key.
 
 use chain_model::state::Head;
 use chain_model::state::external_keys::list;
@@ -30,7 +30,7 @@ pub(super) fn check(
         let is_stored = declared.zip(sealed).is_some_and(|(declared, sealed)| {
             declared.items.iter().any(|item| sealed.contains_key(item))
         });
-        // After a rotation, the stored key is the retired one.
+        // After a rotation, the stored key is the old, retired key.
         let is_replaced = renew
             .get(&key.subject)
             .is_some_and(|entries| entries.contains(&format!("{ACTIVATE}{}", key.name)));

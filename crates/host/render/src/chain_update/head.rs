@@ -77,7 +77,7 @@ pub(super) fn update_subjects(
     let exists = head.revision > 0;
     for (id, record) in &mut head.subjects {
         let retired = !wanted.contains(id.as_str());
-        // A command that was killed before writing its revision has listed the subject, but has not run any hook for it.
+        // A command that was killed before it wrote its revision may have listed the subject without running any hook for it.
         let is_only_announced =
             (record.pending || record.due.contains("before-add")) && !public.facts.contains_key(id);
         if retired && !record.retired && !is_only_announced && has("before-remove", &record.kind) {

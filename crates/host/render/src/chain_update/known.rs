@@ -124,7 +124,7 @@ pub(super) async fn find_vaults<S: Store>(
     Ok(all)
 }
 
-/// Refuses to rebuild lost records from replaced keys, which would give another genesis block.
+/// Refuses to rebuild lost records from rotated keys, because they would produce a different genesis block.
 pub(super) fn check_original_keys(
     last: Option<&Revision>,
     found: &[Vault],

@@ -31,7 +31,7 @@ pub(super) struct Replacement<'a> {
     old_format: Option<String>,
     new_format: Option<String>,
     has_third_party: bool,
-    /// The user, or an operation of the stack, has converted the data.
+    /// Whether the user, or an operation of the stack, has converted the data.
     is_accepted: bool,
 }
 
@@ -59,8 +59,8 @@ fn is_named(service: &ResolvedService, name: &str) -> bool {
     plugin.name == name || plugin.aliases.iter().any(|alias| alias == name)
 }
 
-/// Returns the old and the new index under `nodes` of each node that stays. Only the stack knows the name of an entry that has
-/// none, so changed names are compared through its subjects. Without subjects, each node keeps its index.
+/// Returns the old and the new index under `nodes` of each node that stays. Only the stack knows the name of an unnamed entry, so if
+/// names have changed, the function compares the stack's subjects. Without subjects, each node keeps its index.
 fn remaining_nodes(
     resolved: &Resolved,
     old_nodes: &Value,
@@ -121,7 +121,7 @@ pub(super) fn check<'a>(
     replacements.collect()
 }
 
-/// Like [`check`] for the removed nodes that return to their volumes.
+/// Like [`check`], for removed nodes that are added again and reuse their volumes.
 pub(super) async fn check_returning<S: Store>(
     store: &S,
     resolved: &Resolved,
@@ -225,7 +225,7 @@ impl<'a> Replacement<'a> {
         format!("replace the plugin of {name}: {old} -> {new}{format}")
     }
 
-    /// Describes a key that the new plugin generates for a subject whose stored key it ignores.
+    /// Describes a key that the new plugin generates because it ignores the subject's stored key.
     fn replaced_key(&self, stored: &PublicData, outcome: &Outcome) -> Option<String> {
         let service = self.service;
         outcome.vaults.iter().find_map(|vault| {

@@ -1,6 +1,6 @@
-//! Gives different selectors to Services that lead to the same port of the same pods. AKS Automatic denies equal ones.
+//! Gives distinct selectors to Services that route to the same port of the same pods. AKS Automatic rejects identical selectors.
 //!
-//! Only new chains get this, because earlier releases find a node's external Service by its equal selector.
+//! This applies only to new chains, because earlier releases rely on the identical selector to find a node's external Service.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ pub(super) fn make_distinct(objects: &mut [Finished], head: &mut Head) {
             .filter_map(Finished::pod_labels)
             .collect::<Vec<_>>()
     });
-    // The ports in use, by place, selector and added labels.
+    // The ports in use, keyed by location, selector and added labels.
     let mut taken = BTreeMap::<_, BTreeSet<u64>>::new();
     let mut changed = Vec::new();
     for (index, object) in objects.iter().enumerate() {
@@ -68,7 +68,7 @@ pub(super) fn make_distinct(objects: &mut [Finished], head: &mut Head) {
         let selected: Vec<&Value> = pods.iter().filter(is_selected).collect();
         let mut service = service.clone().into_owned();
         for key in added {
-            // A plugin's own workload may lack the label.
+            // Add the label only if all selected pods have it. A plugin's own workload may lack it.
             if let Some(value) = selected.first().and_then(|labels| labels.get(key))
                 && selected.iter().all(|labels| labels.get(key) == Some(value))
             {

@@ -65,7 +65,7 @@ pub(super) struct Members {
     pub party_lines: Vec<String>,
 }
 
-/// What a revision applies.
+/// The objects that a revision applies.
 pub(super) struct Output {
     pub objects: Vec<Finished>,
     pub claims: BTreeSet<String>,
@@ -247,7 +247,7 @@ impl<S: Store> Run<'_, S> {
         load_plugins(resolved, runtime);
         if let Some(last) = self.last {
             draining::recover_extras(head, last, resolved, foreign.clone(), runtime);
-            // Git decides which subjects such a chain has.
+            // If the chain is applied from Git, Git determines its subjects.
             if !self.is_from_git {
                 draining::forget_drained(head);
             }
@@ -426,7 +426,7 @@ impl<S: Store> Run<'_, S> {
                 || last.public != revision.public
                 || last.inventory != revision.inventory
         });
-        // The user may set a value that equals its default, so that an upgrade keeps it.
+        // Setting a value to its current default is a change too, because an upgrade then keeps that value.
         let pins_value = self.verb == Verb::Apply
             && !self.is_from_git
             && last
@@ -436,7 +436,8 @@ impl<S: Store> Run<'_, S> {
         if is_new {
             revision.number = head.revision.saturating_add(1);
         }
-        // Other plugin builds may change the output too. The engine checks that against the live objects, but a folder has none.
+        // Different plugin builds may change the output too. The engine detects that by comparing with the live objects, but an output
+        // folder has no live objects.
         if changes_output || (is_new && settings.keep_files) {
             head.require_this_host();
         }
@@ -455,13 +456,13 @@ impl<S: Store> Run<'_, S> {
     }
 }
 
-/// Loads the built-in and installed plugins in parallel, because most calls of a phase go to one plugin and would wait for it. An
-/// error recurs at the plugin's first call, which reports it.
+/// Loads the built-in and installed plugins in parallel. Otherwise most calls of a phase would wait for the same plugin to load. Errors
+/// are ignored here, because the plugin's first call reports them.
 fn load_plugins(resolved: &Resolved, runtime: &Runtime) {
     let plugins = resolved.all().map(|service| &service.plugin);
     let compiled = plugins.filter(|plugin| plugin.is_built_in() || plugin.is_installed());
     let mut compiled: Vec<_> = compiled.collect();
-    // An installed plugin takes ten times as long to load, so it starts first.
+    // Compile installed plugins first, because they take ten times as long to load as built-in plugins.
     compiled.sort_by_key(|plugin| plugin.is_built_in());
     let next = AtomicUsize::new(0);
     chain_process::parallel::on_threads(

@@ -11,7 +11,7 @@ use crate::secrets::{Secrets, SecretsUser};
 use crate::shape::vault_name;
 use chain_model::state::{Head, ItemAddress, PublicData, Store, StoreError, Vault};
 
-/// The most secrets that one hook may read.
+/// The maximum number of secrets that one hook may read.
 const MAX_SECRETS: usize = 64;
 
 /// Where the secrets of a chain are.

@@ -1,4 +1,4 @@
-//! Keeps the connection settings of several add-ons with the same plugin apart.
+//! Prefixes the connection settings of add-ons that use the same plugin, so that their names do not collide.
 
 use chain_plugin_sdk::connect::{Answer, Arguments};
 

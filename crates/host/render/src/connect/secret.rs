@@ -51,7 +51,7 @@ pub fn arguments(chain: &str, name: &str, entry: &ConnectSecret) -> Arguments {
 pub struct SecretError {
     name: String,
     reason: Box<ConnectError>,
-    /// Only for an entry that the chain already has.
+    /// The command that removes the entry. Set only if the chain already has the entry.
     remove: Option<Box<Suggestion>>,
 }
 

@@ -16,7 +16,7 @@ const MAX_ENDPOINTS: usize = 64;
 const MAX_VARIABLES: usize = 256;
 const MAX_FILES: usize = 512;
 const MAX_NAME: usize = 200;
-/// A shorter secret could occur in any text by chance.
+/// The minimum length of a secret to search for. A shorter secret could occur in any text by chance.
 const MIN_SECRET: usize = 8;
 
 /// Variables that make shells, loaders and common tools run other code, trust other servers, or use other credentials.
@@ -106,7 +106,7 @@ pub(super) fn check(answer: &Answer, subjects: &[Subject]) -> Result<(), Invalid
         return Err(InvalidAnswer::TooLarge);
     }
     check_endpoints(answer, subjects)?;
-    // Variables and files share the keys of a Secret.
+    // Variables and files become keys of the same Secret, so their names must not collide.
     let mut keys = BTreeSet::from([ENV_FILE.to_owned()]);
     for variable in &answer.variables {
         let name = &variable.name;

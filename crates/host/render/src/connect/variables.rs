@@ -1,4 +1,5 @@
-//! Keeps a third-party plugin from setting variables that the user has not accepted. Any name may control some program.
+//! Prevents a third-party plugin from setting environment variables that the user has not accepted. Any variable could control some
+//! program.
 
 use std::collections::BTreeSet;
 
@@ -8,9 +9,9 @@ use chain_runtime::{Plugin, template};
 use crate::metrics::Notes;
 use crate::undeclared::warning;
 
-/// The start of the permission to set one variable.
+/// The prefix of the permission to set one variable.
 pub const PERMISSION: &str = "env:";
-/// No other program reads variables with this prefix, so they need no permission.
+/// The prefix of variables that need no permission, because no other program reads them.
 pub const SAFE_PREFIX: &str = "CHAIN_PLUGIN_";
 
 /// Who receives the settings.
@@ -19,7 +20,7 @@ pub const SAFE_PREFIX: &str = "CHAIN_PLUGIN_";
 pub enum Receiver {
     /// Programs on this computer. The variables that the user has not accepted get a safe prefix.
     Workstation,
-    /// The keys of a Secret must not depend on the grants of the last user who applied the chain.
+    /// A pod, through a Secret. The Secret's keys must not depend on the grants of the user who last applied the chain.
     Pod,
 }
 

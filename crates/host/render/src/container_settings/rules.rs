@@ -23,7 +23,7 @@ pub(super) struct Rule {
     preset: bool,
     /// The option that has the effect of the variable.
     pub option: Option<String>,
-    /// Why only `values` and the value of `option` work.
+    /// The reason why the variable accepts only `values` and the value of `option`.
     reason: Option<String>,
     /// The values that always work.
     values: Vec<String>,
@@ -64,7 +64,7 @@ impl Rule {
     }
 }
 
-/// Returns the `resources` of a service for the manifest layer, whose input types cannot get a field for the presets.
+/// Returns a service's `resources` with the presets marked inside it. The manifest layer's input types cannot get a new field for them.
 pub(crate) fn mark_presets(service: &ResolvedService) -> Value {
     let mut resources = service.resources.clone();
     let variables = env::split(&service.resources).1.iter();

@@ -101,8 +101,8 @@ fn of(
     }))
 }
 
-/// Returns the absolute path of a location `**/PARENT/NAME`. The user's files must lead there: either a path in a file passes
-/// through `NAME`, or a file is in `PARENT` or in one of its direct subfolders.
+/// Searches for the absolute path of a location `**/PARENT/NAME`. The search uses only the user's files: either a path in a file
+/// contains `NAME`, or a file is in `PARENT` or in one of its direct subfolders.
 fn search(location: &str, sources: &[(&Path, &str)]) -> Option<String> {
     let (parent, name) = location.strip_prefix(SEARCH)?.split_once('/')?;
     let (mut named, mut enclosing) = (Vec::new(), Vec::new());
@@ -169,7 +169,7 @@ fn list_folders(folder: &Path, prefix: &str) -> Result<Option<BTreeMap<String, u
     let names = subfolders(folder, prefix)?;
     let mut files = BTreeMap::new();
     for name in &names {
-        // These folders may be in use by nodes, so their databases are not listed.
+        // Do not list the databases in these folders, because running nodes may be using them.
         walk(&folder.join(name), &format!("{name}/"), 0, &mut files)
             .map_err(|fault| Error::new(fault.kind(), format!("{name}: {fault}")))?;
     }

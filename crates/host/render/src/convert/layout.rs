@@ -1,4 +1,4 @@
-//! Formats that are a folder: the descriptor names files in its subfolders, such as `config/genesis.json`.
+//! Handles formats that consist of a folder. The descriptor names files in its subfolders, such as `config/genesis.json`.
 
 use std::path::{Path, PathBuf};
 

@@ -151,7 +151,8 @@ fn a_chain_keeps_what_it_had_once_it_was_made() {
     let claims = ["nodeport//30004", "brook-number/7"];
     let settled = |claim: &str, head: &Head| is_settled(claim, Some(head));
     assert!(!is_settled("nodeport//30004", None));
-    // The cluster may have rejected the Services, but the number is already part of the stored revision.
+    // The first apply was interrupted. The cluster may have rejected the node ports, but the number is already part of the stored
+    // revision.
     let begun = head(1, 0, &claims);
     assert!(!settled("nodeport//30004", &begun) && settled("brook-number/7", &begun));
     let made = head(1, 1, &claims);

@@ -21,7 +21,8 @@ use chain_model::object::{get, list, text};
 use chain_model::state::labels::CHAIN;
 use chain_model::state::store::KEPT_REVISIONS;
 
-/// Annotation of a `ConfigMap` that only earlier revisions mount: the first revision that does not mount it.
+/// An annotation on a `ConfigMap` that only earlier revisions mount. Its value is the first revision that does not mount the
+/// `ConfigMap`.
 const UNUSED_SINCE: &str = "chain.dev/unused-since-revision";
 
 /// A file of the folder cannot be read.
@@ -50,7 +51,7 @@ impl PreviousFolder {
             let resources = kustomization
                 .iter()
                 .flat_map(|document| list(document, &["resources"]));
-            // Users may add other resources.
+            // Select only the generated resources, because users may add others.
             let generated = resources.filter_map(Value::as_str).filter(|path| {
                 path.ends_with("/objects.yaml")
                     && (path.starts_with("chain/") || path.starts_with("workloads/"))
@@ -73,7 +74,7 @@ impl PreviousFolder {
         workloads.any(|object| text(&object.value, &["metadata", "labels", CHAIN]) == chain)
     }
 
-    /// Returns the files that the folders had in [`FIRST_START`](super::FIRST_START) if the chain was new.
+    /// Returns the folders' previous files in [`FIRST_START`](super::FIRST_START), which exist only for a new chain.
     #[doc(hidden)]
     pub fn first_start_files(&self) -> Result<Vec<OutputFile>, yaml::Error> {
         let workloads = self.objects.iter().filter(|object| is_workload(object));
@@ -94,7 +95,7 @@ impl PreviousFolder {
             .collect()
     }
 
-    /// Whether pods restart, or restarted before. A new release of the tool can change pods without a new revision.
+    /// Whether this run restarts pods, or an earlier run did. A new release of the tool can change pods without a new revision.
     pub fn needs_rollout(&self, current: &[&Object]) -> bool {
         let pairs = self.remaining_workloads(current);
         pairs.iter().any(|(earlier, now)| {

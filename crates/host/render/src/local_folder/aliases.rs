@@ -3,7 +3,7 @@
 use super::PackError;
 use super::walk::{Entry, EntryKind, MAX_ENTRIES};
 
-/// The maximum number of links in one name. It ends cycles.
+/// The maximum number of symbolic links to follow in one name. The limit breaks cycles.
 const MAX_LINKS: usize = 8;
 
 /// Returns the sorted `entries`, followed by the entries behind the links that lead to or are inside one of the `wanted` prefixes.

@@ -101,7 +101,7 @@ fn diagnostic(severity: Severity, message: String, hint: Option<String>) -> Diag
 }
 
 fn has_key(bytes: &[u8]) -> bool {
-    // Binary data has many chunks that are too short for a key.
+    // Skip short chunks of text, which are common in binary data and cannot hold a key.
     let texts = bytes.utf8_chunks().map(|chunk| chunk.valid());
     let mut texts = texts.filter(|text| text.len() > 48);
     is_der(bytes) || texts.any(|text| has_pem(text) || has_base64_pem(text) || has_literal(text))

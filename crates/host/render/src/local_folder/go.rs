@@ -105,7 +105,7 @@ impl Project {
             return Ok(Vec::new());
         }
         let mut manifests = vec![(workspace.clone(), work.clone())];
-        // Every member takes part in version selection, but only the code of imported members is needed.
+        // Every workspace member takes part in version selection, but only the code of imported members is needed.
         for target in values(&work, "use") {
             let folder = self.follow(&workspace, target)?;
             self.parts
@@ -306,7 +306,7 @@ fn manifest(folder: &Path, name: &str) -> String {
     root.map(|root| text_of(&root, name)).unwrap_or_default()
 }
 
-/// An unreadable file counts as empty. Packing reports the error if the file is needed.
+/// Returns the text of a file. An unreadable file counts as empty, because packing reports the error if the file is needed.
 fn text_of(root: &Dir, name: &str) -> String {
     if !root.is_file(name) {
         return String::new();

@@ -10,7 +10,7 @@ use super::{PackError, read};
 /// The file at the root of a folder with the user's patterns.
 pub(super) const IGNORE_FILE: &str = ".chainignore";
 const MAX_IGNORE_FILE_BYTES: u64 = 64 << 10;
-/// Hidden files hold version control data and credentials: `.git`, `.env`, `.npmrc`.
+/// The default ignore patterns. Hidden files hold version control data and credentials: `.git`, `.env`, `.npmrc`.
 const DEFAULTS: [&str; 2] = [".*", "node_modules"];
 
 /// Compiles a glob pattern.
@@ -48,7 +48,7 @@ struct Rule {
 pub(super) struct IgnoreRules {
     root: Dir,
     rules: Vec<Rule>,
-    /// The paths outside of which everything is ignored, with `/` after each name.
+    /// The paths to include, with `/` after each name. Everything else is ignored.
     parts: Vec<String>,
 }
 

@@ -11,7 +11,7 @@ use super::ignore::{IgnoreRules, matches, pattern};
 use super::walk::{MAX_DEPTH, MAX_ENTRIES};
 use super::{MAX_READ_BYTES, MAX_READ_FILES, PackError, read};
 
-/// How many times larger the limits on text are for a folder with keys, which is not stored.
+/// The factor by which the text size limits are raised for a folder with keys. Such a folder is not stored.
 const FACTOR: usize = 8;
 
 /// Returns the text of the files that match `patterns`, by their paths in the folder. The text of a binary file is empty.

@@ -35,7 +35,7 @@ fn refusal(root: &TempDir, declared: &PathKey) -> String {
     pack(root.path(), declared).unwrap_err().to_string()
 }
 
-/// A different digest redeploys every user's folder, so a new compressor must be noticed.
+/// A different digest would redeploy every user's folder, so this test must catch any change of the compressor.
 #[test]
 fn the_digest_depends_only_on_names_and_content() {
     let text = "func main() {}\n".repeat(100);

@@ -57,7 +57,7 @@ pub(super) fn walk(root: &Dir, rules: &IgnoreRules) -> Result<Vec<Entry>, PackEr
                 let kind = EntryKind::Link { target };
                 entries.push(Entry { name, kind });
             } else if metadata.is_dir() {
-                // This is the state that `--output-dir` writes.
+                // Refuse a folder that holds the state that `--output-dir` writes, because the state contains private keys.
                 if file_name == "vaults" && root.exists(format!("{prefix}head.json")) {
                     return Err(PackError::PrivateKey(name));
                 }

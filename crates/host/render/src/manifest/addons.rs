@@ -63,7 +63,7 @@ pub fn add<'a>(
                 );
                 let cluster = String::new();
                 let object = Object { cluster, value };
-                // The add-on may render its own version of the object.
+                // Skip the object if the add-on renders its own version of it.
                 if !is_of(&object, addon) {
                     origin.addons.insert(object.id(), addon);
                     if object.kind() == "Service" {
@@ -98,7 +98,8 @@ pub fn label_claims(layout: &ChainLayout, subject: &Subject, claims: &mut [Objec
     }
 }
 
-/// The operations of a sidecar can run commands in its main container, so no other container of a node may have that name.
+/// Checks that no other container of a node has the name of a sidecar's main container, because the sidecar's operations can run
+/// commands in that container.
 fn check_main_containers(layout: &ChainLayout, origin: &Origin<'_>, problems: &mut Vec<Problem>) {
     for service in layout
         .services
@@ -155,7 +156,7 @@ fn exclude_addon_pods(layout: &ChainLayout, object: &mut Object) {
             "app.kubernetes.io/instance",
         ];
         let selector = selector.and_then(Value::as_object);
-        // A stack may have its own kind `addon`.
+        // The label value `addon` does not narrow the selector, because a stack may also have a kind with that name.
         let is_shared = |(key, value): (&String, &Value)| {
             shared.contains(&key.as_str()) || *value == chain_model::addon::ADDON
         };
@@ -165,7 +166,8 @@ fn exclude_addon_pods(layout: &ChainLayout, object: &mut Object) {
         "NetworkPolicy" => "podSelector",
         "PodDisruptionBudget" => "selector",
         _ => {
-            // The selector of a Service cannot exclude a label. The pods of add-ons have another value for this one.
+            // A Service's selector cannot exclude a label. Require the stack's name instead, because add-on pods have a different value
+            // for that label.
             if matches_all(get(&object.value, &["spec", "selector"])) {
                 let (at, stack) = (["spec", "selector"], json!(layout.stack));
                 set(&mut object.value, &at, "app.kubernetes.io/name", stack);

@@ -50,7 +50,7 @@ pub fn require(declared: &[(String, Vec<String>)], object: &mut Object) -> Resul
     if terms.is_empty() {
         terms.push(json!({}));
     }
-    // The terms are alternatives, so each one needs the condition.
+    // Add the condition to every term, because the terms are alternatives.
     for term in &mut terms {
         let condition = json!({"key": ARCHITECTURE, "operator": "In", "values": supported});
         push(term, &[], "matchExpressions", condition);

@@ -21,11 +21,11 @@ use super::names::short_hash;
 use super::problem::Problem;
 use super::sources::AddressKey;
 
-/// Bytes per object. In base64 they still fit into 1 MiB.
+/// The number of bytes per object. Encoded as base64, they still fit into 1 MiB.
 const PART_SIZE: usize = 750_000;
-/// More than the tar archive of the largest folder.
+/// The limit on the bytes to scan. It exceeds the tar archive of the largest allowed folder.
 const MAX_SCANNED_BYTES: u64 = 512 << 20;
-/// The key in the first object that has the input of `sha256sum -c`.
+/// The key in the first object that holds the input for `sha256sum -c`.
 const CHECKSUM_KEY: &str = "sha256";
 
 /// What an archive contains.
@@ -155,7 +155,7 @@ impl<'a> Archives<'a> {
         objects
     }
 
-    /// Finds secrets in public archives, where compression hides them from the search through objects.
+    /// Finds secrets in public archives. The scan of the objects misses them, because the archives are compressed.
     pub fn leaks(&self, secrets: &Scanner<'_>) -> Vec<Problem> {
         let mut seen = BTreeSet::new();
         let leaks = self
@@ -167,7 +167,7 @@ impl<'a> Archives<'a> {
                 }
                 let mut bytes = Vec::new();
                 let mut decoder = GzDecoder::new(&*archive.compressed).take(MAX_SCANNED_BYTES);
-                // The init container reports a damaged archive.
+                // Ignore errors, because the init container reports a damaged archive.
                 let _ = decoder.read_to_end(&mut bytes);
                 let leak = secrets.in_bytes(&bytes)?;
                 Some(Problem::Leak {

@@ -131,7 +131,7 @@ pub struct BindContext<'s, 'a> {
     pub problems: &'s mut Vec<Problem>,
 }
 
-/// Returns the object that has the container of a binding, unless the container is in the subject's pod.
+/// Returns the object that defines a binding's container, or `None` if the container is in the subject's pod.
 pub fn object_of(binding: &Binding) -> Option<&str> {
     Some(binding.container.split_once('/')?.0)
 }
@@ -373,7 +373,7 @@ impl<'a> PodPlan<'a> {
                 Delivery::SeedStart => false,
                 Delivery::Mounted | Delivery::Live => {
                     let live = matches!(binding.delivery, Delivery::Live);
-                    // An unpacked file is mounted by itself, and so is the rest of its tree.
+                    // An unpacked file is mounted individually, even if it is part of a tree.
                     let folder = if matches!(content, ContentLocation::Unpacked { .. }) {
                         None
                     } else if tree {

@@ -23,7 +23,7 @@ const MAX_PATTERN: usize = 255;
 pub struct Checkpoint<'a> {
     container: &'a str,
     mount_path: &'a str,
-    /// The call for `chain-init`.
+    /// The shell command with which `chain-init` creates the checkpoint.
     call: String,
 }
 
@@ -119,7 +119,7 @@ fn compact(parts: &[&str]) -> String {
     lines.flat_map(|line| [line, "\n"]).collect()
 }
 
-/// Returns what follows the script of `chain-init`.
+/// Returns the shell code that is appended to the script of `chain-init` to create the checkpoints.
 pub fn script(checkpoints: &[Checkpoint<'_>]) -> String {
     let mut parts = vec![ROOM, include_str!("checkpoint/create.sh")];
     parts.extend(

@@ -165,7 +165,8 @@ impl<'a> FileObjects<'a> {
 /// only among the files of one workload, and a single thread adds those.
 pub struct SharedFiles<'a> {
     objects: Mutex<FileObjects<'a>>,
-    /// Each copy of a file is charged when it is planned. Check the budget before [`FileObjects::finish`] makes the copies.
+    /// The memory budget. Each copy of a file is charged when it is planned. Check the budget before [`FileObjects::finish`] makes the
+    /// copies.
     pub budget: &'a Budget,
 }
 

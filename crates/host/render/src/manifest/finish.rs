@@ -74,7 +74,7 @@ impl<'a> Finisher<'a> {
         unmounted: Option<Object>,
         problems: &mut Vec<Problem>,
     ) -> Finished {
-        // Before the patches, so that a patch can set an ID.
+        // Adapt the object before the patches are applied, so that a patch can set an ID.
         if self.layout.openshift.contains(&object.cluster) {
             openshift::adapt(&mut object);
         }
@@ -83,7 +83,7 @@ impl<'a> Finisher<'a> {
         source_ranges::around_patches(self.layout, subject, &mut object, |value| {
             self.patches.apply(id, value, problems);
         });
-        // After the patches, which may set the limits of any container.
+        // Do this after the patches, because they may set the limits of any container.
         if self.layout.init_limits {
             init_limits::inherit(&mut object.value);
         }
@@ -110,7 +110,7 @@ impl<'a> Finisher<'a> {
             ("apps", "Deployment", Some(_)) if self.origin.from_bindings.contains(id) => {
                 self.record_replicas(id, &mut object.value);
             }
-            // With the stack's name, the pod would join a Service that selects the whole stack.
+            // If the pod had the stack's name as its label, a Service that selects the whole stack would route to it.
             ("", "Pod", Some(addon)) => {
                 set(
                     &mut object.value,
@@ -129,7 +129,7 @@ impl<'a> Finisher<'a> {
         let Some(spec) = map_mut(job, &["spec"]) else {
             return;
         };
-        // The next `apply` would run an expired Job again.
+        // Remove the TTL. Otherwise the next `apply` would run an expired Job again.
         spec.remove("ttlSecondsAfterFinished");
         let hash = short_hash(&[&id.name, &json!([spec, options]).to_string()], 8);
         if self.layout.is_stopped {

@@ -155,7 +155,8 @@ impl<'a> FragmentsByObject<'a> {
             let value = combine(&id.kind, &display_name, layers, problems);
             if let Some(host) = index.get(&id).and_then(|at| host_objects.get_mut(*at)) {
                 merge_into_host_object(host, value, first, addon.is_some(), problems);
-                // An annotation does not entitle a plugin to the ServiceAccount of a pod in which it has no container.
+                // Only a plugin with a container in the pod may use the pod's ServiceAccount. Adding an annotation to the account is
+                // not enough.
                 let pods = origin
                     .containers
                     .iter()

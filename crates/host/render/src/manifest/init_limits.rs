@@ -17,7 +17,7 @@ pub(super) fn inherit(workload: &mut Value) {
         };
         let containers = spec.get_mut("initContainers").and_then(Value::as_array_mut);
         for container in containers.into_iter().flatten() {
-            // A sidecar runs beside the containers, so its limit would add to theirs.
+            // Skip sidecars. A sidecar runs beside the containers, so its limit would add to their limits.
             let request = get(container, &["resources", "requests", resource]).and_then(amount);
             if !is_sidecar(container)
                 && request.is_none_or(|request| request <= largest)

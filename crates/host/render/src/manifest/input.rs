@@ -290,7 +290,7 @@ pub struct ChainLayout {
 }
 
 impl ChainLayout {
-    /// Returns the add-on that `owner` is, if any.
+    /// Returns the add-on for `owner`, if `owner` is an add-on.
     pub(super) fn addon(&self, owner: &Owner) -> Option<&AddonLayout> {
         self.addons
             .iter()

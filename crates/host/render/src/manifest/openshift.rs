@@ -1,11 +1,11 @@
-//! Adapts objects to OpenShift, whichever plugin rendered them.
+//! Adapts objects to OpenShift, regardless of which plugin rendered them.
 
 use chain_model::object::{Object, pod_spec_pointer};
 use serde_json::{Value, json};
 
 use super::allow_list;
 
-/// A policy matches the port of the DNS pods, not port 53 of their Service.
+/// The port of OpenShift's DNS pods. A network policy matches this port, not port 53 of their Service.
 const DNS_POD_PORT: u16 = 5353;
 /// Pods with these permissions need a security context constraint that assigns no IDs, so they keep their IDs.
 const UNRESTRICTED: [&str; 3] = ["root", "privileged", "hostPath"];

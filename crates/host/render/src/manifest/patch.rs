@@ -82,12 +82,12 @@ impl<'a> Patches<'a> {
             }
             super::requests::cap_patched(object, &changes);
             one_limit(object, &patch.patch);
-            // A later patch may complete an earlier one.
+            // Report an invalid pod only after the last patch, because a later patch may complete an earlier one.
             let cause = invalid.map_or((*index, *patch), |(cause, _)| cause);
             invalid = valid_pod::error(object).map(|why| (cause, why));
         }
         problems.extend(invalid.map(|((index, patch), why)| problem(index, patch, why)));
-        // A container without an image was meant for other pods.
+        // Drop patched containers that have no image. The patch meant them for other pods.
         for pointer in container_lists() {
             if let Some(Value::Array(containers)) = object.pointer_mut(&pointer) {
                 containers.retain(|container| {

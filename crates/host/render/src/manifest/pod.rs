@@ -287,7 +287,7 @@ fn apply_role_settings(
             match existing.find(|other| other.get("name") == variable.get("name")) {
                 None => push(container, &[], "env", variable.clone()),
                 Some(own) if list(&presets, &[]).contains(variable) => own.clone_from(variable),
-                // The plugin's own variable wins, and `container_settings` reports that.
+                // The plugin's own variable takes precedence. `container_settings` reports the conflict.
                 Some(_) => {}
             }
         }

@@ -222,7 +222,7 @@ impl Problem {
     }
 }
 
-/// [`chain_process::parallel::map`] for work that finds problems: they are added in the order of the entries.
+/// Like [`chain_process::parallel::map`], for work that finds problems. The problems are added in the order of the entries.
 pub(super) fn in_parallel<T: Send, R: Send>(
     entries: impl IntoIterator<Item = T>,
     per_thread: usize,

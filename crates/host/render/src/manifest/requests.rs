@@ -36,8 +36,8 @@ pub(crate) fn over_limit(resources: &Value) -> impl Iterator<Item = (&String, &V
     })
 }
 
-/// Resolves each request of a container that exceeds its limit. If the user's `resources` has only one of the two values, the other
-/// value follows it.
+/// Fixes each of a container's requests that exceeds its limit. If the user's `resources` sets only the request or only the limit, the
+/// other value is set to match.
 pub fn cap(container: &mut Value, resources: &Value) {
     for (given, other) in [("limits", "requests"), ("requests", "limits")] {
         for (name, value) in amounts(resources, given) {

@@ -34,7 +34,7 @@ enum RouteError {
     ListenerRequired,
 }
 
-/// Replaces all Ingresses as `settings` ask.
+/// Replaces all Ingresses with the routes that `settings` select.
 pub fn replace_ingresses(
     settings: &Routes,
     objects: &mut Vec<Object>,
@@ -231,7 +231,7 @@ impl Path<'_> {
         }
         match &settings.listener {
             Some(listener) => set(&mut parent, &[], "sectionName", json!(listener)),
-            // The route would also attach to listeners without TLS.
+            // Require a listener name. Otherwise the route would also attach to listeners without TLS.
             None if self.tls.is_some() && !self.passthrough => {
                 return Err(RouteError::ListenerRequired);
             }

@@ -1,4 +1,4 @@
-//! Restricts every LoadBalancer Service to the user's `sourceRanges`, whichever plugin or patch has created it.
+//! Restricts every LoadBalancer Service to the user's `sourceRanges`, regardless of which plugin or patch created it.
 
 use chain_model::object::{Object, get, map_mut, set, text};
 use serde_json::Value;
@@ -7,8 +7,9 @@ use super::input::ChainLayout;
 
 const FIELD: &str = "loadBalancerSourceRanges";
 
-/// Applies `patch` to an object. A Service first gets the ranges of its subject, or else of the chain, in place of a plugin's ranges.
-/// The Service keeps them if it is a load balancer afterward. So a patch can change both the type and the ranges.
+/// Applies `patch` to an object. Before the patch, a Service gets the source ranges of its subject or chain, which replace any ranges
+/// from a plugin. After the patch, the ranges are kept only if the Service is a load balancer. So a patch can change both the type and
+/// the ranges.
 pub fn around_patches(
     layout: &ChainLayout,
     subject: Option<&str>,

@@ -28,7 +28,7 @@ pub(super) fn apply(
 ) {
     let declared = text(template, &["metadata", "labels", SPREAD_GROUP]);
     let (group, namespaces) = match chain_runtime::addon::addon_of(subject) {
-        // An add-on must not displace the pods of the stack.
+        // Give each add-on a separate group, so that it does not displace the pods of the stack.
         Some(addon) => (format!("addon-{addon}"), Vec::new()),
         None if declared.is_empty() => (
             subject.kind.clone(),
@@ -64,7 +64,8 @@ pub(super) fn apply(
     ] {
         let is_required = is_strict && !has_claim;
         if is_required {
-            // Tainted Kubernetes nodes must not count as empty. `minDomains` then keeps a drain from doubling up a group.
+            // Tainted Kubernetes nodes must not count as empty domains. `minDomains` then prevents a drain from putting two pods of a
+            // group together.
             let constraint = json!({
                 "labelSelector": selector, "maxSkew": 1, "minDomains": MIN_DOMAINS, "nodeTaintsPolicy": "Honor",
                 "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule",
@@ -75,7 +76,7 @@ pub(super) fn apply(
             push(template, &["spec"], CONSTRAINTS, constraint);
         }
         let mut term = json!({"labelSelector": selector, "topologyKey": key});
-        // A constraint counts only the pods of one namespace.
+        // A spread constraint counts only the pods of one namespace.
         if namespaces.len() > 1 {
             set(&mut term, &[], "namespaces", json!(namespaces));
         } else if is_required || key == HOST {

@@ -56,7 +56,7 @@ pub fn add_to_pod(plan: &PodPlan<'_>, settings: &SubjectSettings, template: &mut
         targets.insert(target);
         let mode = match archive.kind {
             ArchiveKind::Folder => "folder".to_owned(),
-            // The kubelet also makes mounted files readable for the pod's group.
+            // Add group read permission, as the kubelet does for mounted files.
             _ => format!("{:04o}", mode | 0o440),
         };
         command.extend([mode, parts, format!("/chain/{target}/{id}")]);

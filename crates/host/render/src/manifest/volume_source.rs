@@ -14,7 +14,7 @@ pub enum VolumeSource<'s> {
     Object(&'s Group<'s>, usize, &'s str),
     /// A key Secret, by name.
     Vault(&'s str),
-    /// The `emptyDir` with unpacked archives, and whether it is the one for secret files.
+    /// The `emptyDir` with unpacked archives. The flag is true for the volume with secret files.
     Unpacked(bool),
 }
 

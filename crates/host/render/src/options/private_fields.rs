@@ -21,7 +21,7 @@ use crate::user_text::strings;
 /// The keyword in the schema of a file option.
 pub const KEYWORD: &str = "x-chain-private-fields";
 
-/// Returns the options of a schema that have the keyword.
+/// Returns the options of a schema that declare [`KEYWORD`].
 fn declared(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
     properties(schema).filter(|(_, property)| property.get(KEYWORD).is_some())
 }
@@ -46,7 +46,7 @@ fn strip(property: &Value, text: &str) -> Option<String> {
         if let Some(value) = after.trim_start().strip_prefix(':')
             && private.any(|field| letters(field).eq(letters(name)))
         {
-            // After an invalid value, the end of the secret is unknown.
+            // Drop the rest after an invalid value, because the end of the secret is then unknown.
             rest = next_value::<IgnoredAny>(value).map_or("", |(_, tail)| tail);
             match rest.trim_start().strip_prefix(',') {
                 Some(tail) => rest = tail.trim_start(),
@@ -61,7 +61,7 @@ fn strip(property: &Value, text: &str) -> Option<String> {
     (kept.len() < text.len()).then_some(kept)
 }
 
-/// Like [`strip`], for the value of an option, which would be a path without a line break.
+/// Like [`strip`], for the value of an option. The result keeps a line break, because a value without one would be read as a path.
 fn strip_option(property: &Value, text: &str) -> Option<String> {
     strip(property, text).map(with_line_break)
 }
@@ -152,7 +152,7 @@ pub(crate) fn remove(
             if !seen.insert((service.key(), name, given)) {
                 continue;
             }
-            // A chain that joined another party has the file, but not the option.
+            // A chain that joined another party has the file among its configured results, even though the option is not set.
             let mut is_exposed = public
                 .configured
                 .values()

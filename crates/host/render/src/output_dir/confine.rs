@@ -1,7 +1,8 @@
 //! Keeps the files of plugins inside their chain's folder.
 //!
-//! Plugins choose the paths, and two places are dangerous. Users apply `manifests/` and `gitops/` with their own credentials. And the
-//! output folder is often the root of a repository, where hidden files such as `.github/workflows/ci.yml` or `.envrc` run code.
+//! Plugins choose the paths, and two places are dangerous. First, users apply `manifests/` and `gitops/` with their own credentials.
+//! Second, the output folder is often the root of a repository, where hidden files such as `.github/workflows/ci.yml` or `.envrc` run
+//! code.
 
 use chain_runtime::addon::addon_of;
 use chain_runtime::contract::Subject;
@@ -11,12 +12,12 @@ use crate::manifest::names::is_beneath;
 /// The host's own folders. The folders of other clusters add a dot and the cluster's name.
 const RESERVED: [&str; 5] = ["addons", "gitops", "manifests", "state", "vaults"];
 
-/// Whether a subject's folder is `CHAIN` or `STACK/CHAIN`, or lies below them.
+/// Whether a subject's folder is `CHAIN` or `STACK/CHAIN`, or is inside one of them.
 pub(crate) fn is_own_folder(stack: &str, chain: &str, folder: &str) -> bool {
     is_beneath(folder, chain) || is_beneath(folder, &format!("{stack}/{chain}"))
 }
 
-/// Returns the folder for a subject's files. A folder that is not the chain's own moves below `files/CHAIN`.
+/// Returns the folder for a subject's files. A folder that does not belong to the chain is placed below `files/CHAIN`.
 pub(super) fn folder(stack: &str, chain: &str, subject: &Subject) -> String {
     let folder = subject.folder.as_str();
     let (first, rest) = folder.split_once('/').unwrap_or((folder, ""));
@@ -33,7 +34,7 @@ pub(super) fn folder(stack: &str, chain: &str, subject: &Subject) -> String {
     }
 }
 
-/// Ignores case, because some file systems do.
+/// Returns whether a folder name is reserved. Ignores case, because some file systems do.
 fn is_reserved(name: &str) -> bool {
     RESERVED
         .iter()

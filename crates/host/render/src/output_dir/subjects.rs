@@ -87,7 +87,7 @@ impl<'a> Contents<'a> {
             return Some(identity(path, item.bytes.as_ref()?, false));
         }
         let vaults = self.vaults.get(subject).filter(|_| from.subject == subject);
-        // A renewed item is in the newest Secret.
+        // Search the newest Secret first, because it holds a renewed item.
         let mut newest_first = vaults?.iter().rev();
         let item = newest_first.find_map(|vault| vault.items.get(&address.key()))?;
         Some(identity(path, &item.bytes, true))

@@ -1,4 +1,4 @@
-//! Ensures that a bundle changes only its sender's nodes, whatever the stack makes of the bundle.
+//! Ensures that a bundle changes only its sender's nodes, regardless of how the stack interprets the bundle.
 
 use std::collections::BTreeSet;
 
@@ -49,7 +49,7 @@ pub fn check(
         .iter()
         .map(|subject| subject.id.as_str())
         .filter(|id| !seen.insert(*id));
-    // Each party may have a subject whose ID is only its kind.
+    // An ID that consists only of a kind may repeat, because each party may have its own such subject.
     let replaced = repeated.filter(|id| sent.contains(*id) && (id.contains('/') || *id == CHAIN));
     refuse(
         "replace",
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
     use crate::expand::recorded_subject;
 
-    /// Returns the error if a bundle with the subject `sent` leaves this party with the subjects `after`.
+    /// Returns the error, if any, for a bundle that has the subject `sent` and would leave this party with the subjects `after`.
     fn refusal(sent: &str, after: &[&str]) -> String {
         let own = |id: &&str| Subject {
             workload: Some("statefulset/a".to_owned()),

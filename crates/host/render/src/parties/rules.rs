@@ -1,4 +1,4 @@
-//! Shared rules: the options that need the same value for all parties, and that the fingerprint does not cover.
+//! Shared rules: options that must have the same value for all parties, but are not covered by the chain's fingerprint.
 
 use std::collections::BTreeMap;
 

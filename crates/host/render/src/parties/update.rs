@@ -222,7 +222,7 @@ fn node_id(facts: &BTreeMap<String, Value>) -> Option<&str> {
         .find_map(|facts| facts.get("nodeId")?.as_str())
 }
 
-/// Whether the file of another tool has no key and no address in common with a party.
+/// Whether another tool's file shares no key and no address with a party.
 fn is_stranger(known: &Party, sent: &Party) -> bool {
     let is_known = |node: &ForeignSubject| {
         let mut others = known.subjects.iter();

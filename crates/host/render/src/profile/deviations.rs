@@ -61,7 +61,7 @@ pub fn check(
                     continue;
                 };
                 actual = least.into();
-                // The flag applies to every parent, and must not shrink the largest.
+                // The flag sets the count for every parent, so the suggested value must not shrink the largest group.
                 if rule.compare == Comparison::AtLeast && quantity(&target) < Some(f64::from(most))
                 {
                     target = most.to_string();

@@ -12,14 +12,14 @@ use super::{Comparison, Rule};
 use crate::options::{PREVIOUS_DEFAULT, is_secret, rename};
 use crate::resolve::{Resolved, STACK_ROLE, host_keys};
 
-/// The longest path whose parents are created.
+/// The maximum number of segments in a path whose missing parents are created.
 const MAX_DEPTH: usize = 16;
 
 pub(crate) struct SpecTree {
     spec: Value,
     /// The stack, and the plugin of each role that has one instance.
     plugins: BTreeMap<String, SharedPlugin>,
-    /// A stored spec lacks only the options that are newer than the chain.
+    /// Whether the spec is a stored one. A stored spec lacks only the options that are newer than the chain.
     is_stored: bool,
 }
 

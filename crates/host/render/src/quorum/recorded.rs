@@ -1,4 +1,4 @@
-//! Checks a change against the recorded voters, for a folder, whose nodes cannot be asked.
+//! Checks a change against the recorded voters. Used for an output folder, whose nodes cannot be queried.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +54,7 @@ pub async fn broken_quorums(
         own,
     };
     let broken = answer.quorums.into_iter().filter_map(|mut quorum| {
-        // No hook runs when the manifests are applied, so a removed node keeps its vote.
+        // Assume that no hook updates the voters. No hook runs when the manifests are applied, so a removed node keeps its vote.
         quorum.follows = false;
         let short = shortfall(&quorum, changes, &running)?;
         Some(format!(

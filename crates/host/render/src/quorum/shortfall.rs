@@ -1,4 +1,4 @@
-//! The verdict on a change, for callers that know only which pods are ready.
+//! Decides whether a change keeps the quorum, for callers that know only which pods are ready.
 
 use std::collections::BTreeSet;
 
@@ -80,7 +80,7 @@ pub fn max_new_nodes(
 ) -> Option<usize> {
     let mut added = Vec::from_iter(changes.effect_on(quorum).joining);
     added.retain(|id| !quorum.voters.contains(id));
-    // The user may add any of the nodes first, so assume the heaviest.
+    // The user may add any of the nodes first, so assume the node with the highest voting weight.
     added.sort_by_key(|id| std::cmp::Reverse(quorum.weight([id])));
     let is_new = |id: &str| added.iter().any(|new| new == id);
     let view = View {

@@ -32,12 +32,12 @@ pub struct Table {
 pub struct Veto {
     /// The rule that needs the keys.
     pub reason: String,
-    /// The steps that end this dependency, one per line.
+    /// The steps after which other parties no longer need the keys, one per line.
     #[serde(default)]
     pub hint: String,
 }
 
-/// An older plugin may use the same key for its own output.
+/// Reads a list, or returns an empty list for any other value, because an older plugin may use the same key for its own output.
 fn list_or_empty<'de, D: Deserializer<'de>, T: DeserializeOwned>(
     input: D,
 ) -> Result<Vec<T>, D::Error> {

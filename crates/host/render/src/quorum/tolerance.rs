@@ -23,7 +23,7 @@ pub struct Needs {
 pub enum Need<'a> {
     /// Enough voters run.
     Quorum(&'a Group),
-    /// Other nodes run, such as those that endorse.
+    /// Enough non-voting nodes run, such as endorsers.
     Requirement(&'a Requirement),
 }
 
@@ -86,7 +86,7 @@ impl Needs {
             .chain(self.requirements.iter().map(Need::Requirement))
     }
 
-    /// Returns how many more voters may fail, whichever they are.
+    /// Returns how many more voters may fail, in the worst case.
     pub fn spare_voters(&self, is_down: &dyn Fn(&str) -> bool) -> usize {
         chain_verdict::spare_voters(&View {
             quorums: &self.quorums,

@@ -1,5 +1,5 @@
-//! The property that a value reaches the workstation if, and only if, it comes from the user. The tests try every way to
-//! name a local resource, at every place of a spec, from every origin.
+//! Tests that a value can access the workstation's files and variables if, and only if, it comes from the user. The tests try every way
+//! to name a local resource, at every place of a spec, from every origin.
 
 use chain_runtime::Plugin;
 use chain_runtime::builtin::Code;

@@ -15,7 +15,7 @@ use chain_runtime::recorded::{
 };
 use chain_runtime::{Catalog, Plugin, PluginError, SharedPlugin};
 
-/// How a message begins when the chain records the build.
+/// The prefix of a message about a build that the chain records.
 const CHAIN_USES: &str = "the chain uses";
 
 /// Like [`resolve`], but uses the builds that the spec pins. Also fails if a pinned build is unavailable and the user has not accepted
@@ -30,7 +30,7 @@ pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved,
     let mut resolved = match resolve(inputs, catalog) {
         Ok(resolved) => resolved,
         Err(error) => {
-            // The cause may be that another build has other options.
+            // The error may be caused by a different build with different options, so check the pins first.
             for pin in &pins {
                 if let Ok(plugin) = catalog.known(&pin.name) {
                     check(&plugin, pin, holder, &accepted)?;
@@ -67,7 +67,7 @@ fn stored_build(name: &str) -> String {
     format!("{name} (stored)")
 }
 
-/// The three consents that `--accept-plugin NAME` gives.
+/// The three things that `--accept-plugin NAME` allows.
 impl Resolved {
     /// Returns the accepted plugin names and builds, including `name` if a revision of the chain pins that plugin.
     fn trusted_builds(&self, name: &str) -> BTreeSet<String> {
@@ -88,8 +88,8 @@ impl Resolved {
     }
 }
 
-/// Refuses other builds of plugins than the last revision of a chain has. For a revision of the first release, which lists no
-/// builds, it only checks names that also belong to a built-in plugin.
+/// Checks that the plugin builds match the chain's last revision. Revisions of the first release list no builds, so for them the
+/// function checks only plugins that have the name of a built-in plugin.
 ///
 /// Fails if a plugin's build differs from the recorded build, and the user has not accepted it.
 pub fn check_record(resolved: &Resolved, last: &Revision) -> Result<(), PluginError> {
@@ -117,7 +117,7 @@ pub fn check_record(resolved: &Resolved, last: &Revision) -> Result<(), PluginEr
     Ok(())
 }
 
-/// Refuses a plugin that is not the `recorded` build. `holder` says who records it.
+/// Refuses a plugin that is not the `recorded` build. `holder` names the source of the record, for the message.
 fn check(
     plugin: &Plugin,
     recorded: &OutsidePlugin,

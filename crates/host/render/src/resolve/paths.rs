@@ -22,7 +22,7 @@ const PATH_NOT_ALLOWED: &str = "a path is allowed only in a chain file or a flag
 pub struct SpecFolders {
     /// The digests of all referenced folders.
     pub digests: BTreeSet<String>,
-    /// The folders that this command read, by digest. The chain's state must have all others.
+    /// The folders that this command has read, by digest. All other folders must already be stored with the chain.
     pub packed: BTreeMap<String, PackedFolder>,
 }
 
@@ -120,7 +120,7 @@ impl SpecFolders {
         Ok(())
     }
 
-    /// `is_listed` is true for a folder under [`GO`], and for a file under [`BINARY`].
+    /// Replaces one path. `is_listed` is true for a folder under [`GO`], and for a file under [`BINARY`].
     fn replace(
         &mut self,
         loaded: &LoadedSpec,
@@ -148,7 +148,8 @@ impl SpecFolders {
                 return Ok(());
             }
         };
-        // Otherwise a plugin, or anyone who can edit the stored spec, could make this command upload the user's files.
+        // Accept only paths from the user. Otherwise a plugin, or anyone who can edit the stored spec, could make this command upload
+        // the user's files.
         let input = loaded
             .user_input(key, path)
             .filter(|_| loaded.is_given(pointer));

@@ -22,7 +22,7 @@ pub(super) struct Job {
 /// The minimum number of subjects in a job. For fewer subjects, another session costs more than it saves.
 const MIN_SUBJECTS: usize = 2;
 
-/// The memory of all idle sessions. It depends on the number of threads, so it is not part of the budget.
+/// The memory limit for all idle sessions together. It depends on the number of threads, so it is not part of the render budget.
 const MAX_IDLE_BYTES: usize = 512 << 20;
 
 impl Run<'_> {

@@ -85,7 +85,7 @@ pub(super) fn unused_secret_options<'a>(
             node.and_then(|_| resolved.all().find(|other| other.key() == service.key()));
         for (option, property) in properties(&service.plugin.descriptor.options) {
             let value = service.options.secret.get(option);
-            // A folder with keys stays in the file while its nodes are added one at a time.
+            // Do not warn about a folder with keys. It stays in the chain file while its nodes are added one at a time.
             if value.is_none()
                 || is_key_folder(property)
                 || property.get("x-chain-compared") == Some(&true.into())

@@ -13,9 +13,9 @@ use serde_json::Value;
 use super::{PipelineError, Run};
 use crate::ResolvedService;
 
-/// In a [`Renewal`](super::Renewal), precedes the name of a key whose successor is generated.
+/// In a [`Renewal`](super::Renewal), this prefix before a key's name requests a successor for that key.
 pub const GENERATE: &str = "@generate/";
-/// In a [`Renewal`](super::Renewal), precedes the name of a key that is replaced with its successor.
+/// In a [`Renewal`](super::Renewal), this prefix before a key's name replaces that key with its successor.
 pub const ACTIVATE: &str = "@activate/";
 
 /// Returns whether an entry of a [`Renewal`](super::Renewal) replaces a key.
@@ -23,7 +23,7 @@ pub fn is_replacement(entry: &str) -> bool {
     entry.starts_with(GENERATE) || entry.starts_with(ACTIVATE)
 }
 
-/// Returns the keys that a subject has, by name. Of several declarations, the strictest applies.
+/// Returns the keys that a subject has, by name. If several plugins declare a key, the strictest declaration applies.
 pub fn keys_of<'a>(
     services: impl IntoIterator<Item = &'a ResolvedService>,
     public: &PublicData,
@@ -148,7 +148,7 @@ impl Run<'_> {
                 chain_plugin_sdk::descriptor::Phase::Provision,
             );
             call.renew = hidden.iter().map(|item| item.name.clone()).collect();
-            // The spec gets the options of the next key only with the activation.
+            // The options of the next key enter the spec only when that key is activated.
             let next = self
                 .known
                 .head
@@ -198,7 +198,7 @@ impl Run<'_> {
                 );
             }
         }
-        // Of an external key, only the public items have successors.
+        // For an external key, only the public items have successors.
         let has_successor = |item: &ItemAddress| bytes_of(&successor(item)).is_some();
         let is_generated = activated.iter().any(has_successor);
         for item in activated {

@@ -10,7 +10,7 @@ use crate::resolve::{STACK_ROLE, service_key, split_key};
 
 /// The settings of one plugin.
 pub struct Entry<'a> {
-    /// The key of its service.
+    /// The key of the plugin's service.
     pub key: String,
     pub plugin: Option<&'a str>,
     pub options: &'a mut Map<String, Value>,

@@ -12,8 +12,8 @@ use super::entries::{self, Entry};
 use crate::options::{PREVIOUS_DEFAULT, is_fixed};
 use crate::resolve::split_key;
 
-/// Gives each plugin that `spec` has in place of a plugin of `stored` its own defaults. An option that both plugins have
-/// remains if it is immutable or the user has changed it. Returns a warning for each removed setting that was not a default.
+/// Gives a replacement plugin its own defaults, wherever `spec` names a different plugin than `stored`. An option that both plugins
+/// have is kept if it is immutable or the user has changed it. Returns a warning for each removed setting that was not a default.
 pub fn reset_replaced(
     spec: &mut ChainSpec,
     mut stored: ChainSpec,
@@ -83,7 +83,7 @@ fn reset(
     let (name, mut warnings) = (split_key(&entry.key).1.to_owned(), Vec::new());
     entry.remove_if(|path, value| {
         let old_schema = option_schema(old, path).unwrap_or_default();
-        // Older specs have the default of the main image in every release.
+        // Also check the default without a release, because older specs store that main image in every release.
         let is_default = [release, ""]
             .iter()
             .any(|release| default_of(old, path, image_prefix, release).as_ref() == Some(value))

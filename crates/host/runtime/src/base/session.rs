@@ -74,8 +74,8 @@ impl BaseSession {
 
 impl Derivation {
     /// Replaces the derived plugin's images with placeholders that carry the base's default tag, because the base may read its
-    /// program's version from the tag. Keeps an image that is a version of the base's own program. Returns each placeholder with its
-    /// real image.
+    /// program's version from the tag. An image of the base's own program is left unchanged. Returns each placeholder with its real
+    /// image.
     fn hide_images(&self, call: &mut Call) -> Vec<(String, String)> {
         let hide = |(name, image): &mut (String, String)| {
             self.declared.images.iter().find(|own| own.name == *name)?;
@@ -94,7 +94,7 @@ impl Derivation {
     }
 }
 
-/// Returns the options that one part declares. A plugin may refuse unknown options.
+/// Returns the options that one part (the derived plugin or its base) declares. A plugin may refuse unknown options.
 pub(crate) fn options_for(part: &Descriptor, options: &str) -> String {
     let mut options: Map<String, Value> = serde_json::from_str(options).unwrap_or_default();
     let declared = part.options.get("properties");

@@ -113,7 +113,8 @@ impl Catalog {
             || !self.accepted().is_empty()
     }
 
-    /// A copy that also lists every kept build, to parse the flags of those builds before the chain is known.
+    /// Returns a copy of the catalog that also lists every kept build. It is used to parse the flags of those builds before the chain
+    /// is known.
     #[must_use]
     pub fn with_kept_builds(&self) -> Self {
         let mut catalog = self.clone();
@@ -135,7 +136,7 @@ impl Catalog {
                 let path = folder.component(&entry.digest);
                 let origin = path.display().to_string();
                 let mut plugin = Plugin::installed(entry, path).ok()?;
-                // Hints need the path, because the name alone means the default build.
+                // Keep the origin, because hints need the path. The name alone means the default build.
                 plugin.origin = origin;
                 plugin.replaces = self.built_in_named(plugin.name());
                 Some(Arc::new(plugin))

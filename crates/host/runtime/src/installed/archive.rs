@@ -74,7 +74,7 @@ pub fn read(from: impl Read) -> io::Result<Vec<(Vec<u8>, PluginOrigin)>> {
             components.push(bytes);
         }
     }
-    // The gzip checksum is at the end. A complete archive has an empty block left before it.
+    // The gzip checksum is at the end. In a complete archive, one empty block remains before it.
     if io::copy(&mut archive.into_inner(), &mut io::sink())? == 0 {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }

@@ -54,7 +54,7 @@ impl KeptBuilds {
         self.path.join(file_name(digest))
     }
 
-    /// Keeps a build. An entry without a source does not replace an existing entry, which may know the source and the signer.
+    /// Keeps a build. An entry without a source does not replace an existing entry, which may include the source and the signer.
     pub fn add(&self, component: &[u8], entry: &InstalledPlugin) -> Result<(), InstalledError> {
         let write = || -> io::Result<()> {
             let (folder, file) = (open_or_create(&self.path)?, file_name(&entry.digest));
@@ -74,7 +74,7 @@ impl KeptBuilds {
         let delete = || -> io::Result<()> {
             let (folder, file) = (own_folder::open(&self.path)?, file_name(digest));
             folder.remove_file(&file)?;
-            // An entry without a component is ignored.
+            // Ignore errors, because an entry without a component has no effect.
             let _ = folder.remove_file(entry_name(&file));
             Ok(())
         };

@@ -50,7 +50,7 @@ impl CallLog {
                 && let Some(Value::String(secret)) = options.get(name)
             {
                 self.secrets.add(secret.as_bytes());
-                // The plugin may log the options as JSON, with escapes.
+                // Also redact the JSON-escaped form, because the plugin may log the options as JSON.
                 let quoted = Value::from(secret.as_str()).to_string();
                 self.secrets.add(quoted.trim_matches('"').as_bytes());
             }

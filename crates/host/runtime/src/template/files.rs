@@ -90,7 +90,7 @@ pub fn read_templates(root: &Path) -> Result<Templates, PluginError> {
             }
             continue;
         }
-        // A link could publish a file from outside the folder.
+        // Refuse symbolic links, because a link could publish a file from outside the folder.
         if !metadata.is_file() {
             return Err(invalid(
                 &path,

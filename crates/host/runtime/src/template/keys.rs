@@ -16,7 +16,7 @@ pub struct Key {
     encoding: Option<Encoding>,
     #[serde(default)]
     pub kinds: Vec<String>,
-    /// A secret option whose value replaces the generated one.
+    /// A secret option whose value replaces the generated key.
     pub option: Option<String>,
     /// Whether `rotate` may replace the key.
     #[serde(default, skip_serializing)]

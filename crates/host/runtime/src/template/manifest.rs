@@ -80,7 +80,7 @@ struct Fields {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct NeedEntry {
-    /// The YAML reader accepts a single word for a map with the key `name`.
+    /// The role. The YAML reader also accepts a single word for a map with the key `name`.
     #[serde(alias = "name")]
     role: String,
     phase: Option<Phase>,

@@ -138,7 +138,7 @@ impl Bundle {
         let mut entries = material.tlog_entries;
         entries.truncate(MAX_ENTRIES);
         for entry in &mut entries {
-            // Version 0.1 allows a proof without a checkpoint, which proves nothing.
+            // Bundle version 0.1 allows an inclusion proof without a checkpoint. Drop such a proof, because it proves nothing.
             let proof = &mut entry.inclusion_proof;
             proof.take_if(|proof| proof.checkpoint.is_empty());
             if proof.is_none() && bundle.media_type != MediaType::Bundle0_1 {

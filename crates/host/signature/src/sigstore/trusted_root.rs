@@ -39,7 +39,7 @@ struct Document {
     certificate_authorities: Vec<Authority>,
     #[serde(default)]
     ctlogs: Vec<Log>,
-    /// Only Rekor 2 needs this list, so a malformed list must not invalidate the file.
+    /// The timestamp authorities. Only Rekor 2 needs this list, so a malformed list must not invalidate the file.
     #[serde(default)]
     timestamp_authorities: Value,
 }

@@ -18,7 +18,7 @@ pub fn parse(json: &str) -> Result<Block, BlockError> {
     let file = File::parse(json)?;
     let root = Value::Object(file.merged_fields());
     let mut alloc = BTreeMap::new();
-    // This is the only key whose case matters.
+    // `alloc` is the only key whose case matters.
     let accounts = file.allocs.into_iter().rfind(|(key, _)| key == "alloc");
     for (key, account) in accounts.into_iter().flat_map(|(_, accounts)| accounts) {
         let address = padded(&key).ok_or_else(|| BlockError::invalid("address in alloc", &key))?;

@@ -83,7 +83,7 @@ pub enum ConfigError {
     KeyTooNew {
         /// The unsupported key.
         key: &'static str,
-        /// The first version that reads it.
+        /// The first client version that reads the setting.
         since: &'static str,
     },
 }

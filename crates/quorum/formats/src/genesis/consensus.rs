@@ -108,9 +108,9 @@ pub struct QbftConfig {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SelectionMode {
-    /// The header of the last block, changed by votes.
+    /// The validators are listed in the header of the last block, and votes change them.
     BlockHeader,
-    /// A contract.
+    /// A contract lists the validators.
     Contract,
 }
 

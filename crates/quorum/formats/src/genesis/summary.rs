@@ -16,7 +16,7 @@ use crate::genesis::block::{Block, BlockError, BlockHash, File, Object};
 pub enum Kind {
     /// `istanbul`, with IBFT from the first block on.
     Istanbul,
-    /// `istanbul` with `testQBFTBlock` 0: QBFT from the first block on.
+    /// `istanbul` with `testQBFTBlock` 0, which means QBFT starting at the first block.
     IstanbulQbft,
     /// `ibft`.
     Ibft,
@@ -31,11 +31,11 @@ pub enum Kind {
 /// The source of the initial validators or signers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberSource {
-    /// The extra data.
+    /// The validators are in the extra data.
     ExtraData,
     /// The `validators` list in `config`, which takes precedence over the extra data.
     List,
-    /// A contract, whose storage is not read here.
+    /// The validators are in a contract, whose storage is not read here.
     Contract(Address),
 }
 
@@ -44,7 +44,7 @@ pub enum MemberSource {
 pub struct Summary {
     /// The chain ID, which is usually also the network ID.
     pub chain_id: Option<u64>,
-    /// The consensus from the first block on; `None` if the file has no `config`.
+    /// The consensus at the first block, or `None` if the file has no `config`.
     pub consensus: Option<Kind>,
     /// The first QBFT block, if the network switches to QBFT after genesis.
     pub qbft_from: Option<u64>,
@@ -81,7 +81,7 @@ impl Summary {
         let has = |key| config.get(key).map(|found| found.is_some());
         let algorithm = first_algorithm(&config)?;
         let starts_with = |name| algorithm.as_deref() == Some(name);
-        // The order is that of the client's `CreateConsensusEngine`.
+        // Check in the same order as the client's `CreateConsensusEngine`.
         let consensus = if has("clique")? {
             Some(Kind::Clique)
         } else if istanbul.is_some() && (test_qbft == Some(0) || starts_with("qbft")) {

@@ -23,9 +23,9 @@ pub enum Algorithm {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum TransitionBeneficiary {
-    /// The proposer.
+    /// The block's proposer gets the reward.
     Validators,
-    /// The account in `miningBeneficiary`.
+    /// The account in `miningBeneficiary` gets the reward.
     Fixed,
 }
 

@@ -12,7 +12,7 @@ use crate::operation::step;
 use crate::probe::{ChainProbe, NodeState};
 use crate::rotation::GOQUORUM;
 
-/// GoQuorum dials a peer every 35 s, so this time covers three attempts.
+/// The time span of the log that is read. GoQuorum dials a peer every 35 s, so this time covers three attempts.
 const LOG_WINDOW_MS: u64 = 120_000;
 const MAX_LOG_BYTES: u32 = 1 << 20;
 const TIMEOUT_MS: u32 = 10_000;
@@ -22,7 +22,7 @@ const TIMEOUT_MS: u32 = 10_000;
 pub enum Rejection {
     /// The peer's branch would replace final blocks of this party's node.
     ByOwnNode,
-    /// The peer does not send its reason, so its rules may differ instead.
+    /// The peer refuses this party's blocks. It sends no reason, so the cause may also be different rules.
     ByPeer,
 }
 
@@ -68,7 +68,7 @@ fn find_in(log: &str, peer: &str) -> Option<Rejection> {
     if lines().any(|line| line.contains("retrieved ancestor is invalid")) {
         return Some(Rejection::ByOwnNode);
     }
-    // A single timeout ends a connection in the same way.
+    // A single timeout closes a connection in the same way as a refusal, so require several.
     let refusals = lines()
         .filter(|line| line.contains("Removing p2p peer"))
         .take_while(|line| line.contains("req=true") && line.contains("useless peer"));

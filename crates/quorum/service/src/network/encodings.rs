@@ -13,10 +13,10 @@ use quorum_formats::version::Version;
 use super::{NetworkView, member_id};
 use crate::probe::{ChainProbe, NodeState};
 
-/// The most blocks whose seals are read to learn the flags of validators. Each seal costs a public key recovery.
+/// The maximum number of blocks whose seals are read to infer the validators' encoding flags. Each seal costs a public key recovery.
 const MAX_BLOCKS: u64 = 32;
 
-/// What is known about the Besu of a node.
+/// What is known about a node's Besu client.
 #[derive(Debug, Clone)]
 pub struct Client {
     /// The release that the node reports.
@@ -25,14 +25,14 @@ pub struct Client {
     pub encoding: Encoding,
 }
 
-/// Why a node cannot take part as a validator, or may not.
+/// The reason why a node cannot, or possibly cannot, take part as a validator.
 #[derive(Debug, Clone)]
 pub struct Mismatch {
     /// The node's own client.
     pub client: Client,
-    /// The ID of a validator that counts toward the quorum, and that the node does not understand.
+    /// The ID of a validator that counts toward the quorum, and whose encoding is incompatible with this node.
     pub other: String,
-    /// That validator's client.
+    /// The other validator's client.
     pub other_client: Client,
     /// False if the mismatch depends on a flag that cannot be seen.
     pub is_certain: bool,
@@ -81,7 +81,7 @@ impl Mismatch {
         };
         match (older_client.encoding, newer_client.encoding) {
             (_, Encoding::Current) => upgrade(newer),
-            // `apply` sets the flag for own validators by itself, and removes it later.
+            // `apply` sets the flag on this party's validators automatically, and removes it later.
             (Encoding::Legacy, _) if is_own(newer) && is_own(older) => apply,
             (Encoding::Legacy, _) if is_own(newer) => {
                 format!("{apply} --client-bft-encoding legacy")
@@ -96,7 +96,7 @@ impl Mismatch {
     }
 }
 
-/// Reads the clients of this party's nodes and of their peers, and marks the voters that the others do not understand.
+/// Reads the client versions of this party's nodes and their peers. Marks the voters whose encoding is incompatible with the others.
 pub(super) async fn classify(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -183,7 +183,8 @@ fn mismatches(clients: &BTreeMap<String, Client>, voters: &[&str]) -> BTreeMap<S
         let members = voters.clone().filter(|(_, voter)| belongs(voter.encoding));
         members.collect()
     };
-    // The last group wins a tie. A flag fixes the validators outside that group, whereas the others would need an upgrade.
+    // The last group wins a tie, because the validators outside it need only a flag. Otherwise the excluded validators would need an
+    // upgrade.
     let groups = [
         group(|encoding| encoding > Encoding::Current),
         group(|encoding| encoding.writes_legacy() == Some(false)),

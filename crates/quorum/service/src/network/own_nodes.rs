@@ -1,4 +1,5 @@
-//! Decides which of this party's nodes take part. A ready pod proves nothing: a node without peers is ready too.
+//! Decides which of this party's nodes take part in the network. Pod readiness is not enough, because a node without peers is ready
+//! too.
 
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::quorum::Liveness;
@@ -10,10 +11,10 @@ use crate::identity::WRONG_KEY;
 use crate::probe::{ChainProbe, NodeState};
 use crate::raft_cluster;
 
-/// The reason for a node that has no connection, although another node of this party runs.
+/// The reason that is reported for a node without connections while another node of this party runs.
 pub const NO_PEERS: &str = "no peers";
 
-/// Sets the state of each own member of `view`, in which the other members are already observed.
+/// Sets the state of this party's members in `view`. The other members must already be observed.
 pub(super) async fn classify(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -25,7 +26,7 @@ pub(super) async fn classify(
     let ahead = ahead.filter(|member| member.state == Liveness::Alive);
     let newest = ahead.and_then(|member| member.height).unwrap_or(own);
     let lags = |state: &NodeState| newest.saturating_sub(state.height) > TOLERATED_LAG;
-    // Under traffic, a node that has merely answered first has these blocks by now.
+    // Query the suspects a second time. Under traffic, a node may seem behind only because it answered first.
     let suspects = states.iter().filter(|state| lags(state));
     let later = probe.states(runner, suspects.map(|state| state.id.as_str()));
     let later = later.await;
@@ -46,13 +47,13 @@ pub(super) async fn classify(
                 "not connected to the Raft cluster".to_owned(),
             ),
             None => (Liveness::Down, NO_RESPONSE.to_owned()),
-            // A Clique signer votes with its account.
+            // A wrong node key does not affect a Clique signer, which votes with its account.
             Some(state)
                 if state.wrong_key.is_some() && probe.consensus.identity != Identity::Account =>
             {
                 (Liveness::Down, WRONG_KEY.to_owned())
             }
-            // Raft has its own connections, so such a member may still vote.
+            // Raft uses separate connections, so a member without peers may still vote.
             Some(state) if state.peers == Some(0) && needs_peers && entry.is_some() => {
                 (Liveness::Unknown, NO_PEERS.to_owned())
             }

@@ -14,7 +14,7 @@ use crate::rpc;
 /// A connected node of another operator.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Peer {
-    /// Exact on a new connection, and a lower bound later.
+    /// The peer's height. It is exact on a new connection, and only a lower bound later.
     pub height: Option<u64>,
     pub is_behind: bool,
     pub has_forked: bool,
@@ -37,7 +37,7 @@ pub(super) struct Peers {
 /// The block that a peer has announced.
 struct Head<'a> {
     hash: &'a str,
-    /// The height that follows from the peer's own statement.
+    /// The height derived from what the peer itself announced.
     height: Option<u64>,
 }
 
@@ -111,7 +111,7 @@ impl Peers {
                 height,
                 is_behind: height
                     .is_some_and(|height| top.height.saturating_sub(height) > TOLERATED_LAG),
-                // Only BFT blocks are final.
+                // Report a fork only for BFT, because only BFT blocks are final.
                 has_forked: probe.has_rounds()
                     && known.is_none()
                     && height.is_some_and(|height| height <= top.height),

@@ -8,7 +8,7 @@ use chain_plugin_sdk::async_operation::{Retry, StepRunner};
 use super::member_id;
 use crate::probe::{CLOCK_SKEW_MS, ChainProbe, NodeState};
 
-/// The most blocks that one request reads.
+/// The maximum number of blocks that one request reads.
 const MAX_BLOCKS: u64 = 200;
 
 /// The longest wait for the next signature of a validator.
@@ -16,7 +16,7 @@ const MAX_WATCH_MS: u64 = 30_000;
 
 const POLL_INTERVAL_MS: u32 = 500;
 
-/// The signatures in the last two turns of all validators, and in the blocks that arrive during [`Signatures::watch`].
+/// The signatures in the last two proposer rotations, and in the blocks that arrive during [`Signatures::watch`].
 #[derive(Debug, Default)]
 pub(super) struct Signatures {
     /// The newest block that each member has signed, by member ID.
@@ -54,7 +54,8 @@ impl Signatures {
         signatures
     }
 
-    /// Waits until these validators sign a new block, or for one turn of all validators. Returns at once if no block is expected.
+    /// Waits until these validators sign a new block, but at most for one proposer rotation. Returns immediately if no block is
+    /// expected.
     pub async fn watch(
         &mut self,
         runner: &StepRunner,
@@ -114,7 +115,7 @@ impl Signatures {
         self.newest(id) > Some(self.start)
     }
 
-    /// Whether the chain runs, and a validator has not missed its last turn.
+    /// Whether the chain is producing blocks and a validator proposed a block in its last turn.
     pub fn took_last_turn(&self, id: &str) -> bool {
         (self.is_current || self.has_advanced())
             && self.newest(id) > Some(self.end.saturating_sub(self.validators))

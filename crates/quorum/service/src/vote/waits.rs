@@ -21,7 +21,7 @@ impl Vote {
         refuse_with("vote", "", message, instruction(&wait))
     }
 
-    /// Says who must cast `lacking` more votes. It names as few parties as possible, and prefers validators that are alive.
+    /// Describes who must cast the `lacking` votes. Names as few parties as possible, and prefers validators that are alive.
     fn wait_for(&self, missing: &[&Member], lacking: usize) -> Wait {
         let size = |member: &Member| {
             missing
@@ -52,7 +52,8 @@ impl Vote {
             let who = who.unwrap_or_else(|| "the operators of the other validators".to_owned());
             return Wait::new(who, call, "");
         }
-        // Another party may know the node by another name, or with an older key.
+        // Identify the validator by `target` instead of by name, because another party may know the node by another name, or with an
+        // older key.
         let command = format!(
             "kubectl chain run {verb}-validator validator={target} --chain {} -n NAMESPACE",
             self.probe.nodes.topology.chain

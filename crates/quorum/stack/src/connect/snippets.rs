@@ -19,7 +19,7 @@ const FORKS_WITH_BASE_FEE: [&str; 6] = [
     "london",
 ];
 
-/// The compiler target for all other chains. Berlin added no opcodes, and GoQuorum does not activate it by default.
+/// The compiler target for chains with an older fork. Berlin added no opcodes, and GoQuorum does not activate it by default.
 const LEGACY_FORK: &str = "istanbul";
 
 /// Returns the examples, with the settings that the chain's fork requires.

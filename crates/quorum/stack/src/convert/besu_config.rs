@@ -54,7 +54,7 @@ pub fn read(file: &Blob, generated: &Listing, notes: &mut Notes) -> Result<Value
         );
     }
 
-    // The value was indented by one more level in the configuration file.
+    // Remove the extra level of indentation that the value had in the configuration file.
     let template = genesis_text.replace("\n  ", "\n");
     let template = object(&members(&template).map_err(invalid)?);
     let options = json!({"genesis": template, "generateExtraData": true});

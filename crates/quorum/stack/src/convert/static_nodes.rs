@@ -57,7 +57,7 @@ pub(super) fn read(
     };
     let mut names = BTreeSet::new();
     let subjects = enodes.iter().zip(0..).map(|(enode, ordinal)| {
-        // A name from the key stays the same when the list changes.
+        // Derive the name from the key, so that it stays the same when the list changes.
         let mut name = format!("node-{:.8}", enode.id.to_string());
         if !names.insert(name.clone()) {
             name = format!("{name}-{ordinal}");

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-/// Two rules share this reason, so that `doctor` prints one finding.
+/// The reason text of two rules. They share it so that `doctor` prints one finding.
 const UNLOCKED: &str = "any client can send transactions from a node's account";
 
 const UNKNOWN_PEERS: &str =
@@ -30,7 +30,7 @@ fn availability() -> Vec<Value> {
             "hint": "move the chain to Besu; see docs/guides/migrate-qubernetes.md",
             "reason": "GoQuorum is no longer maintained",
         }),
-        // Only a default: four validators are enough in four zones, and `doctor` checks the actual placement.
+        // This is only a default. Four validators are enough in four zones, and `doctor` checks the actual placement.
         json!({
             "path": "/nodes", "value": 6, "compare": "at-least",
             "when": {"/nodes": [null], "/services/consensus/plugin": ["qbft", "istanbul", "ibft2"], "/services/client/options/bootnodes": [null, []]},

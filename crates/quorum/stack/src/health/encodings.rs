@@ -1,4 +1,4 @@
-//! Reports the nodes whose version of Besu keeps them from taking part as validators.
+//! Reports the nodes that cannot take part as validators because of their Besu version.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,8 @@ use quorum_service::probe::ChainProbe;
 /// The code of the notes.
 pub const CODE: &str = "encoding";
 
-/// Returns one note for the voters that the quorum excludes for the same reason, and one for the nodes that must not get a vote yet.
-/// Excluded voters are an error if the chain lacks its quorum without them.
+/// Returns one note for the voters whose encoding excludes them from the quorum, and one for the nodes that must not be voted in yet.
+/// The first note is an error if the chain has no quorum without those voters.
 pub fn check(probe: &ChainProbe, view: &NetworkView) -> Diagnostics {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for member in &view.members {

@@ -19,7 +19,7 @@ pub fn disconnected(
     view: &NetworkView,
     states: &[NodeState],
 ) -> Option<Diagnostic> {
-    // The connection can be on a node that does not respond, or on a node of another party.
+    // An outside peer may be connected to a node that did not respond, or to another party's node.
     if states.len() < probe.nodes.all().count() || !view.has_only_known_peers() {
         return None;
     }

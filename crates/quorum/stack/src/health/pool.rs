@@ -21,7 +21,7 @@ const MAX_SENDERS: usize = 500;
 /// How many transactions are simulated to find an endless loop.
 const MAX_SIMULATED: usize = 32;
 
-/// A transaction with less gas is too short to delay a block.
+/// The gas from which a transaction counts as heavy. A transaction with less gas runs too briefly to delay a block.
 const HEAVY_GAS: u128 = 30_000_000;
 
 /// A transaction in the result of `txpool_content`.
@@ -84,7 +84,8 @@ pub async fn executable(
         .ok()?;
     let suggested = rpc::wei(&client.call(id, "", "eth_gasPrice", &no_params).await.ok()?)?;
     let base_fee = u128::from(node.base_fee);
-    // The suggested price follows recent blocks, even if gas is free. A pool accepts the price 0 only in that case.
+    // Do not rely on the suggested price, which follows recent blocks even if gas is free. A pool accepts the price 0 only if gas is
+    // free.
     let is_free = base_fee == 0
         && queues
             .iter()
@@ -165,7 +166,7 @@ pub async fn empty_blocks(
     let id = &validators.find(|state| state.has_pending)?.id;
     let name = probe.nodes.name(id);
     let logs = probe.nodes.command(&format!("logs {name} --tail 20"));
-    // A node that runs a loop can be slow to answer, so a failed request is no sign of health.
+    // A node that is running a loop can be slow to answer, so retry instead of assuming that the chain is healthy.
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, MAX_WATCH_MS);
     let (start, waiting) = loop {
         if let Some(state) = probe.state(runner, id).await {
@@ -173,7 +174,7 @@ pub async fn empty_blocks(
             if let Some(waiting) = executable(runner, probe, &state).await {
                 break (state, waiting);
             }
-            // Besu has this method from 26.4.0.
+            // Besu has this method since 26.4.0.
             if let Err(RpcError::Refused(reason)) =
                 probe.call(runner, id, "txpool_content", &json!([])).await
                 && reason.to_lowercase().contains("method")
@@ -220,7 +221,8 @@ pub async fn empty_blocks(
         "the last {blocks} blocks are empty, but {name} has executable transactions; the largest is {} with {gas} gas",
         largest.text("hash")
     );
-    // A loop in a nested call ends in a revert, which the simulation cannot tell from other reverts.
+    // Choose the hint by the gas limit. A loop in a nested call ends in a revert, which the simulation cannot distinguish from other
+    // reverts.
     let hint = if gas > HEAVY_GAS {
         drop_command(probe, largest)
     } else {
@@ -229,7 +231,7 @@ pub async fn empty_blocks(
     Some(error(CODE, "", message).hint(hint))
 }
 
-/// A warning if the gas limit is too high. Besu gets none while its limit is falling to a target.
+/// Returns a warning if the gas limit is too high. Besu gets no warning while it is lowering the limit to a target.
 pub async fn high_gas_limit(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -243,7 +245,7 @@ pub async fn high_gas_limit(
         "the block gas limit is {}, so one transaction with an endless loop can block all senders",
         top.gas_limit
     );
-    // The remedies are options of these two plugins.
+    // Give a hint only for these two plugins, because the fix uses their options.
     let hint = match probe.nodes.extra.service(CLIENT)?.plugin.as_str() {
         "besu" => format!(
             "{} --client-target-gas-limit {}",

@@ -37,7 +37,7 @@ pub fn check(probe: &ChainProbe, states: &[NodeState], args: &Arguments) -> Diag
             _ => {}
         }
     }
-    // A GoQuorum leader does not step down when it loses its quorum, so the role alone proves nothing.
+    // A GoQuorum leader does not step down when it loses its quorum, so having a leader does not mean that the cluster works.
     let problem = if members.is_empty() {
         None
     } else if !raft_cluster::has_quorum(members) {

@@ -55,7 +55,7 @@ pub async fn check(
     )
 }
 
-/// Returns whether an IBFT 2.0 vote has a majority but no effect yet. Besu lists the result only from the next block on.
+/// Returns whether an IBFT 2.0 vote has a majority but no effect yet. Besu lists the new validators only after the next block.
 async fn has_just_passed(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -70,7 +70,7 @@ async fn has_just_passed(
     supporters(runner, probe, top, target, join).await.len() > top.validators.len() / 2
 }
 
-/// Returns the note about an unfinished vote. Its hint completes a harmless vote. For a harmful vote, the hint is the opposite
+/// Returns the note about an unfinished vote. If the vote is harmless, the hint completes it. Otherwise the hint is the opposite
 /// operation, which only discards the proposals.
 fn unfinished(
     probe: &ChainProbe,

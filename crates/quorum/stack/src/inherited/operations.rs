@@ -1,4 +1,4 @@
-//! The operations that depend only on the protocol. The host runs each one unless the client has its own.
+//! The operations that depend only on the protocol. The host runs each one unless the client defines an operation with the same name.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation;
@@ -83,7 +83,7 @@ fn validators_of_spec(nodes: &Nodes, consensus: &ConsensusFacts) -> AsyncOperati
     AsyncOperation::ready(Report::from_table(&Groups { quorums }))
 }
 
-/// Recognizes the key that a template's node votes with, whatever its name, so that this key is never replaced without a vote.
+/// Detects the voting key of a template-based node regardless of the key's name, so that the key is never replaced without a vote.
 fn with_standard_key(
     request: Request,
     host: &dyn Host,

@@ -39,7 +39,7 @@ pub async fn recent(
     items.reverse();
     let params = items.iter().map(|item| json!([item.id])).collect();
     let receipts = client.call_each(node, "eth_getTransactionReceipt", params);
-    // The hashes are useful even without receipts, which can be too large.
+    // Ignore errors. The hashes are useful even without receipts, which can be too large.
     for (item, receipt) in items.iter_mut().zip(receipts.await.unwrap_or_default()) {
         add_receipt(item, &receipt);
     }
@@ -136,7 +136,7 @@ mod tests {
             };
             let calls: Vec<Value> = serde_json::from_slice(&http.body).unwrap();
             sizes.push(calls.len());
-            // JSON-RPC allows responses in any order.
+            // Respond in reverse order, because JSON-RPC allows any order.
             let responses = calls.iter().rev();
             let responses =
                 responses.map(|call| json!({"id": call["id"], "result": respond(call)}));

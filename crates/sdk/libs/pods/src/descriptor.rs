@@ -137,8 +137,8 @@ pub fn backup(name: &str, summary: &str) -> Operation {
     }
 }
 
-/// An operation with the hook `repair` for nodes of `kind`. With `tracks_lost_volumes`, a node whose volume was replaced by an
-/// empty one is reported as broken until it is repaired; leave it off if the node recovers by itself.
+/// An operation with the hook `repair` for nodes of `kind`. With `tracks_lost_volumes`, a node whose volume was replaced by an empty
+/// one is reported as broken until it is repaired; pass `false` if the node recovers by itself.
 pub fn repair(name: &str, summary: &str, kind: &str, tracks_lost_volumes: bool) -> Operation {
     let names = json!({"type": "array", "items": {"type": "string"}});
     let mut properties = serde_json::Map::new();

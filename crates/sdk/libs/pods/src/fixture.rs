@@ -49,7 +49,7 @@ pub fn request(operation: &str, subject: &str, role: &str, args: &Value) -> Requ
     }
 }
 
-/// Lets every further step of an operation time out, and returns its last turn. `next` continues the operation.
+/// Answers every remaining step of an operation with a timeout, and returns the last turn. `next` continues the operation.
 pub fn time_out(mut turn: Turn, mut next: impl FnMut(Vec<Outcome>) -> Turn) -> Turn {
     while let Turn::Steps(steps) = &turn {
         let outcome = |_| Outcome {

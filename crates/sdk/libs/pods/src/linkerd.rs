@@ -8,7 +8,7 @@ pub fn proxy_port() -> Value {
     json!({"port": 4143, "protocol": "TCP"})
 }
 
-/// The egress rule that lets the proxy reach the services for identities, destinations and policies. It cannot start without them.
+/// The egress rule that lets the proxy reach Linkerd's identity, destination and policy services. The proxy cannot start without them.
 #[must_use]
 pub fn control_plane_egress() -> Value {
     let pods = json!({"matchExpressions": [{"key": "linkerd.io/control-plane-component", "operator": "Exists"}]});

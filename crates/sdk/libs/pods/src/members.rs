@@ -8,7 +8,7 @@ pub const NO_RESPONSE: &str = "no response";
 /// Up to this many nodes are asked at once.
 const MAX_FIRST_BATCH: usize = 25;
 
-/// In a larger chain, the other nodes are asked only if one of this many answers.
+/// The sample size for a larger chain. The other nodes are asked only if a node of the sample answers.
 const SAMPLE: usize = 3;
 
 /// Returns the answers of the nodes that respond. On a large chain, it queries a sample first and stops if none responds, so that a
@@ -35,7 +35,7 @@ pub async fn ask_all<'a, T, F: Future<Output = Option<T>>>(
     answers
 }
 
-/// The reason for a node that is catching up.
+/// Returns the `reason` text for a node that is catching up, such as `block 120 of 187`.
 pub fn behind(height: u64, newest: u64) -> String {
     format!("block {height} of {newest}")
 }

@@ -56,7 +56,7 @@ pub fn fill(arguments: &Arguments) -> Result<(), BuildError> {
             let name = &guest.package;
             let module = read(module)?;
             let [wasm, cwasm] = EXTENSIONS.map(|extension| out.join(format!("{name}.{extension}")));
-            // The outputs count too, because an interrupted build replaces them without updating the index.
+            // Hash the outputs too, because an interrupted build replaces them without updating the index.
             let fingerprint = |component: &[u8], code: &[u8]| {
                 let inputs = tool.clone().chain_update(&module);
                 hex::encode(inputs.chain_update(component).chain_update(code).finalize())

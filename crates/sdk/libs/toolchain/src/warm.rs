@@ -26,7 +26,8 @@ fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
     let mut wizer = Wizer::new();
     wizer.init_func(EXPORT);
     let (context, instrumented) = wizer.instrument(module)?;
-    // Most plugins run only a few functions here. An indirect call or a panic needs the whole module.
+    // Try the pruned module first, because most plugins run only a few functions here. An indirect call or a panic needs the whole
+    // module.
     let mut initialized = prune(&instrumented, EXPORT)
         .map_err(wasmtime::Error::from)
         .and_then(|pruned| initialize(&pruned))

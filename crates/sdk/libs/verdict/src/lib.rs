@@ -25,7 +25,7 @@ pub type Ids = BTreeSet<String>;
 pub struct View<'a, 's> {
     /// The voters of each consensus.
     pub quorums: &'a [Group],
-    /// What must run besides the voters.
+    /// The conditions that must hold in addition to the quorums, such as running endorsers.
     pub requirements: &'a [Requirement],
     /// Returns the state of a member, or `None` if there is no report about it. A voter without a report counts as taking part, unless
     /// its group lists it as `away`. An `away` voter has no node and never returns.
@@ -139,7 +139,7 @@ pub fn has_quorum(rule: impl Into<Rule>, voters: usize, running: usize) -> bool 
     judge(&view, &Change::default()).outcome() == Outcome::Safe
 }
 
-/// Returns how many more voters may fail, whichever they are. Only voters that take part are spare.
+/// Returns how many more voters can fail, in any combination, without breaking a quorum. Only voters that take part count.
 pub fn spare_voters(view: &View<'_, '_>) -> usize {
     let spare = |quorum: &Group| {
         let unchanged = Change::default();
@@ -218,11 +218,11 @@ fn judge_quorum<'a>(
         && joining.is_empty()
         && (voters.iter()).all(|id| !change.takes_down(id) || change.restarting.contains(*id));
     let is_unavoidable = if is_only_restart {
-        // A member that cannot be observed may hang, and then needs its restart.
+        // A restart of a member that cannot be observed is allowed, because the member may hang and need the restart.
         at_best(&mut voters.iter().copied(), &change.restarting).lacking() > 0
             || after.alive == before.alive
     } else {
-        // A new node votes before it runs, so a group of one voter could never grow without a pause.
+        // A new node counts as a voter before it runs, so a group of one voter could never grow without a pause.
         quorum.follows && joining.len() == 1 && after.alive == before.total
     };
     if is_lost_forever {

@@ -11,7 +11,7 @@ use crate::{Ids, Outcome};
 pub enum Need<'a> {
     /// Enough voters take part.
     Quorum(&'a Group),
-    /// Other nodes run, such as those that endorse.
+    /// Enough non-voting nodes run, such as endorsers.
     Requirement(&'a Requirement),
 }
 
@@ -50,7 +50,7 @@ pub struct Shortage<'a> {
     pub members: Vec<String>,
     /// The members that still count toward the condition.
     pub left: Vec<String>,
-    /// The members that take no part, although the change leaves them alone.
+    /// The members that do not take part, although the change does not affect them.
     pub absent: Vec<String>,
 }
 

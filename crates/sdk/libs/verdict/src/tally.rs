@@ -50,7 +50,7 @@ impl Tally {
         self.needed.saturating_sub(self.alive)
     }
 
-    /// Returns whether the group may have a quorum now, or gets one without a command.
+    /// Returns whether the group may have a quorum now, or will regain one without a command.
     pub fn can_recover(&self) -> bool {
         self.alive + self.unknown + self.catching_up >= self.needed
     }
@@ -71,7 +71,7 @@ pub fn margin(view: &View<'_, '_>, quorum: &Group) -> Option<u128> {
     tally.alive.checked_sub(tally.needed)
 }
 
-/// Returns how many voters with these weights may be down at once within a [`margin`], whichever they are.
+/// Returns how many voters with these weights can be down at once, in any combination, within a [`margin`].
 pub fn count_within(mut margin: u128, mut weights: Vec<u128>) -> usize {
     weights.sort_unstable_by_key(|weight| std::cmp::Reverse(*weight));
     for (count, weight) in weights.iter().enumerate() {
@@ -80,6 +80,6 @@ pub fn count_within(mut margin: u128, mut weights: Vec<u128>) -> usize {
         };
         margin = left;
     }
-    // The rest counts too, so that this quorum does not limit the voters of another quorum.
+    // Add the unused margin, so that this quorum does not limit the voters of another quorum.
     usize::try_from(margin).map_or(usize::MAX, |rest| rest.saturating_add(weights.len()))
 }

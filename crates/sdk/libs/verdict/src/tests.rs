@@ -103,7 +103,7 @@ fn a_broken_voter_can_always_be_repaired() {
         ("++^^", "stop=d", Halts, false),
         ("++-?", "restart=d", Pauses, false),
         ("++??", "restart=cd", Pauses, false),
-        // The voter may be the one that keeps the quorum.
+        // The unknown voter may be needed for the quorum.
         ("++-?", "stop=d", Halts, true),
     ];
     assert_cases(Rule::TwoThirds, false, &cases);

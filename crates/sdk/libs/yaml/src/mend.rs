@@ -111,7 +111,7 @@ fn normalize_letters(text: &str) -> Option<String> {
     for change in changes {
         while kept.next_if(|(range, _)| range.end <= change.at).is_some() {}
         let within = kept.peek().filter(|(range, _)| range.start < change.at);
-        // In unquoted text spaces are restored, invisible characters are not.
+        // Restore the original characters in quoted text. In unquoted text, restore only spaces, not invisible characters.
         if within.is_some_and(|(_, quoted)| *quoted || change.replacement.is_some()) {
             restored.push((
                 change.at..change.at + change.replacement.map_or(0, char::len_utf8),

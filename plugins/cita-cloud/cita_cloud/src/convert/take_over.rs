@@ -219,8 +219,8 @@ fn check_images(spec: &Value, deployment: &Value) -> Result<(), Diagnostics> {
     Ok(())
 }
 
-/// Returns the patch that makes a node replace the Deployment of the same name. That name is literal, so a chain with another
-/// name, and therefore with other folders, is refused.
+/// Returns the patch that makes a node replace the Deployment of the same name. The patch spells out that name, so a renamed chain,
+/// which would use different folders, is refused.
 fn patch(name: &str, folder: &str) -> Value {
     let script = PREPARE.lines().filter(|line| !line.starts_with('#'));
     let script: String = script.flat_map(|line| [line, "\n"]).collect();

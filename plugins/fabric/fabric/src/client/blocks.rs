@@ -243,7 +243,7 @@ async fn newest_configuration(
     });
     let mut answers = Vec::new();
     if context.ordering.kind == "BFT" {
-        // A BFT orderer also answers while it is behind, as it is for up to a minute after a restart.
+        // A BFT orderer answers even while it is behind, which lasts up to a minute after a restart.
         answers = join_all(requests).await;
     } else {
         for request in requests {

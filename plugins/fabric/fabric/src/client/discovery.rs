@@ -23,9 +23,8 @@ use crate::client::error::NodeError;
 pub struct EndorsementPlan(Vec<EndorsementDescriptor>);
 
 impl EndorsementPlan {
-    /// Whether a combination exists without the `unavailable` peers. Discovery also lists peers that are behind, and peers that
-    /// stopped up to half a minute ago.
-    /// `unreachable` has the addresses of other parties' peers that accept no connection.
+    /// Returns whether the policy can be met without the `unavailable` peers. Discovery also lists peers that are behind, and peers
+    /// that stopped up to half a minute ago. `unreachable` has the addresses of other parties' peers that accept no connection.
     pub fn is_met_without(
         &self,
         network: &Network,
@@ -69,16 +68,16 @@ fn endpoint(peer: &Peer) -> Option<String> {
     Some(message.alive_msg?.membership?.endpoint)
 }
 
-/// A peer that runs, or that stopped up to half a minute ago.
+/// A peer that is running, or that stopped less than half a minute ago.
 #[derive(Debug, Clone)]
 pub struct DiscoveredPeer {
-    /// The MSP ID of its organization.
+    /// The MSP ID of the peer's organization.
     pub msp_id: String,
-    /// Its external endpoint, as `host:port`.
+    /// The peer's external endpoint, as `host:port`.
     pub endpoint: String,
-    /// The number of blocks that it announced a few seconds ago.
+    /// The number of blocks that the peer announced a few seconds ago.
     pub height: u64,
-    /// The names of the chaincodes that it can endorse.
+    /// The names of the chaincodes that the peer can endorse.
     pub chaincodes: Vec<String>,
 }
 
@@ -163,7 +162,7 @@ impl OperationContext {
             ..
         } = self.discover(query, (peer, admin)).await?;
         match error {
-            // This text means that no combination exists.
+            // This error text means that no combination of peers satisfies the policy.
             Some(error) if !error.content.contains("failed constructing descriptor") => {
                 Err(NodeError::new(&peer.name, error.content, Verdict::GiveUp))
             }

@@ -18,8 +18,8 @@ use crate::client::error::NodeError;
 
 const TIMEOUT_MS: u32 = 60_000;
 
-/// Writes the block `$1` of the channel `$0` to the command `$2`, with the option `$3`. The other arguments are the orderers to try.
-/// Standard input has the TLS roots.
+/// A script that fetches block `$1` of channel `$0`, and pipes it to the command `$2` with the option `$3`. The other arguments are the
+/// orderers to try. The TLS roots are on standard input.
 const FETCH: &str = r#"d=$(mktemp -d) && cat > "$d/roots" || exit
 trap 'rm -r "$d"' EXIT
 block=$1 print=$2 option=$3
@@ -150,7 +150,7 @@ pub async fn newest_header(
     address: &str,
     best_effort: bool,
 ) -> OrdererAnswer {
-    // With any other form of address, the CLI would ask the peer itself.
+    // Refuse other forms of address, because the CLI would then ask the peer instead of the orderer.
     if address.matches(':').count() != 1 {
         return OrdererAnswer::Unknown("Fabric's CLI does not support IPv6 addresses".to_owned());
     }

@@ -82,7 +82,7 @@ impl OperationContext {
                 return probe;
             }
             Ok(Some(joined)) => {
-                // The node may have opened its ledgers between the two requests.
+                // Check again, because the node may have opened its ledgers between the two requests.
                 if joined
                     .iter()
                     .any(|name| !metrics.channels.contains_key(name))

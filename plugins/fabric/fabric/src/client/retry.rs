@@ -11,7 +11,7 @@ use crate::client::error::NodeError;
 const TIMEOUT_MS: u64 = 90_000;
 /// The interval between progress messages during a wait, in milliseconds.
 const REPORT_EVERY_MS: u64 = 15_000;
-/// The first pause between two attempts, and the longest. Each is 10% longer than the previous one, so a wait for an election
+/// The first and the longest pause between two attempts. Each pause is 10% longer than the previous one, so a wait for an election
 /// takes at most about 10% longer than the election.
 pub const PAUSES_MS: (u32, u32) = (100, 1_000);
 /// The time before the first message about a wait, in milliseconds. The first attempts are expected to fail while a channel starts.
@@ -38,7 +38,7 @@ impl OperationContext {
 /// Decides which errors of nodes are retried and reported. For a simple loop, use [`OperationContext::retry`].
 #[derive(Debug)]
 pub struct NodeRetry {
-    /// `None` before the operation has started.
+    /// The retry loop, or `None` before the operation has started.
     retry: Option<Retry>,
     next_report_ms: u64,
 }

@@ -386,7 +386,8 @@ impl OperationContext {
         self.submit_through_peers(channel, envelope).await
     }
 
-    /// With BFT, sends to all orderers, because a faulty orderer may drop the envelope. Otherwise one orderer is enough.
+    /// Sends an envelope to this party's orderers. With BFT, sends it to all of them, because a faulty orderer may drop it. Otherwise
+    /// one orderer is enough.
     async fn send_to_own_orderers(
         &self,
         channel: &Channel,

@@ -31,7 +31,8 @@ const ANSWER_TIMEOUT_MS: u32 = 30_000;
 const BLOCK_TIMEOUT_MS: u32 = 20_000;
 /// The timeout for installing or building a package, in milliseconds.
 const INSTALL_TIMEOUT_MS: u32 = 300_000;
-/// Timeout of a step at the operation's deadline, in milliseconds. Steps run in batches, so a call that hangs delays all others.
+/// The minimum timeout of a step near the operation's deadline, in milliseconds. Steps run in batches, so a call that hangs delays all
+/// others.
 const LATE_TIMEOUT_MS: u32 = 3_000;
 
 fn header_pairs(more: &str, name: &str) -> Vec<(String, String)> {
@@ -44,7 +45,7 @@ fn header_pairs(more: &str, name: &str) -> Vec<(String, String)> {
     list.into_iter().flatten().filter_map(pair).collect()
 }
 
-/// The errors of the nodes that a Gateway called, each after a semicolon.
+/// Formats the errors of the nodes that a Gateway called, with a semicolon before each error.
 fn gateway_details<'a>(mut headers: impl Iterator<Item = &'a (String, String)>) -> Option<String> {
     let (_, encoded) = headers.find(|(name, _)| name == "grpc-status-details-bin")?;
     let bytes = STANDARD_NO_PAD.decode(encoded.trim_end_matches('=')).ok()?;

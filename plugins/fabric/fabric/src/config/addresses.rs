@@ -157,7 +157,7 @@ pub fn known_address(network: &Network, host: &dyn Host, node: &Subject) -> Opti
     let channels = network
         .of_kind(kind::CHANNEL)
         .filter(|channel| !channel.foreign);
-    // The block of an imported channel has the addresses from before the import.
+    // Skip imported channels, whose block has the addresses from before the import.
     let channels = channels.filter(|channel| {
         host.kept(&reference(role::STACK, &channel.id, item::IMPORTED))
             .is_none()

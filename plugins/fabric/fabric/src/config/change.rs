@@ -34,7 +34,7 @@ use crate::{first_block, hosts};
 
 /// How long to wait for an accepted update to be committed before resubmitting it, in milliseconds.
 const COMMIT_TIMEOUT_MS: u64 = 20_000;
-/// How much later than the orderers a peer may have a block, in milliseconds.
+/// The maximum time by which a peer may receive a block later than the orderers, in milliseconds.
 const PEER_DELAY_MS: u64 = 3_000;
 /// The polling interval, in milliseconds.
 const PAUSE_MS: u32 = 300;
@@ -178,7 +178,7 @@ fn check_result(
     after: &ConfigGroup,
 ) -> Result<Diagnostics, Diagnostics> {
     let mut notes = new_findings(&channel.name, before, after, lint_target(context))?;
-    // An ordering organization must not have endpoints while none of its orderers votes.
+    // Drop this finding, because an ordering organization must not have endpoints while none of its orderers votes.
     notes.retain(|note| note.code != "endpoints-missing");
     hosts::check_consenter_hosts(&channel.name, before, after)?;
     Ok(notes)

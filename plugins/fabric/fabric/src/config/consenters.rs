@@ -245,7 +245,7 @@ fn remove_address(group: &mut ConfigGroup, address: &str) -> Result<(), Diagnost
     Ok(())
 }
 
-/// Gives an ordering organization without endpoints the placeholder, if the channel requires an endpoint.
+/// Adds the placeholder endpoint to an ordering organization that has no endpoints, if the channel requires one.
 pub fn add_placeholder(group: &mut ConfigGroup, organization: &str) -> Result<(), Diagnostics> {
     if release_of(group) < Release::V3_1
         || organization_group(group, ORDERER, organization)

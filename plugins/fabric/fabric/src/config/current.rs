@@ -54,7 +54,7 @@ impl<'a> Source<'a> {
                     .orderer_channel(node, &channel.name)
                     .await
                     .ok()?
-                    // A follower delivers no blocks.
+                    // Skip a follower, because it delivers no blocks.
                     .filter(|joined| joined.relation != Relation::Follower)?
                     .height
             };

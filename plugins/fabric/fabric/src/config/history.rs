@@ -27,8 +27,8 @@ pub struct History {
     pub channels: BTreeMap<String, EndpointHistory>,
 }
 
-/// Returns the orderer endpoints of each past configuration. Skips a configuration that includes all endpoints of an older one, or of
-/// the stored block. Returns `None` if a block cannot be read.
+/// Returns the orderer endpoints of each past configuration. Skips a configuration if it includes all endpoints of an older
+/// configuration or of the stored block. Returns `None` if a block cannot be read.
 async fn read(source: &Source<'_>, channel: &Channel) -> Option<Vec<BTreeSet<String>>> {
     let (mut newest_first, mut number) = (Vec::new(), source.height);
     while number > 0 {
@@ -52,10 +52,10 @@ async fn read(source: &Source<'_>, channel: &Channel) -> Option<Vec<BTreeSet<Str
     Some(needed)
 }
 
-/// Adds what the ledgers have to the stored history. Also returns a warning for each ledger that was not read to its end.
+/// Adds the endpoints from the ledgers to the stored history. Also returns a warning for each ledger that could not be read completely.
 pub async fn collect(context: &OperationContext) -> (History, Diagnostics) {
     let (mut history, mut notes) = (context.history.clone(), Vec::new());
-    // The peers of 1.4 and of imported channels get no overrides.
+    // Fabric 1.4 peers, and the peers of imported channels, get no address overrides.
     for channel in context
         .channels
         .iter()

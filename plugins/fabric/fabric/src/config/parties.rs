@@ -1,4 +1,4 @@
-//! The members of a channel that other parties run. Operations record them, because most quorum checks have no key to read the
+//! Records the members of a channel that other parties run. Most quorum checks need this record, because they have no key to read the
 //! channel's configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,9 +21,9 @@ use crate::exposure::main_port;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Parties {
-    /// The MSP IDs of their peer organizations.
+    /// The MSP IDs of the other parties' peer organizations.
     pub orgs: BTreeSet<String>,
-    /// The address of each of their consenters, with its MSP ID if that is known.
+    /// The address of each consenter of the other parties, with its MSP ID if that is known.
     pub orderers: BTreeMap<String, String>,
 }
 
@@ -67,7 +67,7 @@ impl Parties {
         Self { orgs, orderers }
     }
 
-    /// Returns the record, or what the bundles suggest if there is no record.
+    /// Returns the stored record. If none exists, derives the parties from the bundles.
     pub fn stored(network: &Network, about: &extra::Channel, votes: Option<&Votes>) -> Self {
         let record = votes.and_then(|votes| votes.parties.clone());
         record.unwrap_or_else(|| Self::of_bundles(network, about))
@@ -146,7 +146,7 @@ pub fn has_foreign_orderers(network: &Network) -> bool {
         .any(|orderer| orderer.foreign)
 }
 
-/// Whether other parties order a channel that was created without this ordering organization.
+/// Whether this ordering organization is new to the channel: other parties created the channel without it, and order it.
 pub fn is_newcomer(context: &OperationContext, channel: &Channel, org: &Org) -> bool {
     has_foreign_orderers(&context.network)
         && decode_config_block(&channel.first).is_ok_and(|first| !orders(&first.group, org))
@@ -164,7 +164,8 @@ pub fn is_shared(context: &OperationContext, channel: &Channel) -> bool {
         || context.network.of_kind(kind::ORG).any(|org| org.foreign)
 }
 
-/// Whether a channel has a record. Unless the channel is imported, only a member can have written it.
+/// Whether the other parties of a channel are recorded in the chain's state. Unless the channel is imported, only a member can have
+/// written the record.
 pub fn is_recorded(context: &OperationContext, channel: &Channel) -> bool {
     context
         .votes

@@ -11,7 +11,7 @@ use fabric_proto::policies::{
     SignaturePolicyEnvelope, SignatureRule,
 };
 
-/// The end of the name of the policy with the original rule.
+/// The name suffix of the policy that keeps the original rule.
 pub const SUFFIX: &str = "AfterAdmission";
 
 /// The names of the pinned policies of the group `Application`.

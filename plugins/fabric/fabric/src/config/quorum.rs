@@ -67,7 +67,7 @@ impl RemovalCheck {
         })
     }
 
-    /// Fails if the channel may have a quorum `before` an update, and may have none `after` it.
+    /// Fails if an update could take away the channel's quorum: the configuration `before` may have a quorum, and `after` may not.
     pub fn check(
         &self,
         context: &OperationContext,
@@ -147,7 +147,7 @@ impl Absent {
 
     fn shortage(&self, needed: Needed, before: &[Listed], after: &[Listed]) -> Option<String> {
         let (size, absent) = (after.len(), self.remaining(before, after));
-        // The entries have no names, so number them, and let each absent consenter stand for one entry.
+        // The config's consenter entries have no names. Number them, and assign each absent consenter to one entry.
         let mut states = self.remaining(before, before);
         states.sort_by_key(|consenter| !absent.contains(consenter));
         let leaving_absent = states.len().saturating_sub(absent.len());

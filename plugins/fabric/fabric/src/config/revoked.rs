@@ -25,11 +25,11 @@ pub struct RevokedIdentities {
     /// The names of the revoked identities, by certificate serial number.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub names: BTreeMap<String, String>,
-    /// The list from the last revocation of an administrator. Peers restart with it, because they do not use a channel's list for
-    /// requests such as the installation of chaincode.
+    /// The revocation list as of the last revocation of an administrator. Peers restart with this list, because they do not use a
+    /// channel's list for requests such as chaincode installation.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub local_list: String,
-    /// The new TLS CA for which `rotate` has asked other parties to restart their nodes, PEM.
+    /// The new TLS CA in PEM format, once `rotate` has asked other parties to restart their nodes for it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub announced_tls_ca: String,
     /// The stage of an unfinished recovery from an expired CA.
@@ -45,11 +45,11 @@ pub struct RevokedIdentities {
 pub struct PackageRoots {
     /// The original CA, PEM.
     pub first: Option<String>,
-    /// The CA that has replaced it in the packages, PEM.
+    /// The CA that has replaced the original CA in the packages, in PEM format.
     pub current: Option<String>,
 }
 
-/// Returns whether an imported revocation list has a certificate.
+/// Returns whether an imported revocation list includes a certificate.
 pub fn is_revoked_by_import(org: &OrgIdentity, pem: &str) -> bool {
     let mut lists = org
         .revocation_lists
@@ -82,7 +82,7 @@ impl RevokedIdentities {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct IdentityState {
-    /// The serial numbers of renewed certificates, which stay valid until they expire.
+    /// The serial numbers of the certificates that renewals have replaced. They stay valid until they expire.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub replaced: BTreeSet<String>,
     /// The `host:port` of an orderer in all channels. Empty before the first `address-update`.

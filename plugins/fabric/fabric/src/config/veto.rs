@@ -50,7 +50,7 @@ pub fn version(root: &ConfigGroup) -> u64 {
         .map_or(0, |group| group.version)
 }
 
-/// Returns whether an update leaves this party without a node that may read the channel.
+/// Returns whether an update removes the last of this party's nodes that may read the channel.
 pub fn leaves(
     context: &OperationContext,
     channel: &Channel,
@@ -66,8 +66,8 @@ pub fn leaves(
     is_member(before) && !is_member(after) && context.orderers(channel).next().is_none()
 }
 
-/// Returns the entry of `vetoes` in the hook `quorum`, if other parties need this party's keys in a channel. Without the channel's
-/// configuration, assumes the default policies and the recorded members.
+/// Returns a `vetoes` entry for the `quorum` hook, if other parties need this party's keys in a channel. If the channel's configuration
+/// is unavailable, assumes the default policies and the recorded members.
 pub fn of_party(
     context: &OperationContext,
     channel: &Channel,

@@ -1,7 +1,7 @@
 //! Records which orderers of the spec are not consenters of a channel.
 //!
-//! The hook `quorum` has no key to read a channel's configuration, and BFT orderers report the number of consenters only as it
-//! was when they started. So operations that change the consenters record the result.
+//! The hook `quorum` has no key to read a channel's configuration, and BFT orderers update their consenter count only at startup. So
+//! operations that change the consenters record the result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,10 +26,10 @@ pub struct Votes {
     /// IDs of the orderers whose latest change is an `orderer-remove`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub leaving: BTreeSet<String>,
-    /// What other parties must do.
+    /// The steps that this party is waiting for other parties to perform.
     #[serde(skip_serializing_if = "Waits::is_empty")]
     pub waits: Waits,
-    /// The lifecycle transactions whose receipts no command has written yet.
+    /// The lifecycle transactions whose receipts have not been written yet.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub receipts: Vec<Unwritten>,
     /// The version that the next deployment may commit through the Gateway, by chaincode ID.
@@ -38,7 +38,7 @@ pub struct Votes {
     /// The other parties in the newest configuration that an operation has read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parties: Option<Parties>,
-    /// The last version of the application group that had this party, if this party has submitted its own removal.
+    /// The last version of the application group in which this party was a member. Set once this party has submitted its own removal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_after: Option<u64>,
 }
@@ -58,7 +58,7 @@ pub fn is_leaving(context: &OperationContext, channel: &Channel, orderer: &str) 
         .is_some_and(|votes| votes.leaving.contains(orderer))
 }
 
-/// Records whether an orderer that stays is a consenter of a channel. Writes only if that changes the record.
+/// Records whether an orderer that is not being removed is a consenter of a channel. Writes nothing if the record is up to date.
 pub async fn record(
     context: &OperationContext,
     channel: &Channel,

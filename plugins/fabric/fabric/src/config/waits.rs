@@ -1,4 +1,4 @@
-//! Records what this party's changes need from other parties, for `status`. The ledger shows when a wait is over.
+//! Records what this party's changes need from other parties, for `status`. The ledger shows when a wait has ended.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ use crate::operations::chaincodes::invoke::committed_definition;
 /// After this time, an update that no party submitted counts as abandoned.
 const UPDATE_LIFETIME_MS: u64 = 14 * 24 * 3_600_000;
 
-/// The waits of one channel. A repeated command replaces its earlier entry.
+/// What one channel is waiting for. If a command is repeated, its new entry replaces the earlier one.
 pub type Waits = BTreeMap<String, Entry>;
 
 /// A stored wait.
@@ -38,13 +38,13 @@ pub struct Entry {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Until {
-    /// This party's organizations are members.
+    /// Until this party's organizations are members.
     Member,
-    /// No policy is pinned.
+    /// Until no policy is pinned.
     Admitted,
-    /// The spec's definition of the chaincode with this ID is committed.
+    /// Until the spec's definition of the chaincode with this ID is committed.
     Committed(String),
-    /// This base64-encoded update is applied or outdated, or this time has passed.
+    /// Until this base64-encoded update is applied or outdated, or until the given time.
     Updated(String, u64),
 }
 
@@ -70,7 +70,7 @@ pub async fn set(
     .await
 }
 
-/// Stores the wait for an update, if the user receives its file.
+/// Records that an update is waiting for other parties, if the user receives the update as a file.
 pub async fn record(
     context: &OperationContext,
     channel: &Channel,
@@ -109,7 +109,7 @@ pub async fn prune(context: &OperationContext, channel: &Channel) -> Result<(), 
     votes::update(context, channel, |state| state.waits = waits).await
 }
 
-/// Returns the waits of all channels. If the context has keys, the nodes are asked which waits are over.
+/// Returns what all channels are waiting for. If the context has keys, queries the nodes to omit the waits that are over.
 pub async fn list(context: &OperationContext) -> Vec<Wait> {
     let mut waits = Vec::new();
     for channel in &context.channels {
@@ -138,7 +138,7 @@ async fn unfinished(context: &OperationContext, channel: &Channel) -> Waits {
     waits
 }
 
-/// Returns `None` if no node can be asked.
+/// Returns whether a wait has ended, or `None` if no node can be asked.
 async fn is_over(context: &OperationContext, channel: &Channel, until: &Until) -> Option<bool> {
     let config = async || Source::find(context, channel).await?.config().await;
     Some(match until {

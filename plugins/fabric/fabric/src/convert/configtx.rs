@@ -34,9 +34,9 @@ pub struct TxOrg<'a> {
     pub domain: Option<&'a str>,
     /// Whether the MSP path is under `ordererOrganizations`.
     pub of_orderers: bool,
-    /// Whether a converted profile lists it as an ordering organization.
+    /// Whether a converted profile lists the organization as an ordering organization.
     pub orders: bool,
-    /// Whether a converted profile lists it as a peer organization.
+    /// Whether a converted profile lists the organization as a peer organization.
     pub has_peers: bool,
     /// The host, port and file location of each anchor peer.
     pub anchors: Vec<(&'a str, Option<u64>, Place<'a>)>,

@@ -13,7 +13,7 @@ use self::orgs::{Consensus, Network};
 use super::notes::Notes;
 use super::place::Place;
 
-/// The tag that Fablo gives to a CA image without one.
+/// The tag that Fablo uses for a CA image that has no tag.
 const CA_TAG: &str = "1.5.16";
 
 /// The settings under `global` that other sections depend on.

@@ -1,4 +1,5 @@
-//! The folder with the keys of the converted files: beside them, above them, or at their `MSPDir`. Only its file names are known here.
+//! Finds the key folder that belongs to the converted files. It is next to the files, in a parent folder, or at their `MSPDir`. The
+//! converter sees only the names of its files.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,8 @@ use super::notes::Notes;
 use super::org::{Node, Org};
 use super::{CONFIGTX, CRYPTO_CONFIG};
 
-/// The folders that the host lists. `organizations` alone proves nothing: fabric-samples also has scripts in it.
+/// Returns the folders for the host to list. An `organizations` folder does not always hold keys, because fabric-samples also keeps
+/// scripts there.
 pub fn locations() -> Vec<CompanionLocation> {
     let mut locations = Vec::new();
     for format in [CRYPTO_CONFIG, CONFIGTX] {
@@ -35,7 +37,7 @@ pub struct KeyFolder {
     pub name: String,
     /// The value of the option `import`.
     pub path: String,
-    /// The paths of its files.
+    /// The paths of the folder's files.
     files: BTreeSet<String>,
 }
 
@@ -57,7 +59,7 @@ impl KeyFolder {
                 });
                 if folder.name != name {
                     if listing.named {
-                        // The MSP plugin warns about each organization that the first folder lacks.
+                        // Use the first folder. The MSP plugin warns about each organization that is missing from it.
                         break;
                     }
                     let message = "both crypto-config/ and organizations/ contain keys";
@@ -91,7 +93,7 @@ impl KeyFolder {
         names
     }
 
-    /// Adds the nodes and users that only the folder has, such as those from `cryptogen extend` or a Fabric CA.
+    /// Adds the nodes and users that appear only in the key folder, for example from `cryptogen extend` or a Fabric CA.
     pub fn complete(&self, orgs: &mut [Org<'_>], notes: &mut Notes) {
         for group in [kind::ORDERER, kind::PEER] {
             for domain in self.members(&format!("{group}Organizations")) {

@@ -15,7 +15,7 @@ const PEERS: u32 = 2;
 /// The default number of users besides Admin.
 pub const USERS: u64 = 1;
 
-/// Removes an orderer from the nodes under `PeerOrgs`, where Fablo lists it. The orderer keeps the names of that entry.
+/// Removes an orderer from the nodes under `PeerOrgs`, where Fablo lists it. The orderer keeps the host names of the removed entry.
 pub fn take_from_peers(orderer: &mut Node, peers: &mut Vec<Member>) {
     let position = orderer.known.first().and_then(|name| {
         peers

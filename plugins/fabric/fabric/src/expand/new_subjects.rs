@@ -46,7 +46,7 @@ impl<'a> NewSubjects<'a> {
         !self.existing.contains_key(id)
     }
 
-    /// The `extra` that the host has recorded for an existing subject. It has default values if the host recorded none.
+    /// Returns the `extra` that the host has recorded for an existing subject, or default values if the host recorded nothing.
     pub fn recorded<T: DeserializeOwned>(&self, id: &str) -> Option<T> {
         serde_json::from_str(&self.existing.get(id)?.extra).ok()
     }

@@ -47,7 +47,8 @@ impl Org {
         format!("{}/{}", kind::ORG, self.entry.name)
     }
 
-    /// Whether each of its chaincode servers has a replica. With one peer, the organization has no redundancy to keep.
+    /// Whether each of the organization's chaincode servers has a replica. An organization with one peer is not redundant anyway, so it
+    /// gets none.
     pub fn has_replicas(&self) -> bool {
         self.peers.len() > 1
     }
@@ -110,7 +111,8 @@ pub fn read(
     let only_joins = !channels.is_empty()
         && channels.iter().all(|channel| channel.block.is_some())
         && !existing.iter().any(|subject| subject.kind == kind::ORDERER);
-    // The bundle of another party never removes running orderers. Removed subjects have no parent.
+    // Keep this party's running orderers even if another party's bundle provides ordering. Removed subjects have no parent, so they do
+    // not match.
     let implicit = Some(format!("{}/{}", kind::ORG, options.orderer_org));
     let is_running = existing
         .iter()

@@ -1,10 +1,10 @@
-//! Checks what a chaincode's entry says about its servers: source, TLS, port, command, resources and environment variables.
+//! Validates the server settings in a chaincode's entry: source, TLS, port, command, resources and environment variables.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_service::extra::Chaincode;
 use fabric_service::fault::refuse_with;
 
-/// The variable with the address at which a server listens, and the port in its default.
+/// The environment variable with a server's listen address, and the default port.
 const ADDRESS: &str = "CHAINCODE_SERVER_ADDRESS";
 const DEFAULT_PORT: u16 = 9999;
 
@@ -52,7 +52,7 @@ pub fn check(about: &Chaincode, is_served: bool, path: &str) -> Result<(), Diagn
             hint,
         ));
     }
-    // Node.js reads the default address as IPv4 only.
+    // Node.js listens only on IPv4 with the default address.
     let with_ipv6 = format!("[::]:{}", about.port.unwrap_or(DEFAULT_PORT));
     let is_ipv6_address =
         |(name, value): &(&String, &String)| *name == ADDRESS && **value == with_ipv6;

@@ -52,8 +52,8 @@ fn subject_name(label: &str, org: &Org) -> String {
     format!("{label}.{}", org.entry.name)
 }
 
-/// The first server name of a chaincode whose name is on several channels: `basic--on-trade`. If that is no DNS label of at most
-/// `limit` characters, it is shortened and ends with a hash.
+/// Returns the first server name for a chaincode whose name is used on several channels, such as `basic--on-trade`. If that is not a
+/// DNS label of at most `limit` characters, it is shortened and ends with a hash.
 fn slot_on_channel(name: &str, channel: &str, limit: usize) -> String {
     const HASH_DIGITS: usize = 6;
     let full = format!("{name}--on-{channel}");
@@ -68,7 +68,7 @@ fn slot_on_channel(name: &str, channel: &str, limit: usize) -> String {
 }
 
 impl Servers<'_> {
-    /// The server of the current package in an organization, followed by those that are draining.
+    /// Returns an organization's server for the current package, followed by the servers that are draining.
     pub fn of_org(
         &self,
         new_subjects: &mut NewSubjects<'_>,
@@ -133,7 +133,7 @@ impl Servers<'_> {
         let mut subjects = self.subjects(new_subjects, org, &slot, server)?;
         for (slot, mut server) in earlier.into_iter().filter(|_| self.keeps_earlier) {
             server.draining = true;
-            // The host lets a pod read only the Secrets that the current spec names.
+            // The host lets a pod read only the Secrets that the current spec refers to.
             let is_named = |old: &extra::SecretKey| {
                 chaincode
                     .secret_env
@@ -152,7 +152,8 @@ impl Servers<'_> {
         Ok(subjects)
     }
 
-    /// The names that servers of the chaincode may have. Fabric allows no `--` in the name of a chaincode.
+    /// Returns the possible names for the chaincode's servers. They cannot clash with another chaincode, because Fabric does not allow
+    /// `--` in chaincode names.
     fn slots(&self, chain: &str, org: &Org) -> Vec<String> {
         let mut first = self.chaincode.name.to_ascii_lowercase().replace('_', "-");
         if let Some(channel) = self.channel {
@@ -173,7 +174,7 @@ impl Servers<'_> {
         std::iter::once(first).chain(later).collect()
     }
 
-    /// A server, and its replica behind the same Service if the organization has several peers.
+    /// Returns a server. If the organization has several peers, also returns a replica behind the same Service.
     fn subjects(
         &self,
         new_subjects: &mut NewSubjects<'_>,
@@ -220,7 +221,7 @@ impl Servers<'_> {
         );
         let mut replica = new_subjects.pod(replica, &org.workload(chain, &slot), &service, None);
         replica.endpoints.clone_from(&subject.endpoints);
-        // The replica follows its parent, so the host need not record its settings.
+        // The replica copies the settings of its parent, so the host need not record them.
         server.digest.clear();
         Ok(vec![subject, with_extra(replica, &server)])
     }

@@ -78,7 +78,7 @@ pub fn channels(
     Ok(all)
 }
 
-/// A misspelled name would make the peer join from block 0.
+/// Checks the names in `snapshotPeers`, because a misspelled name would make the peer join from block 0.
 fn check_snapshot_peers(
     orgs: &[Org],
     entry: &input::Channel,
@@ -108,7 +108,7 @@ fn members(orgs: &[Org], entry: &input::Channel, path: &str) -> Result<Vec<Strin
     let mut members = Vec::new();
     for (index, name) in entry.orgs.iter().enumerate() {
         let Some(org) = with_peers().find(|org| org.entry.name == *name) else {
-            // The organization's peers have not moved to this chain yet.
+            // Skip an organization without peers in an imported channel. Its peers have not moved to this chain yet.
             if entry.block.is_some() && orgs.iter().any(|org| org.entry.name == *name) {
                 continue;
             }

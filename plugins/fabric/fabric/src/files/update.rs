@@ -14,8 +14,8 @@ use crate::names::comma_separated;
 /// An update with its signatures, in the format of `peer channel update`.
 #[derive(Debug)]
 pub struct UpdateFile {
-    /// A unique name, with the sequence of the resulting configuration and a digest of the file. It ends with `.tx`, so
-    /// that `*.pb` in a script matches only the alias.
+    /// A unique file name, with the sequence number of the resulting configuration and a digest of the file. It ends with `.tx`, so
+    /// that a script's `*.pb` matches only the alias.
     pub name: String,
     /// A constant name for scripts.
     pub alias: String,
@@ -24,7 +24,7 @@ pub struct UpdateFile {
 }
 
 impl UpdateFile {
-    /// `sequence` is the sequence of the current configuration. The names end with the MSP IDs in `signers`.
+    /// Creates the file. `sequence` is the sequence of the current configuration. The file names end with the MSP IDs in `signers`.
     pub fn new(
         channel: &str,
         sequence: u64,
@@ -64,7 +64,7 @@ pub fn command(verb: &str, channel: &str, file: &str) -> String {
     format!("kubectl chain run channel-{verb} {channel} --file {file} -n NAMESPACE")
 }
 
-/// Describes who must do what with an update that this party cannot submit.
+/// Describes the next step, and which party must take it, for an update that this party cannot submit.
 pub fn next_step(channel: &str, file: &str, missing: Option<&MemberSet>) -> String {
     let Some(missing) = missing else {
         return "no set of signatures can authorize this update: one of its modification policies can never be satisfied".to_owned();

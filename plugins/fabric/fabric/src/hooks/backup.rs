@@ -11,8 +11,8 @@ use crate::report::report;
 /// The name of the hook.
 pub const NAME: &str = "backup-order";
 
-/// Peers are copied before orderers: a restored peer fetches the blocks that it lacks, but it cannot drop blocks that the
-/// orderers lack. Orderers have no private data, so no order of copies keeps the private data of those blocks.
+/// Peers are copied before orderers, because a restored peer can fetch missing blocks, but cannot drop blocks that the orderers lack.
+/// Orderers store no private data, so the private data of the fetched blocks is lost regardless of the order.
 pub fn rules(topology: &Topology) -> Report {
     let order = [kind::PEER, kind::ORDERER, kind::KAFKA, kind::ZOOKEEPER];
     let mut answer = Answer {
@@ -57,7 +57,7 @@ pub fn rules(topology: &Topology) -> Report {
             Vec::new()
         },
         restore_from_newest: Vec::from_iter(uses("orderer_bft").then(|| bft_orderers(topology))),
-        // A node rebuilds each of these volumes from a newer copy of the next one.
+        // A node can rebuild each of these volumes from a newer snapshot of the next volume in the list.
         snapshot_order: ["couchdb", "ledger", "raft", "bft"]
             .map(str::to_owned)
             .to_vec(),
@@ -68,8 +68,8 @@ pub fn rules(topology: &Topology) -> Report {
     }
 }
 
-/// A BFT orderer fetches only the blocks that f+1 orderers have, so older copies would never reach the newest copy. The write-ahead
-/// log has an orderer's own votes, and an orderer can start without it.
+/// Returns the rule that restores all BFT orderers from the newest copy. A BFT orderer fetches only blocks that f+1 orderers have, so
+/// an older copy would never catch up. The write-ahead log holds an orderer's own votes, and an orderer can start without it.
 fn bft_orderers(topology: &Topology) -> Replicas {
     let subjects = topology.subjects.iter();
     let orderers = subjects.filter(|subject| subject.kind == kind::ORDERER && !subject.foreign);
@@ -84,8 +84,8 @@ fn bft_orderers(topology: &Topology) -> Replicas {
     }
 }
 
-/// The peers of an organization store the same private data and chaincode packages, and no identity. A peer that joined from a
-/// ledger snapshot lacks the earlier blocks.
+/// Returns the groups of nodes that can share one copy. The peers of an organization store the same private data and chaincode
+/// packages, and no identity. A peer that joined from a ledger snapshot lacks the earlier blocks.
 ///
 /// Each orderer needs its own copy. Its Raft log must match its ledger, and without the logs no leader can be elected.
 fn replicas(topology: &Topology) -> Vec<Replicas> {

@@ -1,7 +1,7 @@
-//! The hook `before-apply`: makes the ledger follow what a change removes from the spec, or refuses the change.
+//! The hook `before-apply`: applies a change's removals to the ledger, or refuses the change.
 //!
-//! The hook runs while the old nodes and keys are still part of the chain. It compares the new spec with the ledger, so the
-//! same command completes an interrupted run. Additions are the job of `bring-up`.
+//! The hook runs while the old nodes and keys are still part of the chain. It compares the new spec with the ledger, so the same
+//! command completes an interrupted run. `bring-up` handles additions.
 
 mod chaincodes;
 mod members;
@@ -86,7 +86,7 @@ impl SpecChange {
         for channel in &self.context.channels {
             let planned = self.planned(&channel.id, &channel.about);
             if let Some(planned) = &planned {
-                // A new organization has new peers, for which `after-ready` is due anyway.
+                // Consider only existing organizations. A new organization has new peers, so `after-ready` runs for it anyway.
                 let orgs = self.context.orgs.iter().map(|org| org.id.clone());
                 let joining: Vec<String> = orgs
                     .filter(|org| planned.orgs.contains(org) && !channel.about.orgs.contains(org))
@@ -241,7 +241,7 @@ impl SpecChange {
             }) {
                 let message = format!("{name} stays revoked, because a revocation is permanent");
                 let hint = "add a user with another name";
-                // After a CA rotation, a user who returns would get a certificate that no revocation list has.
+                // If the user were added again during a CA rotation, the new certificate would not be on any revocation list.
                 let is_rotated = |ca: &&str| pem(host, &org.id, &staged(ca)).is_ok();
                 let returns = context
                     .network

@@ -211,7 +211,7 @@ impl Gate {
         let (mut expired, mut next_expiry_check) = (BTreeSet::new(), runner.now_ms());
         loop {
             let mut snapshot = self.take_snapshot(&runner, &mut silent).await;
-            // A peer that needed long for the old heights may be far behind the current heights.
+            // If a peer took long to reach the target heights, it may be far behind the current heights. Take new targets.
             if self.subject.kind == kind::PEER
                 && runner.now_ms().saturating_sub(targets_ms) > MAX_LAG_MS
                 && snapshot
@@ -351,7 +351,7 @@ impl Gate {
         expired.into_iter().flatten().collect()
     }
 
-    /// The metrics of a channel on the other orderers, or on the other peers, that are up and can be connected to.
+    /// Returns a channel's metrics on the other nodes of the same kind that are up and accept connections.
     fn reachable<'a>(
         &self,
         snapshot: &'a Snapshot,
@@ -365,8 +365,8 @@ impl Gate {
             .collect()
     }
 
-    /// Why gossip has not connected a restarted peer with the other peers yet. Until then a Gateway does not use the peer for
-    /// endorsements, and the next peer of the organization must not stop.
+    /// Returns the reason why a restarted peer has not yet rejoined the other peers through gossip. Until it has, Gateways do not use
+    /// it for endorsements, and the organization's next peer must not stop.
     fn missing_gossip(&self, snapshot: &Snapshot) -> Option<NotReady> {
         if self.subject.kind != kind::PEER {
             return None;
@@ -423,8 +423,8 @@ impl Gate {
         None
     }
 
-    /// Whether the certificates of so many other orderers have expired that the channel has no quorum. `orderer` is the channel
-    /// on any orderer.
+    /// Returns whether the channel has lost its quorum because the certificates of other orderers have expired. `orderer` is the
+    /// channel's state on any orderer.
     fn has_lost_quorum(&self, snapshot: &Snapshot, orderer: &Channel) -> bool {
         let Some(size) = orderer
             .cluster_size
@@ -473,7 +473,7 @@ fn missing_participation(
         .raft_active_nodes
         .filter(|_| !others.iter().any(is_old_leader))
     {
-        // Once an orderer knows the leader, it reports the leader's count.
+        // Once an orderer knows the leader, it reports the leader's count of active nodes.
         let consent = |other: &&&Channel| other.relation == Some(Relation::Consenter);
         let own = others.iter().filter(consent).count().saturating_add(1);
         if active == 0 {

@@ -47,7 +47,8 @@ pub fn start(
     let network = Network::new(topology)?;
     let revoked = revoked_identities(&network, host);
     let is_asked = |id: &str| arguments.is_running(id) && !revoked.contains(id);
-    // Nodes reject every request with an expired certificate, so further checks would only repeat this error.
+    // Stop at an expired certificate. Nodes reject every request with such a certificate, so further checks would only repeat this
+    // error.
     let of_cas = |stage| expired_ca::check(&network, host, request.now_ms, stage);
     let of_members = expired_certificates(&network, host, request.now_ms, is_asked)?;
     if let Some(note) = of_cas(Stage::Nodes)

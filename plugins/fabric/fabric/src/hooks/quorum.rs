@@ -304,7 +304,7 @@ impl Consenters {
             let room = size.map_or(usize::MAX, |size| size.saturating_sub(voters.len()));
             voters.extend(foreign.iter().take(room).map(|orderer| orderer.id.clone()));
             match size {
-                // The record misses changes that were submitted as files.
+                // Prefer the reported size, because the record misses changes that were submitted as files.
                 Some(size) => {
                     others.extend(unlikely);
                     others.truncate(size.saturating_sub(voters.len()));

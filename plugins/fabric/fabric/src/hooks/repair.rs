@@ -70,7 +70,7 @@ impl Repair {
         }
     }
 
-    /// Whether the repair gives up blocks, which it may do only after the user has seen the plan.
+    /// Whether the repair discards blocks. The user must confirm the plan in that case.
     fn needs_confirmation(&self) -> bool {
         match self {
             Self::Start => false,

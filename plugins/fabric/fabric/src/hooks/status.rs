@@ -158,7 +158,7 @@ impl Status {
             );
             warning("certificate", "", message)
         });
-        // The node is trusted only as long as its CAs are.
+        // Use the earliest expiry, because the node is trusted only until its CAs expire.
         let first = self
             .ca_expires_at
             .map_or(expires_at, |ca| ca.min(expires_at));

@@ -34,14 +34,15 @@ const GET_METADATA: &[u8] = b"org.hyperledger.fabric:GetMetadata";
 const PAUSE_MS: u32 = 1_000;
 /// After this time, a transaction that is in no block counts as lost, as happens when the leader stops.
 const LOST_AFTER_MS: u64 = 20_000;
-/// How often endorsers may disagree. `_lifecycle` lists several chaincodes in random order.
+/// The maximum number of attempts in which endorsers may return different results. `_lifecycle` lists several chaincodes in random
+/// order.
 const MAX_MISMATCHES: usize = 100;
 
 /// Why a channel committed no transaction.
 enum Failure {
-    /// Applications cannot commit either.
+    /// The channel is halted, so applications cannot commit either.
     Halted(String),
-    /// Applications may be able to commit.
+    /// The channel cannot be tested, but applications may be able to commit.
     Untestable(String),
 }
 
@@ -117,7 +118,7 @@ async fn run(
         let attempts = join_all(attempts.collect::<Vec<_>>()).await;
         let is_late = context.now_ms().saturating_add(PAUSE_MS.into()) >= context.deadline_ms;
         for (name, result) in attempts {
-            // The error of an attempt that the deadline cut short would hide the cause.
+            // Discard the result of an attempt that the deadline interrupted, because its error would hide the real cause.
             if !(is_late && is_halted(&result) && results.contains_key(name)) {
                 results.insert(name, result);
             }
@@ -160,7 +161,7 @@ fn note(context: &OperationContext, channel: &str, failure: Failure) -> Diagnost
     }
 }
 
-/// Why a channel cannot be tested from this party, whether or not it works.
+/// Returns the reason why this party cannot test a channel. That does not mean that the channel is broken.
 fn obstacle(
     context: &OperationContext,
     state: &ChannelState<'_>,
@@ -260,7 +261,8 @@ impl ChannelTest<'_> {
         if plan.is_met_without(&context.network, &unavailable, &[]) {
             return Ok(lifecycle::definitions(&channel.name));
         }
-        // Applications do not need this policy. If all peers run, they only need time to discover each other.
+        // Applications do not need this policy, so the channel may still work. If all peers are running, they only need time to
+        // discover each other.
         let cause = "too few peers are available for its LifecycleEndorsement policy".to_owned();
         let needs_own_peers = state.members_without_peers().is_empty() && state.has_anchor_peers();
         Err(
@@ -473,7 +475,7 @@ fn from_chaincode(peer: &Node, response: ProposalResponse) -> Result<ProposalRes
         .response
         .as_ref()
         .map_or("", |status| &status.message);
-    // An application may be the one that initializes the chaincode.
+    // A missing init call is not an error, because an application may be responsible for initializing the chaincode.
     if PEER_ERRORS.iter().any(|text| message.contains(text))
         && !message.contains("must call as init first")
     {

@@ -86,7 +86,7 @@ impl<'de> Visitor<'de> for Variables {
             value_from,
         }) = list.next_element()?
         {
-            // The YAML reader takes an entry `NAME=VALUE` for a name.
+            // The YAML reader passes a whole `NAME=VALUE` entry as the name, so split it here.
             let (name, value) = match name.split_once('=').filter(|_| value.is_none()) {
                 Some((name, value)) => (name.to_owned(), Some(value.to_owned())),
                 None => (name, value),

@@ -29,7 +29,7 @@ const ACCESS_DENIED: &str = "access denied";
 /// Who runs the operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Caller {
-    /// A user, by name.
+    /// A user runs the operation by name.
     User,
     /// The host, as the hook `after-ready`. A hook cannot amend the chain.
     Hook,

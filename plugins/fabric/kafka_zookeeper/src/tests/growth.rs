@@ -136,7 +136,7 @@ fn restarted_ones_are_waited_for() {
     assert!(pods.run("zookeeper-gate", member).is_ok());
 }
 
-/// Users who could apply a chain before these checks existed still can.
+/// These checks must not block a user who could apply a chain before the checks existed.
 #[test]
 fn who_may_not_look_is_told_so_where_nothing_hangs_on_it() {
     let mut pods = Pods::of(topology((3, 3), (3, 4)), &[CHANNEL]);

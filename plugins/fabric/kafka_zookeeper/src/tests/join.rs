@@ -14,7 +14,8 @@ pub const SAME_LIST: &str = "same";
 /// The response of a serving member that has a different list.
 pub const OTHER_LIST: &str = "serverId=1\ninitLimit=10\nsyncLimit=5\n";
 
-/// Fakes the commands that the script calls. Each member's response is a constant file, so only the wait for a silent member can end.
+/// Fakes the commands that the script calls. Each member's response is a fixed file, so the only wait that can end is the wait for a
+/// silent member.
 const AROUND: &str = r#"
 timeout() {
 	local answer=

@@ -98,13 +98,13 @@ fn most_common<'a>(values: impl Iterator<Item = Option<&'a Value>>) -> Option<&'
             .or_insert((0, value))
             .0 += 1;
     }
-    // A node cannot unset a value of the chain.
+    // A node cannot unset a chain-wide value, so share a value only if every node has one.
     let is_complete = counts.values().all(|(_, value)| value.is_some());
     let (_, value) = counts.into_values().max_by_key(|(count, _)| *count)?;
     value.filter(|_| is_complete)
 }
 
-/// Splits the maps of all nodes into the values of the chain, and the differences of each node.
+/// Splits the nodes' maps into chain-wide values and per-node differences.
 fn share(maps: &[&Map<String, Value>]) -> (Map<String, Value>, Vec<Map<String, Value>>) {
     let keys: BTreeSet<&String> = maps.iter().flat_map(|map| map.keys()).collect();
     let common = |key: &String| most_common(maps.iter().map(|map| map.get(key))).cloned();
@@ -128,7 +128,7 @@ fn spec(first: &OldNode, nodes: &[OldNode], partners: &[String]) -> Result<Value
         .by_ref()
         .filter(|(kind, _)| besu::setting(&config, kind).is_some());
     let kinds: Vec<_> = kinds.collect();
-    // A network that has migrated from IBFT 2.0 to QBFT has both.
+    // A network that has migrated from IBFT 2.0 to QBFT has both sections.
     let Some(((consensus, _), (_, dialect))) = kinds.first().zip(kinds.last()) else {
         let message = "the genesis file has neither `config.qbft` nor `config.ibft2`; Besu 26.4 removed Clique";
         return Err(refuse(CODE, "", message));
@@ -173,7 +173,7 @@ fn spec(first: &OldNode, nodes: &[OldNode], partners: &[String]) -> Result<Value
             .map(|node| (node.name.clone(), value(node)))
             .collect()
     };
-    // An option with a line break is a text, and not a path.
+    // The trailing newline marks the option's value as content instead of a path.
     options.insert(
         "genesis".into(),
         format!("{}\n", first.genesis.trim_end()).into(),
@@ -190,7 +190,7 @@ fn spec(first: &OldNode, nodes: &[OldNode], partners: &[String]) -> Result<Value
     Ok(json!({
         "stack": EVM,
         "stopped": true,
-        // The old pods and the applications must reach the new pods as before.
+        // The old pods and the applications must be able to reach the new pods as they reached the old ones.
         "options": {"networkPolicy": false, "rpcAdmin": apis.any(|api| ADMIN_APIS.contains(&api.as_str()))},
         "images": {"pullSecrets": secrets},
         "services": {CLIENT: client, CONSENSUS: {"plugin": consensus}},

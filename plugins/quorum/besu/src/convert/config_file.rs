@@ -35,7 +35,7 @@ pub const KEYS: [&str; 24] = [
 /// Returns the settings of a file, or the reason why it is invalid.
 pub fn read(text: &str) -> Result<Vec<Setting>, String> {
     let table: Table = text.parse().map_err(|error: toml::de::Error| {
-        // The library's own text quotes the line, which may have a password.
+        // Omit the TOML library's message, because it quotes the line, which may contain a password.
         let before = text.get(..error.span().map_or(0, |span| span.start));
         let line = before.unwrap_or_default().matches('\n').count() + 1;
         format!("invalid TOML in line {line}: {}", error.message())

@@ -1,6 +1,7 @@
 //! Turns the settings of a node that runs elsewhere into options and `extraArgs`.
 //!
-//! This refuses nothing. What a node cannot use goes to `extraArgs`, whose check knows the version, and names all mistakes at once.
+//! The translation never fails. Unusable settings go to `extraArgs`. The check of `extraArgs` knows the Besu version, and reports all
+//! mistakes at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use super::{CODE, info};
 use crate::arguments::reserved;
 use crate::settings::{Setting, Settings, canonical};
 
-/// Addresses and paths that are different in a pod.
+/// The settings for addresses and paths, which have different values in a pod.
 const OF_THE_POD: [&str; 15] = [
     "data-path",
     "discovery-enabled",
@@ -35,11 +36,11 @@ const OF_THE_POD: [&str; 15] = [
 /// Why a setting is left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Omission {
-    /// The chain sets it.
+    /// The chain sets this setting itself.
     Managed,
-    /// It selects a port other than the chain's.
+    /// The setting selects a port that differs from the chain's port.
     OtherPort,
-    /// It has no effect on such a network, or belongs to a feature that is off.
+    /// The setting has no effect on a private network, or belongs to a disabled feature.
     NoEffect,
     Genesis,
     NodeKey,
@@ -99,7 +100,7 @@ impl Translation {
         result
     }
 
-    /// Names every setting that is not an option now.
+    /// Returns notes that list each setting that was not converted to an option.
     pub fn notes(&self) -> Diagnostics {
         let mut notes = Diagnostics::new();
         for (omission, names) in &self.omitted {
@@ -152,7 +153,8 @@ pub fn join<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
     names.collect::<Vec<_>>().join(", ")
 }
 
-/// Flags are case-sensitive, but a variable does not show the case. Only the `X` of experimental flags is a capital.
+/// Returns the flag name for a setting. Flags are case-sensitive, but a variable's name does not show the case. Only the `X` of
+/// experimental flags is a capital.
 fn flag_name(setting: &Setting) -> String {
     match setting.flag.strip_prefix('x') {
         _ if !setting.is_variable() && setting.name.len() > 2 => {
@@ -179,7 +181,7 @@ fn omission(setting: &Setting, all: &Settings, reserved: &Value) -> Option<Omiss
                 && all.switch(&other.flag) == Some(true)
         })
     };
-    // Such a switch would otherwise turn off the option `allowedAccounts`.
+    // Omit the settings of a disabled permission feature. Passing its switch on would turn off the option `allowedAccounts`.
     let switch = format!("{}-enabled", flag.trim_end_matches("-enabled"));
     let is_unused_file = flag.starts_with("permissions-") && all.switch(&switch) != Some(true);
     match (flag, besu_releases::removal(flag, None)) {

@@ -7,13 +7,13 @@ use quorum_formats::version::Version;
 #[derive(Debug, Clone)]
 pub struct Validator {
     pub id: String,
-    /// Its encoding now, if that is known.
+    /// The validator's current encoding, if it is known.
     pub before: Option<Encoding>,
-    /// The version that it reports.
+    /// The version that the validator reports.
     pub version: Option<Version>,
-    /// False for a node of this party that is down. Such a node starts with its target.
+    /// False if the validator belongs to this party and is down. It then starts directly with its `target`.
     pub runs: bool,
-    /// False if the quorum already excludes the validator because of its encoding.
+    /// Whether the validator counts toward the quorum. False if its encoding already excludes it.
     pub counts: bool,
     /// What a node of this party runs after the change.
     pub target: Option<Target>,
@@ -22,13 +22,13 @@ pub struct Validator {
 /// The version of a node after a change.
 #[derive(Debug, Clone)]
 pub struct Target {
-    /// `None` counts as the newest release.
+    /// The Besu version. `None` counts as the newest release.
     pub version: Option<Version>,
     /// The user's own value of the legacy flag.
     pub pinned: Option<bool>,
 }
 
-/// Two validators that understand each other now, but not throughout the change.
+/// Two validators whose encodings are compatible now, but would be incompatible at some point during the change.
 #[derive(Debug)]
 pub struct Loss<'a> {
     pub changed: &'a Validator,
@@ -47,7 +47,8 @@ impl Validator {
     }
 }
 
-/// Returns whether a node that goes from `before` to `after` keeps understanding `other`, if it does now.
+/// Returns whether a node stays compatible with `other` when its encoding changes from `before` to `after`. Assumes that the two are
+/// compatible now.
 fn keeps(before: Encoding, after: Encoding, other: Option<Encoding>) -> Option<bool> {
     let reads_more = after > Encoding::Current && after.writes_legacy() == before.writes_legacy();
     if after == before || reads_more {
@@ -56,7 +57,7 @@ fn keeps(before: Encoding, after: Encoding, other: Option<Encoding>) -> Option<b
     other?.understands(after)
 }
 
-/// Returns the first pair that the change splits.
+/// Returns the first pair of validators that stop understanding each other because of the change.
 pub fn first_loss(validators: &[Validator], flag: bool) -> Option<Loss<'_>> {
     let counted = || validators.iter().filter(|validator| validator.counts);
     counted().find_map(|changed| {
@@ -111,7 +112,8 @@ fn mismatches(validators: &[Validator], flag: bool) -> usize {
         .sum()
 }
 
-/// Returns whether the nodes should get the flag. They get it only if the change is safer with it, or unites more validators.
+/// Returns whether the nodes should get the legacy flag. They get it only if it makes the rollout safer, or leaves fewer incompatible
+/// validators.
 pub fn best_flag(validators: &[Validator]) -> bool {
     let cost = |flag| {
         (

@@ -1,4 +1,4 @@
-//! Finds the settings with which Besu would not start, or that would have no effect.
+//! Finds settings that prevent Besu from starting, or that have no effect.
 
 use chain_plugin_sdk::container::INVALID_SETTING;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, warning};
@@ -12,13 +12,13 @@ use crate::pool;
 /// The code of a setting that Besu ignores.
 const UNUSED: &str = "unused";
 
-/// Flags that do only a part of what an option does: the flag, the flag that completes it, and the option.
+/// Flags that are not enough on their own. Each entry has the flag, a second flag that it needs, and the option that sets both.
 const INCOMPLETE: [(&str, &str, &str); 2] = [
     ("graphql-http-enabled", "graphql-http-host", "graphql"),
     ("metrics-enabled", "metrics-host", "metrics"),
 ];
 
-/// Returns a note for each such setting of a node. `arguments` is the node's whole command line.
+/// Returns a note for each of a node's settings that is invalid or has no effect. `arguments` is the node's whole command line.
 pub fn notes(options: &Options, version: Option<&Version>, arguments: &[String]) -> Diagnostics {
     let settings = options.settings();
     let effective = Settings::new(arguments, &options.container.env);

@@ -67,7 +67,7 @@ fn overrides_script(container: &Container) -> bool {
     options.any(|prefix| last(container, prefix).is_some_and(|(name, _)| name == LAST_VARIABLE))
 }
 
-/// Returns whether the script must leave the heap to the user's variables.
+/// Returns whether the user's variables set the heap size, so that the start script must not set it.
 pub fn is_left_to_user(container: &Container) -> bool {
     !overrides_script(container)
         && container

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::fork::Fork;
 use crate::schedule::Times;
 
-/// By how many blocks the answers of two nodes may differ although both follow the chain.
+/// The maximum difference in blocks between two nodes that both count as up to date.
 const MAX_LAG: u64 = 2;
 
 /// What a running node reports.
@@ -24,9 +24,9 @@ const MAX_LAG: u64 = 2;
 pub struct NodeView {
     pub is_validator: bool,
     pub height: u64,
-    /// The timestamp of its newest block, in seconds.
+    /// The timestamp of the node's newest block, in seconds.
     pub time: u64,
-    /// The latest fork that the header of that block allows.
+    /// The latest fork that is consistent with the header of the node's newest block.
     pub header: Fork,
     /// The times in the genesis file that the node started with. `None` if the node does not report them.
     pub times: Option<Times>,
@@ -63,7 +63,7 @@ pub async fn loaded_times(runner: &StepRunner, probe: &ChainProbe, id: &str) -> 
     )
 }
 
-/// The latest fork that a block header allows. Osaka adds no field.
+/// Returns the latest fork that is consistent with a block header. Osaka adds no header field.
 fn header_fork(block: &Value) -> Fork {
     let fields = [
         ("requestsHash", Fork::Osaka),
@@ -96,7 +96,7 @@ impl Survey {
             })
         }));
         let nodes: Vec<NodeView> = nodes.await.into_iter().flatten().collect();
-        // The clocks of the nodes may be ahead of the local clock.
+        // Use the latest time, because the clocks of the nodes may be ahead of the local clock.
         let local = runner.now_ms() / MILLIS_PER_SECOND;
         Self {
             now: nodes.iter().map(|node| node.time).fold(local, u64::max),
@@ -127,7 +127,7 @@ impl Survey {
         self.now + nodes as u64 * RESTART_MS / MILLIS_PER_SECOND
     }
 
-    /// The nodes that are known to have this time (`true`), or known not to have it (`false`).
+    /// Returns the nodes that are known to have `time` for `fork`. If `has` is false, returns the nodes that are known to lack it.
     fn with(&self, fork: Fork, time: u64, has: bool) -> impl Iterator<Item = &NodeView> {
         self.nodes.iter().filter(move |node| {
             let times = node.times.as_ref();
@@ -147,14 +147,15 @@ impl Survey {
         !has_quorum(self.rule, self.validators, remaining)
     }
 
-    /// Whether the chain uses the fork since this time.
+    /// Returns whether the chain activated the fork at `time`.
     pub fn is_active(&self, fork: Fork, time: u64) -> bool {
         let height = self.height().unwrap_or_default();
         self.with(fork, time, true)
             .any(|node| node.time >= time && node.header >= fork && node.height + MAX_LAG >= height)
     }
 
-    /// Whether the chain has passed this time with the earlier rules. A node that hides its times may have used either rules.
+    /// Returns whether the chain passed `time` without activating the fork. A node that does not report its times may have used either
+    /// set of rules.
     pub fn is_missed(&self, fork: Fork, time: u64) -> bool {
         let mut passed = self.nodes.iter().filter(|node| node.time >= time);
         !self.is_active(fork, time) && passed.any(|node| node.times.is_some() || node.header < fork)

@@ -7,10 +7,11 @@ use super::*;
 
 const NOW: u64 = 1_800_000_000;
 
-/// The time that `apply` chooses: 60 s, and 110 s for each node.
+/// The fork time that `apply` chooses: 60 s from now, plus 110 s for each node.
 const NEXT: u64 = NOW + 500;
 
-/// A chain whose first `updated` nodes have restarted with Osaka at `time`. Nodes that lack a quorum stop before that time.
+/// Returns a chain whose first `updated` nodes have restarted with Osaka scheduled at `time`. Nodes without a quorum halt before that
+/// time.
 fn chain(updated: usize, time: u64) -> Survey {
     let node = |index: usize| {
         let knows = index < updated;
@@ -205,7 +206,7 @@ fn parties_must_agree_on_the_time() {
     assert_refused(history, &shared(chain(0, NEXT)), "at the same time");
     let missed = [berlin(), osaka(NOW - 600), osaka(NOW - 600)];
     assert_refused(missed, &shared(chain(1, NOW - 600)), "has passed that time");
-    // The other parties have moved on, and this party's only node waits before the fork.
+    // The other parties have activated the fork, and this party's only node has halted before it.
     let mut late = shared(chain(3, NOW - 600));
     (late.own, late.nodes) = (1, late.nodes.split_off(3));
     let chosen = decide([berlin(), berlin(), osaka(NOW - 600)], &late);

@@ -1,4 +1,4 @@
-//! The hooks of a stack. All of them rest on the same declared requests.
+//! The hooks of a stack. All of them use the same declared requests.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ use crate::{Failure, TemplatePlugin, diagnostics};
 
 /// The pause between two requests to one node.
 const PAUSE_MS: u32 = 500;
-/// How long a node may need for a block that another node has. Nodes respond at different times.
+/// How long a node may take to get a block that another node has. Nodes respond at different times.
 const LAG_MS: u64 = 2000;
 /// How long `gate` and `ready` wait for a node whose height does not increase.
 const STALL_MS: u64 = 180_000;
@@ -40,7 +40,7 @@ pub struct Network {
     validators: Vec<String>,
     /// The subject IDs of the nodes, by their fact `nodeId`.
     peer_ids: BTreeMap<String, String>,
-    /// None if the chain produces blocks only for transactions.
+    /// The longest time between two blocks, or `None` if the chain produces blocks only for transactions.
     block_timeout_ms: Option<u64>,
 }
 
@@ -143,7 +143,7 @@ impl Network {
         join_all(nodes.iter().map(ask)).await.into_iter().collect()
     }
 
-    /// Judges the nodes, after those that lack the newest block had a moment to receive it.
+    /// Determines the state of the nodes. First gives the nodes that lack the newest block a moment to receive it.
     async fn members(&self, runner: &StepRunner, mut states: States) -> Vec<Member> {
         let target = highest(&states);
         let mut retry = Retry::new(runner, PAUSE_MS, LAG_MS);
@@ -257,7 +257,7 @@ impl Network {
         }
     }
 
-    /// Describes a node that responds, but takes no part. `before` has the heights at the start of the check.
+    /// Describes a node that responds but does not take part in the network. `before` has the heights at the start of the check.
     fn finding(&self, member: &Member, before: &BTreeMap<String, u64>) -> Option<Diagnostic> {
         let (id, name, reason) = (&member.id, self.name(&member.id), &member.reason);
         match member.state {

@@ -15,7 +15,7 @@ pub fn highest(states: &States) -> u64 {
     heights.max().unwrap_or_default()
 }
 
-/// Judges one node. It must have reached the height `target`, and needs a peer if `others_respond`.
+/// Determines the state of one node. The node must have reached the height `target`, and must have a peer if `others_respond`.
 pub fn judge(
     id: &str,
     state: &Result<NodeState, Failure>,
@@ -40,7 +40,7 @@ pub fn judge(
     member
 }
 
-/// Judges all nodes. A node needs a peer only if another node responds.
+/// Determines the state of all nodes. A node needs a peer only if another node responds.
 pub fn judge_all(states: &States, target: u64) -> Vec<Member> {
     let others_respond = states.values().flatten().count() > 1;
     let members = states.iter();

@@ -1,4 +1,4 @@
-//! The chain's keys that requests use, and their removal from responses.
+//! Tracks the chain's keys that requests use, and masks them in responses.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -9,9 +9,9 @@ use serde_json::Value as Json;
 
 use crate::{Failure, TemplatePlugin, keys, stack};
 
-/// Shorter words are fixed text, such as `Basic`. No generated key is shorter.
+/// The minimum length of a word to mask. Shorter words are fixed text, such as `Basic`. No generated key is shorter.
 const MIN_WORD_BYTES: usize = 8;
-/// Shorter parts of a word are names, such as `sortedmulti`.
+/// The minimum length of a part of a word to mask. Shorter parts are names, such as `sortedmulti`.
 const MIN_PART_BYTES: usize = 16;
 
 /// The variable `secrets`, and all text that templates have derived from it.
@@ -90,7 +90,7 @@ impl Secrets {
         let texts = self.texts.borrow();
         let secrets = texts.iter().filter(|secret| !secret.is_empty());
         let mut secrets: Vec<&String> = secrets.collect();
-        // A derived text can contain a key.
+        // Replace longer secrets first, because a derived text can contain a key.
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
         secrets.into_iter().fold(text.to_owned(), |text, secret| {
             let escaped = Json::from(secret.as_str()).to_string();

@@ -77,7 +77,8 @@ fn channels_learn_addresses_one_orderer_at_a_time() {
         let told = notes(&mut network, &mut ledger);
         told.assert_contains("kubectl chain run address-update");
         let report = update(&mut network, &mut ledger);
-        // The certificates already had the names, so nothing reconnects. The new addresses take effect only after a restart.
+        // The certificates already include the new host names, so no node reconnects. The new addresses take effect only after a
+        // restart.
         let told = format!("{:?}", report.notes);
         let times = told.matches("only after a restart").count();
         assert_eq!(times, usize::try_from(count).unwrap(), "{told}");

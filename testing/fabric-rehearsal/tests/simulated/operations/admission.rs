@@ -200,7 +200,7 @@ fn an_unreachable_member_cannot_complete_its_admission_alone() {
     assert!(commits_alone(&mut parties));
 }
 
-/// A network whose peers respond from an outdated ledger until the operation has queried an orderer and then waits.
+/// A network whose peers answer from an outdated ledger. They catch up when the operation sleeps after querying an orderer.
 struct Lagging {
     earlier: Option<Ledger>,
     current: Ledger,

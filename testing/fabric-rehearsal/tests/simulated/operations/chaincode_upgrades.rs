@@ -109,7 +109,7 @@ fn the_old_server_stays_until_another_party_has_approved() {
     let warning = &report.notes[1].message;
     warning.assert_ends_with("committed: basic.org1");
 
-    // The next run of the pipeline makes both organizations local again.
+    // The next apply makes both organizations local again.
     apply(&mut network, &mut ledger, &upgraded);
     assert_eq!(servers(&network), ["basic--b", "basic"]);
     finish(&mut network, &mut ledger);

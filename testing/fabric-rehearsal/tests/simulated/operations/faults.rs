@@ -1,11 +1,11 @@
-//! Injects a fault at each request and checks that operations still reach the desired state.
+//! Injects a failure at each request, and checks that operations still reach the desired state.
 
 use super::*;
 
 /// A sequence of operations, each with its subject and arguments.
 type Steps<'a> = &'a [(&'a str, &'a str, Value)];
 
-/// Runs `before`, then injects a fault at each request of each of `steps`. After a rerun, the state must be the same as without faults.
+/// Runs `before`, then injects a failure at each request of each of `steps`. A rerun must reach the same state as an undisturbed run.
 fn stands(spec: Spec, before: Steps<'_>, steps: Steps<'_>) {
     let mut network = Network::new(spec).unwrap();
     let mut ledger = Ledger::new(&network).unwrap();

@@ -180,7 +180,7 @@ fn a_peer_that_stays_behind_is_an_error_and_one_that_catches_up_is_not() {
     ledger.sleep(500);
     let notes = health(&mut network, &mut ledger, &[]);
     assert!(network.log.slept_ms > 0);
-    // The peer has its blocks before gossip has announced it.
+    // The peer has all blocks, but has not yet discovered the other peer through gossip.
     assert!(!assert_error(
         &notes,
         "has discovered 0 of the 1 other peers",

@@ -124,7 +124,7 @@ fn a_stopped_peer_keeps_its_blocks_until_the_user_has_seen_the_loss() {
 #[test]
 fn health_names_the_command_that_finishes_an_interrupted_removal() {
     let (mut network, mut ledger) = brought_up(small());
-    // The amended spec is not applied, as after a kill.
+    // Simulate a killed process: the operation runs, but its change to the spec is not applied.
     let args = json!({});
     run_operation(&mut network, &mut ledger, "orderer-remove", ORDERER1, &args);
     assert_error(
@@ -279,7 +279,7 @@ fn other_parties_sign_both_changes_of_the_consenters() {
 #[test]
 fn a_removed_orderer_that_comes_back_with_its_old_volume_joins_from_the_newest_config() {
     let (mut network, mut ledger) = brought_up(small());
-    // The orderer is down during its removal, so its ledger still lists it as a consenter.
+    // The orderer is down while it is removed, so its own ledger still lists it as a consenter.
     ledger.isolate(ORDERER1);
     ledger.stop(ORDERER1);
     run_operation(

@@ -272,7 +272,7 @@ fn a_second_party_adds_and_removes_an_orderer_with_fabric_3() {
 fn a_second_party_adds_an_orderer_and_removes_it() {
     let (mut alpha, mut beta, ledger) = shared_ordering(Release::V2_5, Orderers::Raft, 2);
 
-    // After a restore of alpha's quorum, beta's orderer is the node that has forked.
+    // Alpha has restored a quorum of orderers from a backup, so beta's orderer is reported as the forked node.
     let mut forked = ledger.clone();
     let mut append_block = |ledger: &mut Ledger, anchor: &str| {
         run_operation(
@@ -300,7 +300,7 @@ fn a_second_party_adds_an_orderer_and_removes_it() {
     .table
     .assert_contains("that differ from");
 
-    // Without the CLI, Raft's count shows how many consenters are down, but not which.
+    // Without the peer CLI, only Raft's metrics are available. They show how many consenters are down, but not which ones.
     for (forbids_cli, absent) in [
         (false, ORDERER0),
         (true, "consenter 2 of channel mychannel"),

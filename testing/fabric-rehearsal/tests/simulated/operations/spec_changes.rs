@@ -391,7 +391,7 @@ fn peers_catch_up_after_orderers_were_replaced_twice_without_a_record() {
     stuck.apply_without_hook(&patch);
     stuck.run("channel-join", CHANNEL, &json!({}));
     text(&stuck.health()).assert_contains("repair peer1.org1");
-    // The driver only logs an amendment, so the repair gives up before the peer has its overrides.
+    // The test driver logs spec changes without applying them, so the peer never gets its overrides and the repair gives up.
     let args = json!({"ready": health::running(&stuck.ledger, &[])});
     attempt(
         &mut stuck.network,

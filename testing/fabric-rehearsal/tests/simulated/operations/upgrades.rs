@@ -142,7 +142,8 @@ impl Responder for Behind {
     }
 }
 
-/// An orderer that restarts with BFT but lacks the migration block would wait for it over Raft, which no other orderer still runs.
+/// An orderer must have the migration block before it restarts with BFT. Otherwise it waits to receive the block over Raft, which the
+/// other orderers no longer run.
 #[test]
 fn orderers_start_with_bft_when_each_has_the_block_that_says_so() {
     let spec = Spec::new(Release::V3_1, Orderers::Raft, &kinds(4, 1));

@@ -56,7 +56,7 @@ fn a_working_network_has_no_notes_and_costs_few_requests() {
     ] {
         let (notes, requests) = notes(&mut network);
         assert!(notes.is_empty(), "{notes:?}");
-        // Three nodes are polled four times until the next block.
+        // The check polls three nodes four times each before the next block arrives.
         assert!(requests <= 22, "{requests}");
     }
 }
@@ -211,8 +211,8 @@ fn an_observer_of_another_network_needs_a_connection_to_it_and_new_blocks() {
     }
 }
 
-/// Runs the vote that each note names, and returns the messages. Afterwards the chain must be healthy, and the hook `quorum` must
-/// know its validators without asking a node.
+/// Runs the vote that each note suggests, and returns the notes' messages. Asserts that the chain is then healthy, and that the
+/// `quorum` hook knows the validators without querying a node.
 fn follow_votes(network: &mut Network) -> Vec<String> {
     let (found, _) = notes(network);
     for note in &found {

@@ -1,4 +1,5 @@
-//! Calls the hook `connect` for both locations, and checks its answers as `kubectl chain connect` does.
+//! Calls the hook `connect` for both locations of an application (local and in the cluster), and checks its answers as
+//! `kubectl chain connect` does.
 
 use chain_plugin_sdk::connect::{Arguments, Location};
 

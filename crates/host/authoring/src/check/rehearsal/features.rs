@@ -1,4 +1,4 @@
-//! Lists the features that a chain loses with the plugin.
+//! Lists the features that a chain loses if it uses the plugin.
 
 use chain_model::state::PublicData;
 use chain_render::Resolved;
@@ -6,7 +6,7 @@ use chain_render::inheritance::lost_features;
 
 use crate::check::{Check, CheckedPlugin};
 
-/// Adds a warning for each lost feature. `public` has the facts of the rehearsed chain.
+/// Adds a warning for each feature that the chain loses with the plugin. `public` has the facts of the rehearsed chain.
 pub fn check(
     subject: &CheckedPlugin<'_>,
     resolved: &Resolved,

@@ -1,4 +1,4 @@
-//! Changes every option of every built-in plugin on a stored chain. No change may be silently without effect.
+//! Changes every option of every built-in plugin on a stored chain. Each change must have an effect or print a message.
 
 use std::sync::LazyLock;
 
@@ -140,7 +140,7 @@ async fn silent_options(
         .find(|service| service.plugin.name() == plugin.name())
         .unwrap();
     let mut silent = Vec::new();
-    // A folder with keys is an input that is never stored. `tests/create_offline/fabric_import.rs` changes one.
+    // Skip key folders, which are inputs that are never stored. `tests/create_offline/fabric_import.rs` changes one.
     for (name, schema) in
         properties(&descriptor.options).filter(|(_, schema)| !is_key_folder(schema))
     {

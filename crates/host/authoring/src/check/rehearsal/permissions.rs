@@ -93,7 +93,7 @@ pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut C
             operations.any(|operation| operation.exec.iter().any(|target| target == name))
         };
         let is_inherited = !subject.plugin.declared().permissions.contains(permission);
-        // Variables and files can depend on the user, whom a rehearsal does not vary.
+        // The variables and files can depend on the selected user, and a rehearsal does not vary the user.
         let depends_on_user = permission.starts_with(variables::PERMISSION)
             || permission.starts_with(FILE_PERMISSION);
         if is_inherited

@@ -65,7 +65,7 @@ pub fn check(
             "{} mounts the volume `{volume}` at {path}; if your service stores nothing, declare the data format `none`",
             usual.name()
         );
-        // Other plugins do not depend on a role without facts, such as a monitor.
+        // Only warn about a role without facts, such as a monitor, because no other plugin depends on it.
         let is_optional = role.role.default.is_empty() && role.role.facts.is_empty();
         let severity = if is_optional {
             FindingSeverity::Warning
@@ -94,7 +94,7 @@ pub fn check(
         .filter(|(_, value)| may_be_identity(value))
         .map(|((_, fact), _)| fact)
         .collect();
-    // The author's own chain can import keys or a genesis block.
+    // Only warn if the author supplied the chain, because that chain can import keys or a genesis block.
     let severity = if subject.chain.is_some() {
         FindingSeverity::Warning
     } else {

@@ -1,4 +1,4 @@
-//! Reads a kubeconfig file as client-go does. There, a field that is empty or null is the same as a missing field.
+//! Reads a kubeconfig file as client-go does. In client-go, a field that is empty or null is the same as a missing field.
 
 use std::io;
 use std::path::{Path, is_separator};
@@ -17,9 +17,9 @@ pub fn read_kubeconfig_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> 
     };
     match parse(&text, path.parent().unwrap_or(Path::new(""))) {
         Some(kubeconfig) => Ok(kubeconfig),
-        // kube reports the line of an error, and accepts a number as a name.
+        // Fall back to kube's parser, which reports the line of an error and accepts a number as a name.
         None => Kubeconfig::read_from(path).map_err(|error| match error {
-            // After its first line, the message quotes the file, which contains credentials.
+            // Keep only the first line of the message. The other lines quote the file, which contains credentials.
             KubeconfigError::Parse(cause) => {
                 let message = cause.to_string();
                 let line = message.lines().next().unwrap_or_default();
@@ -49,7 +49,7 @@ fn normalize(value: &mut Value, parent: &str, directory: &Path) {
                 normalize(item, parent, directory);
             }
         }
-        // The content of an extension belongs to its owner.
+        // Leave extensions unchanged, because their content belongs to other tools.
         Value::Object(fields) if parent != "extension" => {
             fields.retain(|_, field| !field.is_null() && *field != "");
             for (key, field) in fields.iter_mut() {

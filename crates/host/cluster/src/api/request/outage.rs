@@ -1,4 +1,4 @@
-//! Lets a long command outlast an outage of the API server or of the network.
+//! Lets a long command survive an outage of the API server or of the network.
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ tokio::task_local! {
     static TOLERATED: Duration;
 }
 
-/// Runs `work`. Each of its requests is repeated for up to `outage` while the server is unreachable. Tasks that `work` spawns
-/// keep the usual few attempts.
+/// Runs `work`, and retries each of its requests for up to `outage` while the server is unreachable. Tasks that `work` spawns keep the
+/// default number of attempts.
 pub fn tolerating_outages<F: Future>(outage: Duration, work: F) -> impl Future<Output = F::Output> {
     TOLERATED.scope(outage, work)
 }

@@ -25,7 +25,8 @@ pub(super) struct Sender {
     token_file: Option<TokenFile>,
     is_renewable: bool,
     current: Mutex<Arc<Identity>>,
-    /// Held while the plugin runs. With an async lock, a request that is not being polled would block all others.
+    /// Held while the credential plugin runs. It is not an async lock, because a request that is not being polled would then block all
+    /// others.
     renewal: Mutex<()>,
     connect: Box<dyn Fn(&ClientConfig) -> Pools + Send + Sync>,
 }

@@ -33,7 +33,7 @@ enum End {
     Abrupt,
     /// Closes the connection without GOAWAY.
     Broken,
-    /// It stays open, but every request after the first gets a 401.
+    /// The connection stays open, but every request after the first gets a 401.
     Unauthorized,
 }
 

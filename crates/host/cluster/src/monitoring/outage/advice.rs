@@ -1,4 +1,4 @@
-//! Describes outages, and says what to do about them. The harmless remedy comes first.
+//! Describes outages and their remedies. The harmless remedy comes first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::{ClusterError, Connection, reasons};
 /// How long an autoscaler gets to add a Kubernetes node before a hint mentions the deletion of a zonal volume.
 const SCALE_UP_SECONDS: i64 = 15 * 60;
 
-/// What is known about outages beyond their pods. By default, no deletion of a PVC is suggested.
+/// Additional information for the hints about outages. By default, no hint suggests deleting a PVC.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Advice {
@@ -24,7 +24,7 @@ pub struct Advice {
     places: BTreeMap<String, BTreeSet<String>>,
     /// Whether a node that is not part of the outages has data.
     pub has_other_copy: bool,
-    /// Whether the user is already repairing these nodes, so that no autoscaler is awaited.
+    /// Whether the user is already repairing these nodes. If so, the advice does not wait for an autoscaler.
     pub is_repair: bool,
 }
 
@@ -54,7 +54,7 @@ impl Advice {
         claims.filter_map(|claim| self.places.get(claim)).flatten()
     }
 
-    /// Returns the harmless remedy for unreachable volumes.
+    /// Returns the hint that loses no data: wait for a Kubernetes node that can mount the unreachable volumes.
     pub fn wait_for_host(&self, outages: &[&Outage]) -> String {
         let places = outages.iter().flat_map(|outage| self.places_of(outage));
         let places = Vec::from_iter(places.map(String::as_str).collect::<BTreeSet<_>>());
@@ -193,7 +193,7 @@ fn labels_of(affinity: &Value) -> BTreeSet<String> {
     labels.collect()
 }
 
-/// Storage drivers have their own keys, such as `topology.ebs.csi.aws.com/zone`.
+/// Returns whether a label names a zone. Storage drivers have their own keys, such as `topology.ebs.csi.aws.com/zone`.
 fn is_zone(label: &str) -> bool {
     let key = label.split('=').next().unwrap_or_default();
     key.ends_with("zone") || key.ends_with("region")

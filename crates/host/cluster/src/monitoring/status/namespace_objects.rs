@@ -138,7 +138,7 @@ impl NamespaceObjects {
                     .await;
                 }
                 for outage in &place.outages {
-                    // Without the zone, the hint is only less precise.
+                    // Ignore errors. Without the zone, the hint is only less precise.
                     let _ = Box::pin(place.advice.locate(connection, outage)).await;
                 }
             }

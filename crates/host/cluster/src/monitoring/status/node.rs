@@ -100,8 +100,8 @@ impl NodeStatus {
             && containers.any(|container| container.restarts > 0 && container.state != "running")
     }
 
-    /// Returns whether all containers run, but one stays unready while another was restarted. A liveness probe restarts
-    /// only its own container, which may then wait for a hung container before it opens its port.
+    /// Returns whether all containers run, but one stays unready while another was restarted. A liveness probe restarts only its own
+    /// container. After the restart, that container may wait for a hung container before it opens its port.
     pub fn has_stuck_container(&self) -> bool {
         let containers = || self.containers.iter();
         let most_restarts = containers().map(|container| container.restarts).max();
@@ -110,7 +110,7 @@ impl NodeStatus {
                 .any(|container| !container.is_ready && Some(container.restarts) < most_restarts)
     }
 
-    /// Discards the last report of a kubelet that is down.
+    /// Discards the pod's last status, because its kubelet is down.
     pub(super) fn mark_unreachable(&mut self) {
         UNREACHABLE.clone_into(&mut self.status);
         (self.is_ready, self.ready_containers) = (false, 0);
@@ -232,7 +232,7 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
         workload: workload.to_owned(),
         pod: some(pod_name),
         status: status(pod, is_stopped, why.as_deref()),
-        // A ready pod with an old template does not count as ready, so even a running node can have a reason.
+        // Even a running node can have a reason, because a ready pod with an old template does not count as ready.
         why,
         hint: None,
         remedy: Remedy::Manual,

@@ -35,7 +35,7 @@ pub(super) struct RecordedChain<'a> {
     pub(super) now_ms: u64,
 }
 
-/// Whether a run is changing the chain.
+/// Whether a command is currently changing the chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ChangeState {
     Idle,
@@ -166,7 +166,7 @@ impl RecordedChain<'_> {
             .resolved_by(remedy, &self.head.chain, self.home)
     }
 
-    /// Adds the command that is changing the chain to the status, or what an interrupted command has left.
+    /// Adds the command that is changing the chain to the status. If that command was interrupted, adds its unfinished work instead.
     fn activity(&self, chain: &mut ChainStatus) -> ChangeState {
         let head = self.head;
         if let Activity::UnderWay(lock) = head.activity(self.now_ms) {

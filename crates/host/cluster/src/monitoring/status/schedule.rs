@@ -15,16 +15,16 @@ const START_ALLOWANCE: i64 = 300;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ScheduleStatus {
-    /// Its key in `spec.schedules`.
+    /// The schedule's key in `spec.schedules`.
     pub name: String,
-    /// Its cron expression.
+    /// The schedule's cron expression.
     pub cron: String,
-    /// Whether it runs as planned.
+    /// Whether the schedule runs as planned.
     pub status: ScheduleState,
     /// When the last successful run ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_success: Option<Timestamp>,
-    /// The first scheduled time after the last success. It is in the past while that run is incomplete.
+    /// The first scheduled time after the last success. It is in the past until that run completes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub due: Option<Timestamp>,
 }

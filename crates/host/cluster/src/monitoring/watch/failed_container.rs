@@ -66,7 +66,7 @@ pub(super) fn find<'a>(
 fn failure(pod: &Value, status: &Value) -> Option<FailedContainer> {
     let container = status.get("name")?.as_str()?;
     let mut watched = annotation(pod, FAIL_FAST).split(',');
-    // A container that runs again may succeed this time.
+    // Skip a container that is running again, because it may succeed this time.
     if !watched.any(|name| name == container) || status.pointer("/state/running").is_some() {
         return None;
     }

@@ -1,8 +1,8 @@
 //! Applies and previews objects that a tool such as Argo CD or Flux applied from Git.
 //!
-//! While the chain is in Git, the tool is the only writer. After the chain leaves Git, the first apply takes over the tool's
-//! fields. Sharing them does not work: the server defaults parts of atomic fields such as `fieldRef`, so two managers conflict
-//! even when they send the same value.
+//! While the chain is managed through Git, the tool is the only writer. Once it no longer is, the first apply takes over the tool's
+//! fields. Sharing them does not work: the server defaults parts of atomic fields such as `fieldRef`, so two managers conflict even
+//! when they send the same value.
 
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Value, json};
@@ -15,20 +15,20 @@ use crate::request::FIELD_MANAGER;
 use chain_model::object::{fill_missing, get, set};
 
 impl<H: Hooks> Applier<'_, H> {
-    /// Returns the object that the tool's next sync would store if Git had `item`. Writes nothing.
+    /// Returns the object that the GitOps tool's next sync would store if `item` were committed to Git. Writes nothing.
     pub(super) async fn preview_sync(
         &self,
         item: &Item<'_>,
         live: &Value,
     ) -> Result<Value, ClusterError> {
-        // The folder and the tool add labels and annotations, which are not differences.
+        // Ignore the labels and annotations that the GitOps folder and tool add. They are not differences.
         let mut object = item.object.clone();
         for map in ["labels", "annotations"] {
             if let Some(values) = get(live, &["metadata", map]) {
                 fill_missing(&mut object, json!({"metadata": {map: values}}));
             }
         }
-        // Only a dry run as the owner shows the fields that would be removed.
+        // Do the dry run as the owning field manager. Only then does it show the fields that would be removed.
         let manager = git_managers::manager(live).unwrap_or(FIELD_MANAGER);
         let request = self
             .connection
@@ -40,7 +40,7 @@ impl<H: Hooks> Applier<'_, H> {
         Ok(merged)
     }
 
-    /// Reports the objects of a chain in Git, and changes none of their values.
+    /// Reports the objects of a chain that a GitOps tool applies, and does not change their values.
     pub(super) async fn leave_to_git(&self, items: &[Item<'_>]) -> Result<Applied, ClusterError> {
         self.rewrite_managers(items, git_managers::released).await?;
         let previews: Vec<_> = items.iter().map(|item| self.preview_one(item)).collect();
@@ -60,7 +60,8 @@ impl<H: Hooks> Applier<'_, H> {
         Ok(total)
     }
 
-    /// Takes over the fields of a chain that has left Git, or that another tool has recreated. Sends no request for other chains.
+    /// Takes over the fields of a chain that is no longer managed through Git, or that another tool has recreated. Sends no request for
+    /// other chains.
     pub(super) async fn take_over_fields(&self, items: &[Item<'_>]) -> Result<(), ClusterError> {
         self.rewrite_managers(items, |live| {
             recreated::taken_over(live, self.plan.options.force_conflicts)

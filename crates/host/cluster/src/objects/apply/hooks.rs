@@ -114,7 +114,8 @@ pub trait Hooks {
         false
     }
 
-    /// Called when an updated member is not ready in time. Waits while it makes progress, and returns whether the timeout starts again.
+    /// Called when an updated member is not ready in time. Waits while the member makes progress, and returns whether to restart the
+    /// timeout.
     fn extend_wait(&self, _member: &ObjectId) -> impl Future<Output = bool> {
         async { false }
     }

@@ -111,7 +111,7 @@ async fn describe_owner(
         };
         Owner::Chain {
             description: format!("{how} namespace {home:?}"),
-            // Without the name of the other cluster's context, the command would target this cluster.
+            // Suggest no command if the other cluster's context is unknown, because the command would target this cluster.
             remedy: (deleted && context != Some("")).then(|| {
                 let purge = suggest!("delete", chain, "--purge").in_namespace(home);
                 let purge = purge.in_context(context.unwrap_or_default());

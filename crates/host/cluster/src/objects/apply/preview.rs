@@ -138,7 +138,7 @@ pub struct Samples {
     /// The existing objects that would change, and one new object of each shape. The objects of different nodes differ only in numbers,
     /// so one sample covers all nodes. Files that change in place are sampled in the same way.
     pub objects: Vec<Preview>,
-    /// One pod of each shape that the plan would start.
+    /// A sample pod for each distinct pod spec that the plan would start.
     pub pods: Vec<PodSample>,
     /// Objects that do not exist yet.
     pub new_objects: BTreeSet<ObjectId>,
@@ -194,7 +194,7 @@ pub async fn preview_samples(
     })
 }
 
-/// Sends one pod of each shape as a dry run, so that the server repeats its warnings about workloads that do not change.
+/// Sends each sample pod as a dry run, so that the server repeats its warnings about workloads that do not change.
 pub async fn request_warnings(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -281,7 +281,7 @@ impl<H: Hooks> Applier<'_, H> {
                             Err(error) => break Err(error),
                         }
                     }
-                    // The server looks up the Role of a binding, and a dry run has not created that Role.
+                    // Ignore this error. The server looks up the Role of a binding, and a dry run has not created that Role.
                     Err(error) if item.id.kind == "RoleBinding" && error.is_not_found() => {
                         break Ok(item.object.clone());
                     }

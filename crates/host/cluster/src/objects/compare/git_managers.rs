@@ -23,7 +23,8 @@ fn is_server_side(entry: &Value) -> bool {
     text(entry, &["operation"]) == "Apply"
 }
 
-/// Whether an entry is from an apply of the folder. A copy that `kubectl create` made has the annotation too, and does not count.
+/// Whether a `managedFields` entry comes from applying the GitOps folder. A copy made by `kubectl create` has the annotation too, but
+/// does not count.
 fn is_git_entry(entry: &Value, live: &Value) -> bool {
     let is_applied = is_server_side(entry) || !annotation(live, LAST_APPLIED).is_empty();
     is_applied && !is_ours(entry) && owns_annotation(entry, FOLDER_ANNOTATION)
@@ -65,7 +66,7 @@ pub fn taken_over(live: &Value) -> Option<Vec<Value>> {
     )
 }
 
-/// Returns the entry of our field manager that replaces another entry.
+/// Returns a `managedFields` entry that gives our field manager the `fields` of the entry `replaced`.
 pub(super) fn our_entry(replaced: &Value, fields: &Value) -> Value {
     json!({
         "manager": FIELD_MANAGER,

@@ -40,7 +40,8 @@ fn is_applied(live: &Value) -> bool {
     entries(live).any(|entry| is_ours(entry) && owns_uid(entry))
 }
 
-/// Finds the tool's entry. A server-side apply on top of ours may be a deliberate edit, so it counts only with `force`.
+/// Finds the `managedFields` entry of the tool that recreated an object. A server-side apply on top of ours may be a deliberate edit,
+/// so it counts only with `force`.
 fn creator(live: &Value, force: bool) -> Option<&Value> {
     entries(live).find(|entry| {
         !is_ours(entry)
@@ -85,11 +86,11 @@ pub(crate) fn taken_over(live: &Value, force: bool) -> Option<Vec<Value>> {
     for path in ["/f:metadata/f:labels", "/f:metadata/f:annotations"] {
         keep(path, &|name| name.contains("chain.dev/"));
     }
-    // These specs are immutable, and the cluster completes them.
+    // These specs are immutable, and the cluster fills in some of their fields.
     if ["PersistentVolumeClaim", "Job"].contains(&text(live, &["kind"])) {
         keep("/f:spec", &|name| name == "f:suspend");
     }
-    // An empty set would own the whole map.
+    // Drop empty field sets, because an empty set would own the whole map.
     for (parent, name) in [
         ("", "f:spec"),
         ("/f:metadata", "f:annotations"),

@@ -1,4 +1,4 @@
-//! What must be true around a predecessor before its pod stops: its data stays, and its Services reach the new pod.
+//! Checks that a predecessor can be stopped safely: its data must survive, and its Services must reach the new pod.
 
 use chain_model::object::{get, list, set, text};
 use chain_model::state::ObjectId;
@@ -59,7 +59,7 @@ fn port_number<'a>(workload: &'a Value, name: &str) -> Option<&'a Value> {
         .get("containerPort")
 }
 
-/// Replaces each port name that the `new` workload lacks with its number, which suits both pods. Returns whether there was one.
+/// Replaces each port name that the `new` workload lacks with its number, which works for both pods. Returns whether it replaced any.
 fn use_port_numbers(service: &mut Value, old: &Value, new: &Value) -> bool {
     let ports = service
         .pointer_mut("/spec/ports")
@@ -78,7 +78,7 @@ fn use_port_numbers(service: &mut Value, old: &Value, new: &Value) -> bool {
 }
 
 impl Predecessor {
-    /// Returns whether the workload's pod leaves the user to its image, or runs as root.
+    /// Returns whether the workload's pod runs as root, or uses its image's default user.
     #[doc(hidden)]
     pub async fn may_run_as_root(&self, connection: &Connection) -> Result<bool, ClusterError> {
         let Some(workload) = self.get(connection).await? else {
@@ -154,7 +154,7 @@ impl Predecessor {
             };
             let name = text(&claim, &["spec", "volumeName"]);
             let is_pinned = get(pod_spec(successor), &["nodeSelector", HOST_LABEL]).is_some();
-            // Such a `hostPath` is a network file system that all Kubernetes nodes have mounted.
+            // Treat this `hostPath` as shared: it is a network file system that all Kubernetes nodes have mounted.
             let is_shared =
                 list(&claim, &["spec", "accessModes"]).contains(&json!("ReadWriteMany"));
             if name.is_empty() || is_pinned || is_shared {
@@ -173,7 +173,8 @@ impl Predecessor {
         Ok(found)
     }
 
-    /// On another Kubernetes node, a `hostPath` volume is an empty folder.
+    /// Returns the message and the hint if a pod with a `hostPath` volume is not pinned to its Kubernetes node. On another Kubernetes
+    /// node, that volume is an empty folder.
     async fn unpinned_volume(
         &self,
         connection: &Connection,
@@ -204,7 +205,8 @@ impl Predecessor {
         }))
     }
 
-    /// Makes the ports of the workload's Services suit the `successor` too. Returns the Services that do not select its pod.
+    /// Changes the ports of the workload's Services so that they also work for the `successor`. Returns the Services that do not select
+    /// the successor's pod.
     #[doc(hidden)]
     pub async fn share_services(
         &self,

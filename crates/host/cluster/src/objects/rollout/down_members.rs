@@ -1,8 +1,8 @@
 //! Finds the members of a disruption group that are down.
 //!
-//! Restarting a member that is down costs nothing, so a rollout does that first, whatever its limits are. But on a loaded
-//! Kubernetes node, a readiness probe can fail while the member still votes. Such a member counts as down, and is restarted
-//! out of turn only if it stays unready.
+//! Restarting a member that is down costs nothing, so a rollout does that first, regardless of its limits. But on a loaded Kubernetes
+//! node, a readiness probe can fail while the member still votes. Such a member counts as down, and is restarted out of turn only if it
+//! stays unready.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -62,7 +62,7 @@ impl DownMembers {
                         .extend(ApiKind::known("", "Pod").map(|kind| (kind, id.namespace.clone())));
                 }
                 if self.watched.insert(cluster.to_owned()) {
-                    // A member is back only when the status of its workload has changed.
+                    // Watch the workloads, because a member counts as running again only when the status of its workload has changed.
                     for (kind, namespace) in wanted.iter().filter(|(kind, _)| kind.kind != "Pod") {
                         self.wakeup
                             .watch_chain(connection, kind, namespace, plan.chain);
@@ -115,7 +115,7 @@ fn why_down(live: &LiveObjects, id: &ObjectId) -> Option<String> {
 /// Whether all containers of a pod run, and the pod has been ready since they started.
 fn may_still_work(pod: &Value) -> bool {
     let is_ready = condition(pod, "Ready", "status") == "True";
-    // Timestamps of the API are in UTC and have one length, so they compare as text.
+    // API timestamps are in UTC and have a fixed length, so they can be compared as text.
     let changed = condition(pod, "Ready", "lastTransitionTime");
     let containers = list(pod, &["status", "containerStatuses"]);
     !is_terminating(pod)

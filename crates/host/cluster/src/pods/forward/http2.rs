@@ -35,7 +35,7 @@ impl Http2Sender {
         let sender = Arc::new(Mutex::new(sender));
         let weak_sender = Arc::downgrade(&sender);
         tokio::spawn(async move {
-            // The requests report the errors of the connection.
+            // Ignore the result, because the requests report the errors of the connection.
             let _ = (&mut connection).await;
             if let Some(sender) = weak_sender.upgrade() {
                 let _locked = sender.lock().await;

@@ -20,9 +20,9 @@ const INIT_LINES: i64 = 100;
 /// What to report about a container that has not started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StartReport {
-    /// Only the server's response.
+    /// Report only the server's response.
     Nothing,
-    /// What the pod waits for.
+    /// Report what the pod is waiting for.
     Reason,
     /// The reason, and the log of a failed init container if it has not been shown yet.
     ReasonAndLog,

@@ -22,7 +22,7 @@ use super::resume::{Decision, Resume};
 use super::starting::StartReport;
 use super::{Gap, LogEvent, LogOptions, LogTarget, Since};
 
-/// A Kubernetes node that is not ready may still serve logs, so it gets one short attempt.
+/// The timeout for a Kubernetes node that is not ready. It may still serve logs, so it gets one short attempt.
 const SILENT_HOST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Why a task ends.

@@ -17,7 +17,7 @@ use chain_model::state::ObjectId;
 
 /// With this variable, the node's container exits after it has checked its external keys.
 const VARIABLE: &str = "CHAIN_CHECK_KEYS";
-/// The kubelet retries a failed mount, so a short outage of the store does not count.
+/// The timeout for mounting the keys. The kubelet retries a failed mount, so a short outage of the secret store is tolerated.
 const MOUNT_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -122,7 +122,7 @@ pub async fn check_keys(
                     .unwrap_or_else(|| "the check did not finish".to_owned()),
             );
         }
-        // An event does not change the pod.
+        // Poll as well as watch, because a new event does not change the pod.
         let _ = tokio::time::timeout(POLL_INTERVAL, wakeup.changed()).await;
     };
     remove_temporary(connection, &id, uid, timeout).await?;

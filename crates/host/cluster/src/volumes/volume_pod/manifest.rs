@@ -101,7 +101,7 @@ pub(super) fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> V
         );
     }
     add(&mut spec, "containers", Some(json!([container])));
-    // The copy of a snapshot runs beside its node.
+    // Drop the anti-affinity, because the pod that copies a snapshot runs while its node is running too.
     if let Some(affinity) = spec.get_mut("affinity").and_then(Value::as_object_mut) {
         affinity.remove("podAntiAffinity");
     }
@@ -117,7 +117,7 @@ pub(super) fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> V
             .collect()
     };
     let mut labels = inherited("labels");
-    // The anti-affinity of the nodes may select these labels.
+    // Override these labels, because the anti-affinity of the nodes may select them.
     for key in ["name", "instance", "component"] {
         labels.insert(format!("app.kubernetes.io/{key}"), "chain-volumes".into());
     }
@@ -132,7 +132,8 @@ pub(super) fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> V
         .iter()
         .all(|part| part.pointer("/securityContext/runAsUser").is_none())
     {
-        // OpenShift would admit an administrator's pod under `anyuid`, which does not assign the node's user ID.
+        // Require `restricted-v2`. OpenShift would otherwise admit an administrator's pod under `anyuid`, which does not assign the
+        // node's user ID.
         chain_model::object::fill_missing(
             &mut metadata,
             json!({"annotations": {"openshift.io/required-scc": "restricted-v2"}}),

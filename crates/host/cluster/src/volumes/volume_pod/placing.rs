@@ -124,7 +124,7 @@ fn require_spread(pod: &mut Value, key: &str) {
     let (Some(constraint), None) = (of_key.next(), of_key.next()) else {
         return;
     };
-    // Tainted Kubernetes nodes must not count as empty.
+    // Honor taints, so that tainted Kubernetes nodes do not count as empty domains.
     override_with(
         constraint,
         &json!({"minDomains": MIN_DOMAINS, "nodeTaintsPolicy": "Honor", "whenUnsatisfiable": "DoNotSchedule"}),

@@ -1,4 +1,4 @@
-//! Receives the output of a [`Job`] over as many connections as it takes.
+//! Receives the output of a [`Job`], and reconnects as often as needed.
 
 use super::job::{Job, SEGMENT, WINDOW};
 use crate::copy::CopyError;

@@ -18,15 +18,16 @@ pub(super) const SEGMENT: usize = 4 << 20;
 pub(super) const WINDOW: usize = 3;
 /// The exit code of a killed process, which a session also uses for a job that no longer exists.
 const KILLED: i32 = 137;
-/// A connection without data for this time is replaced. It may have broken without a notice.
+/// A connection that carries no data for this long is replaced, because it may have broken silently.
 const SILENCE: Duration = Duration::from_secs(30);
-/// How much longer than the timeout a job waits for its next session.
+/// The extra time beyond the timeout for which a job waits for its next session.
 const LINGER: Duration = Duration::from_mins(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const STOP: &str = r#"kill "$(cat "/dev/shm/$1/pid" "${TMPDIR:-/tmp}/$1/pid")""#;
 
-/// Joins scripts, without their comments and indentation. A command travels in the URL of its request.
+/// Joins scripts, without their comments and indentation. The result must be short, because a command is sent in the URL of its
+/// request.
 pub(crate) fn compact(parts: &[&str]) -> String {
     let lines = parts.iter().flat_map(|part| part.lines()).map(str::trim);
     let lines: Vec<&str> = lines.filter(|line| !line.starts_with('#')).collect();
@@ -48,7 +49,7 @@ pub(super) struct Job {
 }
 
 impl Job {
-    /// `relay` connects the shell function `work` to the segments.
+    /// Creates a job. `relay` is the shell code that connects the shell function `work` to the segments.
     pub(super) fn new(
         client: &kube::Client,
         request: &ExecRequest,

@@ -1,4 +1,4 @@
-//! Sends the input of a [`Job`] over as many connections as it takes.
+//! Sends the input of a [`Job`], and reconnects as often as needed.
 
 use std::collections::VecDeque;
 
@@ -9,9 +9,9 @@ use crate::pods::tar_process::TarProcess;
 
 /// The size of the first segments of a connection.
 const SMALLEST_SEGMENT: usize = 256 << 10;
-/// Segments grow to this fraction of the bytes that the connection has carried. That bounds what a break wastes.
+/// Segments grow to this fraction of the bytes that the connection has carried. That limits how much must be resent after a break.
 const FRACTION: usize = 16;
-/// The longest line of a session.
+/// The maximum length of a line in a session.
 const MAX_LINE: usize = 8192;
 
 /// The input of a script.

@@ -203,7 +203,7 @@ fn parse_ssh_identity(
 /// An SSH key that, like the `age` program, prompts for its passphrase only if the file was encrypted for this key. The crate's adapter
 /// would prompt once for every recipient of the file.
 struct EncryptedSshKey<F> {
-    /// The first argument of the stanzas for this key.
+    /// Returns the key's fingerprint, which is the first argument of its age stanzas.
     fingerprint: String,
     decrypt: F,
 }

@@ -18,12 +18,12 @@ use crate::{Error, Progress, Result};
 /// How long the deletion of a checkpoint may take after an error. Otherwise the pod deletes it later.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The reason if a pod does not support checkpoints.
+/// The reason that is reported if a pod does not support checkpoints.
 pub(super) const NO_RULES: &str = "its pod has no checkpoint rules";
 
 /// The result of a copy from checkpoints.
 pub(super) enum Attempt {
-    /// The archive has the node. Holds the result of the node's restart.
+    /// The node was copied into the archive. Holds the result of the node's restart.
     Copied(Box<Result<()>>),
     /// Nothing was copied, for this reason.
     Unavailable(String),
@@ -73,7 +73,7 @@ impl Copier<'_> {
         let checkpoints =
             volumes.map(|volume| Checkpoint::of(client, &pod, &volume.claim, timeout));
         let checkpoints: Option<Vec<_>> = checkpoints.collect();
-        // The new pod of a Deployment has another name.
+        // Skip Deployments, because their pod gets a new name when it restarts.
         let Some(checkpoints) = checkpoints
             .filter(|_| chain_model::object::text(&node.workload, &["kind"]) != "Deployment")
         else {
@@ -85,7 +85,7 @@ impl Copier<'_> {
         let renewing = async {
             loop {
                 tokio::time::sleep(RENEW_EVERY).await;
-                // This fails during the restart.
+                // Ignore errors. Renewal is expected to fail while the pod restarts.
                 join_all(checkpoints.iter().map(Checkpoint::renew)).await;
             }
         };
@@ -111,12 +111,12 @@ impl Copier<'_> {
                 return reason(error);
             }
         }
-        // The checkpoints of a node must come from the same start.
+        // All checkpoints of a node must come from the same start of its pod.
         let pod = volume_pod::node_pod(&node.connection, &node.workload).await?;
         if pod.is_none_or(|pod| meta(&pod, "uid") != pod_uid) {
             return Ok(Attempt::Unavailable("its pod was replaced".to_owned()));
         }
-        // A node that does not recover may need this backup.
+        // Keep the copy even if the node does not recover, because the user may then need this backup.
         let restarted = restart.await;
         for checkpoint in checkpoints {
             let opening = checkpoint.download();

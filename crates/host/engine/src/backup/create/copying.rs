@@ -25,7 +25,7 @@ use crate::{ErrorContext as _, Interrupt, Progress, Result};
 /// The seconds to wait before each retry of a node whose pod or `tar` was killed.
 const RETRY_DELAYS: [u64; 3] = [1, 5, 20];
 
-/// How much of a node is in the archive.
+/// The progress of a node's copy: how much of its data is in the archive.
 #[derive(Default, PartialEq, Eq)]
 pub(super) struct Position {
     /// The number of complete volumes.
@@ -77,7 +77,7 @@ impl Copier<'_> {
     async fn copy_node(&self, node: &NodeVolumes, failed: &Interrupt) -> Result<()> {
         self.interrupt.check()?;
         let timeout = self.request.timeout;
-        // The node's pod may still be terminating.
+        // Wait, because the node's pod may still be terminating.
         self.interrupt
             .during(volume_pod::wait_stopped(
                 &node.connection,

@@ -64,7 +64,7 @@ pub(super) async fn find(
         return Err(Refusal::LedgerNotSaved(Box::new(finding)).into());
     }
     for mut own in found {
-        // The pod may have the last copy of a key, so it must not restart.
+        // Do not restart the pod, because it may hold the last copy of a key.
         if !stopped.contains(&own.id) && volumes::needs_unsaved_keys(&chain.head, &own.workload) {
             continue;
         }

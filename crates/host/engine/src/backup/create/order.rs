@@ -145,7 +145,7 @@ impl<'a> CopyOrder<'a> {
             if heights.is_some() || !self.initial.contains_key(id) {
                 return Ok(heights);
             }
-            // This request lasts as long as an outage.
+            // If the API server is unreachable, this request blocks until the outage ends.
             self.chain.store.load_head().await?;
             tokio::time::sleep(POLL_INTERVAL).await;
         }

@@ -113,7 +113,7 @@ impl Pauses<'_> {
 
     /// Copies a node from the checkpoints of a restart. Returns false if the node must be paused instead.
     async fn copy_restarted(&self, plan: &Plan, node: &Node, copier: &Copier<'_>) -> Result<bool> {
-        // A schedule uses `Stop` only to rule out snapshots.
+        // `Stop` rules out checkpoints, except in a schedule, which uses it only to rule out snapshots.
         if self.request.volumes == VolumeMethod::Stop && !self.engine.is_scheduled {
             return Ok(false);
         }
@@ -172,12 +172,12 @@ impl Pauses<'_> {
         let running = &running - &addons.collect();
         for node in nodes {
             let mut change = Change::stop([node.own.id.clone()].into());
-            // The quorum check takes this for `stop --all`, which is meant to halt the chain.
+            // Refuse here, because the quorum check would mistake this for `stop --all`, which may halt the chain.
             if change.stopping == running && others.is_empty() {
                 let (chain, node) = (self.chain.head.chain.clone(), node.own.name.clone());
                 return Err(BackupError::WouldHalt { chain, node }.into());
             }
-            // A schedule waits for the voters of other parties.
+            // A scheduled backup waits for the voters of other parties, so assume that they return.
             if self.engine.is_scheduled {
                 change.returning.clone_from(&others);
             }
@@ -265,7 +265,7 @@ impl Pauses<'_> {
         }
         let (members, start) = (batches.concat(), Instant::now());
         let nodes: BTreeSet<String> = members.iter().map(|node| node.own.id.clone()).collect();
-        // A user whose backup has not begun gets the refusal at once.
+        // Wait only in a schedule, or once copying has begun. Otherwise report the refusal to the user immediately.
         let waits = self.engine.is_scheduled || self.copied.get() > 0;
         let mut yields = 0;
         loop {

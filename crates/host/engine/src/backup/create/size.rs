@@ -31,7 +31,7 @@ pub(super) async fn expected(nodes: &[Node], request: &Request) -> Result<u64> {
                 reason = "the cast saturates"
             )]
             let size = volume_usage::requested_size(&claim.unwrap_or_default()) as u64;
-            // On a shared file system, `df` also counts other volumes.
+            // Cap the usage at the volume's size, because `df` also counts other volumes on a shared file system.
             total = total.saturating_add(
                 measured
                     .get(&volume.claim)
@@ -39,7 +39,7 @@ pub(super) async fn expected(nodes: &[Node], request: &Request) -> Result<u64> {
             );
         }
     }
-    // Base64 with line breaks needs 65 bytes for 48.
+    // Base64 with line breaks needs 65 bytes for every 48 bytes of input.
     Ok(if request.armor {
         total.saturating_mul(65) / 48
     } else {

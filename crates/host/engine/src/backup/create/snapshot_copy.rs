@@ -70,7 +70,7 @@ impl Copier<'_> {
                     snapshots::provision(&node.connection, original, &self.chain.head.uid, timeout);
                 *claim = self.interrupt.during(Box::pin(creating)).await?;
             }
-            // A snapshot that was slow to upload is also slow to load into a volume.
+            // Extend the timeout, because a snapshot that was slow to upload is also slow to load into a volume.
             let timeout = timeout + start.elapsed() * 2;
             self.copy_claims(node, &mounts, timeout, &mut position, self.interrupt)
                 .await

@@ -11,7 +11,7 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::{Error, Progress, Result, with_causes};
 
-/// How many failed sources are replaced. Each attempt may restart a node, and the cause may affect all nodes.
+/// The maximum number of failed source nodes to replace. Each attempt may restart a node, and the cause may affect all nodes.
 const MAX_FAILED: usize = 2;
 
 /// Checks the network's health, and reports errors as warnings. After a fork, or a permanent error that names no node, any node may
@@ -43,7 +43,7 @@ pub(super) async fn check(
     Ok(sources)
 }
 
-/// Returns whether another source may avoid an error.
+/// Returns whether copying from another source node may avoid an error.
 pub(super) fn may_retry(sources: &Sources, error: &Error) -> bool {
     let is_of_node = match error {
         Error::Backup(BackupError::NoTar { .. }) => false,
@@ -59,7 +59,7 @@ pub(super) fn may_retry(sources: &Sources, error: &Error) -> bool {
     is_of_node && sources.failed.len() < MAX_FAILED
 }
 
-/// Reports that the backup starts again, and `how`.
+/// Reports that the backup starts again. `how` describes the next attempt.
 pub(super) fn report_restart(how: &str, node: &str, error: &Error, progress: &Progress) {
     let cause = with_causes(error);
     let cause = cause.lines().next().unwrap_or_default();

@@ -49,7 +49,7 @@ impl Location {
     ) -> Result<Self, S3Error> {
         let (bucket, key) = split_s3_url(url).ok_or(S3Error::Url)?;
         let key = Path::parse(key).map_err(|_| S3Error::Url)?;
-        // The HTTP client needs a process-wide provider. An error means that one is already installed.
+        // The HTTP client needs a process-wide crypto provider. An error means that one is already installed.
         let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
         let settings = configure(variables)?.with_bucket_name(bucket);
         Ok(Self { settings, key })
@@ -88,13 +88,13 @@ fn configure(
         .with_disable_bulk_delete(true);
     let mut uses_instance_role = false;
     for (name, value) in variables {
-        // A Secret that was created from a file often ends with a newline.
+        // Trim the value, because a Secret that was created from a file often ends with a newline.
         let value = value.trim();
         uses_instance_role |= name == "AWS_EC2_METADATA_DISABLED" && value == "false";
         let (Ok(key), false) = (name.to_ascii_lowercase().parse(), value.is_empty()) else {
             continue;
         };
-        // The client panics on values that are invalid in a URL or a header.
+        // Validate the value, because the client panics on values that are invalid in a URL or a header.
         let is_plain = value.bytes().all(|byte| byte.is_ascii_graphic());
         match key {
             Key::Endpoint | Key::S3Endpoint => {

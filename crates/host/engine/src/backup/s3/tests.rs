@@ -10,9 +10,9 @@ use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use super::*;
 
-/// In place of a status: closes the connection without a response.
+/// A pseudo-status that makes the server close the connection without a response.
 const DISCONNECT: u16 = 0;
-/// In place of a status: keeps the connection open without a response.
+/// A pseudo-status that makes the server keep the connection open without a response.
 const STALL: u16 = 1;
 
 type Requests = Arc<Mutex<Vec<String>>>;
@@ -151,7 +151,7 @@ fn an_interrupt_ends_a_stalled_upload_and_deletes_its_parts() {
         upload(location, &interrupt).unwrap_err().to_string(),
         "interrupted"
     );
-    // The probe and the upload.
+    // Both the probe and the upload are aborted.
     assert_eq!(count(&requests, &["DELETE /bucket/key?uploadId=1"]), 2);
 }
 

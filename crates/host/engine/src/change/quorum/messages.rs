@@ -86,7 +86,7 @@ impl QuorumMessages<'_> {
         if let Some(shortage) = self.view.judge_group(quorum, &smaller).refusal() {
             return Some(self.too_few(quorum, &shortage, change));
         }
-        // The user may add any of the nodes first, so assume the heaviest.
+        // The user may add any of the nodes first, so assume the node with the highest voting weight.
         added.sort_by_key(|id| std::cmp::Reverse(quorum.weight([id])));
         let allowed = added.into_iter().take_while(|id| {
             smaller.joining.insert((*id).clone());
@@ -201,7 +201,7 @@ impl QuorumMessages<'_> {
     }
 }
 
-/// `of 4 validators, 3 must run`, or `of 4 validators with weight 13, weight 9 must run`.
+/// Formats the quorum rule, such as `of 4 validators, 3 must run` or `of 4 validators with weight 13, weight 9 must run`.
 fn must_run<T: AsRef<str>>(quorum: &Group, voters: &[T]) -> String {
     let (all, total) = (counted(voters.len(), &quorum.called), quorum.weight(voters));
     let needed = amount(quorum, quorum.needed.of(total));

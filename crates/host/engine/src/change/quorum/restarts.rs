@@ -24,7 +24,7 @@ use crate::{Progress, Result};
 /// The length of a turn. A pod must stop, and other nodes must notice that, within this time.
 const TURN_MS: u64 = 10_000;
 
-/// Parties beyond this number share their turns, which limits the wait.
+/// The maximum number of turns, which limits the wait. Any further parties share a turn.
 const MAX_TURNS: u64 = 6;
 
 /// The pause between two checks of an absent voter.
@@ -45,7 +45,7 @@ fn until_turn(rank: u64, parties: u64, turn_ms: u64, now_ms: u64) -> Duration {
     Duration::from_millis((rank % MAX_TURNS * turn_ms + cycle - now_ms % cycle) % cycle)
 }
 
-/// Returns the restart of `nodes` at the same time, assuming that the members in `returning` take part.
+/// Returns the change that restarts `nodes` at the same time, assuming that the members in `returning` take part.
 fn restart(view: &NetworkView, nodes: &Nodes, returning: &Nodes) -> Change {
     Change {
         returning: returning | &view.unobservable(),
@@ -116,7 +116,7 @@ impl Plan {
         let restarted = self.own_subjects();
         let restarted = restarted.filter(|node| workload(node).is_some_and(|id| restarts(&id)));
         let restarted: Nodes = restarted.map(|node| node.id.clone()).collect();
-        // A schedule waits before each restart instead.
+        // A scheduled run skips this check, and waits before each restart instead.
         if self.request.options.allow_quorum_loss
             || self.request.is_scheduled
             || !self.has_voter(&restarted)

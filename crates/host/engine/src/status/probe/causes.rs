@@ -61,7 +61,7 @@ pub(super) fn merge(
             .filter(|reply| !reply.answers)
             .map(|reply| reply.name.clone()),
     );
-    // The pod shows why a node that is still starting does not respond.
+    // Skip a node that is still starting, because its pod already shows why it does not respond.
     let is_starting = |reply: &NodeReply| {
         let mut nodes = status.nodes.iter();
         !reply.answers

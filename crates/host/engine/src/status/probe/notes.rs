@@ -19,7 +19,8 @@ pub(super) fn classify(
     let (hung, others): (Vec<_>, Vec<_>) = replies
         .into_iter()
         .partition(|reply| reply.may_hang && !reply.answers);
-    // One command restarts all hung nodes, because a health check may need the quorum that they break together.
+    // Suggest one command that restarts all hung nodes. Together they may break the quorum, which the health check after each restart
+    // may need.
     let mut seen = BTreeSet::new();
     let names = hung.iter().map(|reply| &reply.name);
     let nodes = names.filter(|name| seen.insert(*name)).cloned().collect();
@@ -37,7 +38,7 @@ pub(super) fn classify(
     (faults, warnings)
 }
 
-/// `advise` completes each error that has no hint, and receives the name of the error's first node.
+/// Groups equal notes. `advise` adds a hint to each error that has none, and receives the name of the error's first node.
 fn group_notes(
     replies: Vec<NodeReply>,
     advise: impl Fn(Finding, &str) -> Finding,
@@ -97,7 +98,7 @@ impl ProbeNotes {
     ) -> Vec<Finding> {
         let mut findings = Vec::new();
         for ((code, hint), notes) in self.0 {
-            // Several plugins of one node can report the same problem.
+            // Remove duplicates, because several plugins of one node can report the same problem.
             let mut seen = BTreeSet::new();
             let notes = notes.iter().map(|(name, reason)| (name.as_str(), reason));
             for (names, line) in

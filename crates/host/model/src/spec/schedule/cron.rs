@@ -56,7 +56,8 @@ fn parse(cron: &str) -> Option<Cron> {
     lists?.join(" ").parse().ok()
 }
 
-/// Lists the values of a field. A wildcard stays `*`, because a day must match both day fields only if one is a wildcard.
+/// Lists the values of a field. A wildcard stays `*`, because it changes the semantics: a day must match both day fields only if one of
+/// them is a wildcard.
 fn expand(field: &str, (min, max, names): (usize, usize, &str)) -> Option<String> {
     let value = |text: &str| {
         let index = names

@@ -42,7 +42,7 @@ fn examples(schema: &Value, around: &dyn Fn(Value) -> Value, each: &mut dyn FnMu
 fn every_key_has_a_description_and_an_example() {
     fn check(schema: &mut Schema) {
         let keys = schema.get("properties").and_then(Value::as_object);
-        // Kubernetes documents the keys of `resources`.
+        // Skip the keys of `resources`, which Kubernetes documents.
         let keys = keys.filter(|keys| !keys.contains_key("requests"));
         for (name, key) in keys.into_iter().flatten() {
             assert!(

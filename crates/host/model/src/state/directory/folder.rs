@@ -8,7 +8,7 @@ use crate::state::store::StoreError;
 
 const LOCK_FILE: &str = ".lock";
 
-/// An open state folder. Its subfolders have no folders of their own, and "" names the folder itself.
+/// An open state folder. Its subfolders are not nested further, and "" names the folder itself.
 #[derive(Debug)]
 pub struct Folder(Disk);
 
@@ -21,7 +21,7 @@ fn failed(action: &'static str) -> impl FnOnce(FileError) -> StoreError {
 }
 
 impl Folder {
-    /// Takes the result of opening the folder. Fails if other users can write to the folder.
+    /// Wraps the result of opening the folder. Fails if other users can write to the folder.
     pub fn new(disk: Result<Disk, FileError>) -> Result<Self, StoreError> {
         let folder = Self(disk.map_err(failed("use"))?);
         folder.open("")?;

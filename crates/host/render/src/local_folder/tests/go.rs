@@ -26,7 +26,7 @@ fn workspace(directives: &str) -> TempDir {
     ])
 }
 
-/// Returns the layout, and the names in the archive that are not below `app`.
+/// Returns the text of the Go layout file, and the names in the archive that are not below `app`.
 fn project(root: &TempDir, path: &str) -> [String; 2] {
     let (value, packed) = pack_go(&root.path().join(path), &PathKey::default()).unwrap();
     assert_eq!(packed.path, root.path().join(path));

@@ -244,7 +244,7 @@ fn add_labels<'a>(
         .collect()
 }
 
-/// Returns whether an object would take the address of another subject, or the PVC that a removed subject has left.
+/// Returns whether an object would take over the address of another subject, or the leftover PVC of a removed subject.
 fn is_name_of_stack(layout: &ChainLayout, addon: &AddonLayout, id: &ObjectId) -> bool {
     match id.kind.as_str() {
         "Service" => {
@@ -305,12 +305,13 @@ fn narrow_selector(
             ));
         }
     }
-    // Kubernetes adds labels to pods, so a selector that matches no other template could still match another pod.
+    // Always add the add-on's label. Kubernetes adds labels to pods, so a selector that matches no other template could still match
+    // another pod.
     set(&mut object.value, labels?, LABEL, json!(addon.name));
     None
 }
 
-/// Refuses the labels with which a pod would enter or leave a selector of another plugin.
+/// Refuses labels that would make a pod start or stop matching another plugin's selector.
 fn check_chosen_labels(origin: &Origin<'_>, pods: &[Pod<'_>], objects: &[Object]) -> Vec<Problem> {
     let mut by_key: HashMap<&str, Vec<(&Object, Option<&str>, Selector<'_>)>> = HashMap::new();
     for object in objects {

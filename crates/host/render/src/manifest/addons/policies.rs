@@ -38,7 +38,7 @@ fn ingress(ports: &[Port], trusted: &[Value]) -> Vec<Value> {
         json!({"ports": select(true)}),
         json!({"from": trusted, "ports": select(false)}),
     ];
-    // A rule without ports would open all ports.
+    // Drop rules without ports, because such a rule would open all ports.
     rules
         .into_iter()
         .filter(|rule| !list(rule, &["ports"]).is_empty())

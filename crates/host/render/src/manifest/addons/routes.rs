@@ -1,4 +1,4 @@
-//! Keeps the Ingresses and routes of an add-on from receiving the requests of another plugin.
+//! Prevents the Ingresses and routes of an add-on from receiving requests that are meant for another plugin.
 
 use chain_model::object::{Object, get, list, text};
 use serde_json::Value;
@@ -48,7 +48,7 @@ pub(super) fn check(origin: &Origin<'_>, objects: &[Object]) -> Vec<Problem> {
     problems
 }
 
-/// The more specific rule receives a request.
+/// Returns whether one address takes requests away from another. The more specific rule receives a request.
 fn takes_from((host, path): Address<'_>, (other_host, other_path): Address<'_>) -> bool {
     let has_host = host == other_host
         || other_host

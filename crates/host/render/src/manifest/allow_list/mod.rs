@@ -73,11 +73,11 @@ impl Origin<'_> {
     }
 }
 
-/// The earlier versions of an object, which show who has added a field. A version is `None` if the next step changed nothing.
+/// The earlier versions of an object, which show who added a field. A version is `None` if the next step did not change the object.
 pub struct Earlier {
-    /// Before the host mounted files into a plugin's own object.
+    /// The object before the host mounted files into it.
     pub unmounted: Option<Object>,
-    /// Before the user's patches.
+    /// The object before the user's patches were applied.
     pub unpatched: Option<Object>,
 }
 
@@ -137,7 +137,7 @@ impl<'a> FinalCheck<'a> {
         problems: &mut Vec<Problem>,
     ) {
         let Self { layout, origin, .. } = *self;
-        // An object of a plugin with the same ID is refused as a duplicate.
+        // This can match only the host's own object, because a plugin's object with the same ID is refused as a duplicate.
         let is_same = |own: &&Object| own.name() == id.name && own.id() == *id;
         if let Some(original) = layout.schedules.iter().find(is_same) {
             let added = schedules::added_requirements(original, object);

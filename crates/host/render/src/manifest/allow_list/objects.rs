@@ -20,7 +20,7 @@ const INSPECTED_KINDS: [&str; 6] = [
     "/Pod",
 ];
 
-/// The start of the permission to write a file. A final `*` matches any suffix.
+/// The prefix of the permission to write a file. A final `*` matches any suffix.
 pub const FILE_PERMISSION: &str = "file:";
 
 /// Explains a permission whose effect the host cannot limit.

@@ -290,7 +290,7 @@ impl<'a> AllowedReferences<'a> {
                 .filter(|plugins| from_bindings || plugins.len() == 1);
             let is_named =
                 is_by_user || plugins.is_some_and(|plugins| plugins.iter().any(is_given));
-            // The keys of another chain must not run twice.
+            // Never allow a key Secret by name. It could belong to another chain, whose keys would then run twice.
             if is_by_host || (is_named && !crate::shape::is_vault_name(one.name)) {
                 continue;
             }
@@ -359,7 +359,7 @@ fn shares_plugin(reference: &Reference<'_>, holder: &ObjectId, origin: &Origin<'
     else {
         return false;
     };
-    // Any plugin can add a label to an object of another plugin, so being one of several authors gives no access.
+    // Any plugin can add a label to another plugin's object, so contributing to an object does not grant access to it.
     if reference.kind == "ConfigMap" {
         !users.is_disjoint(owners)
     } else {

@@ -1,4 +1,4 @@
-//! The host creates the objects of schedules, so only what patches add to them needs a permission.
+//! Checks the objects of schedules. The host creates them, so only the fields that patches add need a permission.
 
 use chain_model::object::Object;
 

@@ -11,7 +11,7 @@ const FUTURE: &str = "99999999999\n";
 struct Volume(tempfile::TempDir);
 
 impl Volume {
-    /// Each file has an age in seconds, and its path as its content.
+    /// Creates a volume with files of the given ages in seconds. Each file's content is its path.
     fn new(files: &[(&str, u64)], lease: &str) -> Self {
         let volume = Self(tempfile::tempdir().unwrap());
         for (name, age) in files {

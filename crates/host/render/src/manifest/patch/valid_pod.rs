@@ -1,4 +1,4 @@
-//! Rules of the API server that a patched pod can break, although each field has the right type.
+//! Checks the API server's rules that a patched pod can break even if each field has the right type.
 
 use chain_model::object::{list, text};
 use serde_json::{Map, Value};
@@ -44,7 +44,7 @@ pub(super) fn error(workload: &Value) -> Option<String> {
     let containers = list(pod, &["containers"])
         .iter()
         .chain(list(pod, &["initContainers"]));
-    // A container without an image is meant for other pods.
+    // Skip containers that have no image. The patch meant them for other pods.
     for container in containers.filter(|container| container.get("image").is_some()) {
         let name = text(container, &["name"]);
         let mut mounts = list(container, &["volumeMounts"])

@@ -1,4 +1,4 @@
-//! OpenShift, CPU architectures and routes, for plugins that know none of them.
+//! Tests OpenShift, CPU architectures and routes with plugins that are unaware of them.
 
 use chain_model::spec::RouteType;
 use serde_json::json;

@@ -178,7 +178,7 @@ fn selected(object: &Object, all: &[Object]) -> BTreeSet<String> {
             .filter_map(|workload| Some((workload, template_of(workload)?)))
         {
             let mut labels = template["metadata"]["labels"].clone();
-            // Controllers add such labels.
+            // Add a label like the ones that Kubernetes controllers add.
             labels["pod-index"] = json!("0");
             let has_labels = selector["matchLabels"]
                 .as_object()
@@ -343,7 +343,7 @@ fn generated_objects_are_refused_or_stay_within_their_limits() {
                 accepted.extend((!before.contains(object)).then(|| object.kind().to_owned()));
             }
         }
-        // A sandbox that refuses everything must not pass.
+        // Check the count, so that a sandbox that refuses everything does not pass the test.
         assert_eq!(accepted.len(), 16, "{actor:?}: {accepted:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Refuses schedules that could never run, so that the error appears now and not in a pod at night.
+//! Refuses schedules that could never run. The user then sees the error immediately, instead of in a later scheduled run.
 
 use chain_model::spec::image::invalid_image_reference;
 use chain_model::spec::names::{invalid_label, invalid_subdomain};
@@ -80,7 +80,7 @@ pub(in crate::resolve) fn check<'a>(
                 invalid_image_reference(image)
             })?;
         } else if let Some(plugin) = too_large.clone().next() {
-            // A flag can add the plugin to a chain that already has the schedule.
+            // Refuse even if the schedule is unchanged, because a flag can add the plugin to a chain that already has the schedule.
             let message = format!(
                 "schedules.{name}: plugin `{}` is too large to be stored with the chain",
                 plugin.name()

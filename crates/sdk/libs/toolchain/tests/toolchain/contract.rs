@@ -1,4 +1,4 @@
-//! The contract grows, and never breaks what was built for 1.0.0; `docs/reference/contract.md` has its functions.
+//! Checks that the contract stays compatible with plugins built for 1.0.0, and that `docs/reference/contract.md` lists its functions.
 
 use std::collections::BTreeMap;
 

@@ -83,7 +83,7 @@ pub fn read(
     Ok(all)
 }
 
-/// The keys that organizations approve.
+/// Converts the keys of a chaincode that belong to its definition, which organizations approve.
 fn definition(
     entry: &Place<'_>,
     global: &Global<'_>,
@@ -129,7 +129,7 @@ fn definition(
     })
 }
 
-/// The folder that Fablo mounts, if `image` has no chaincode of its own.
+/// The folder that Fablo mounts, if `image` does not contain the chaincode.
 fn mounted_source(
     entry: &Place<'_>,
     image: &str,
@@ -176,7 +176,7 @@ fn member_policy(operator: &str, orgs: &[&Org<'_>]) -> String {
     format!("{operator}({})", members.join(","))
 }
 
-/// A collection as Fablo defines it: the peer counts follow from the anchor peers of the channel.
+/// Converts a collection. As in Fablo, the peer counts are derived from the channel's anchor peers.
 fn collection(
     data: &Place<'_>,
     channel: &Channel<'_>,

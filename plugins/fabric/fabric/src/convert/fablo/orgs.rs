@@ -23,20 +23,20 @@ pub enum Consensus {
 
 /// An organization.
 pub struct Org<'a> {
-    /// Its name in Fablo's file.
+    /// The organization's name in Fablo's file.
     pub name: &'a str,
-    /// Its entry in the chain.
+    /// The organization's entry in the chain.
     pub converted: org::Org<'a>,
 }
 
 impl Org<'_> {
-    /// Its peers. Each is [known](Node::known) by its name in Fablo's file.
+    /// The organization's peers. Each is [known](Node::known) by its name in Fablo's file.
     pub fn peers(&self) -> &[Node] {
         self.converted.peers.as_deref().unwrap_or_default()
     }
 }
 
-/// The organizations, and the settings that a chain has only once.
+/// The organizations, and the settings that apply to the whole chain.
 pub struct Network<'a> {
     /// The organizations that have nodes.
     pub orgs: Vec<Org<'a>>,
@@ -44,7 +44,7 @@ pub struct Network<'a> {
     pub groups: Vec<&'a str>,
     /// The orderer group that becomes the ordering service.
     pub group: &'a str,
-    /// The consensus of that group.
+    /// The consensus of the orderer group in `group`.
     pub consensus: Consensus,
     /// Whether any peer uses `CouchDB`.
     pub uses_couchdb: bool,
@@ -248,7 +248,7 @@ fn instances(section: &Place<'_>, notes: &mut Notes) -> Result<u64, Diagnostics>
     }
 }
 
-/// A node whose TLS certificate also has its host name in Fablo.
+/// Builds a node whose TLS certificate also covers its Fablo host name.
 fn node(name: String, domain: &str, anchor: bool) -> Node {
     Node {
         name: label(&name, "node"),

@@ -51,7 +51,7 @@ fn substitute(mut text: &str, version: &str) -> Option<String> {
             None => split_name(rest),
         };
         let (name, modifier) = split_name(expression);
-        // No variable is set and empty, so the colon makes no difference.
+        // `${A:-B}` and `${A-B}` differ only for an empty variable, and no variable here is empty. So ignore the colon.
         let mut modifier = modifier.strip_prefix(':').unwrap_or(modifier).chars();
         let value = match (modifier.next(), variable(name, version)) {
             (None | Some('-' | '?'), Some(value)) => value,

@@ -113,7 +113,8 @@ impl SpecChange {
             }
             return Ok(());
         }
-        // The capability V3_0 requires an endpoint, but an orderer cannot serve the channel before its organization is a member.
+        // The capability V3_0 requires an endpoint for each ordering organization. But an orderer cannot serve the channel until its
+        // organization is a member.
         let is_new =
             |id: &String| context.network.subject(id).is_err() && id.matches('/').count() == 1;
         if context.network.release == Release::V3_1

@@ -12,7 +12,7 @@ use crate::names::peer_service_hosts;
 use crate::objects::peer_service;
 use crate::options::Options;
 
-/// The host's limit.
+/// The host's limit on the number of endpoints.
 const MAX_ENDPOINTS: usize = 64;
 
 /// The name that the certificates of all generated nodes share.

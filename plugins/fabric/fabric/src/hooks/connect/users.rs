@@ -1,4 +1,4 @@
-//! Selects the identities that `connect` hands out. Only users qualify, so a node's key is never read.
+//! Selects the identities that `connect` returns. Only users qualify, so a node's key is never read.
 
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Subject, reference, warning};
 use fabric_service::facts::NodeIdentity;
@@ -50,7 +50,7 @@ pub fn select<'a>(
         return Ok(Vec::new());
     };
     let find = |name: &str| own_users(network).find(|user| user.name == name);
-    // A user's own name can contain a comma.
+    // Try the whole text as one name first, because a user's name can contain a comma.
     if let Some(user) = find(list) {
         return Ok(vec![user]);
     }

@@ -130,7 +130,7 @@ fn while_others_still_run_raft_nobody_waits_for_a_leader_of_bft() {
     assert!(why(&gate, snapshot(bft, &changed)).is_some());
 }
 
-/// Orderers with expired certificates still serve metrics, but can never join the renewed ones.
+/// Orderers with expired certificates still serve metrics, but can never join the orderers with renewed certificates.
 #[test]
 fn orderers_with_expired_certificates_are_not_waited_for() {
     let gate = gate(true);

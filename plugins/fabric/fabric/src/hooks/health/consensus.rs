@@ -23,16 +23,16 @@ pub enum Outage {
     AwaitsOtherParties,
     /// Fewer orderers are available than the channel needs.
     NoQuorum {
-        /// How many are available.
+        /// The number of available orderers.
         available: usize,
-        /// How many the channel needs.
+        /// The number of orderers that the channel needs.
         needed: usize,
     },
     /// Enough consenters run, but none is the leader.
     NoLeader,
-    /// The BFT leader, which has this name, is down and not replaced yet.
+    /// The BFT leader with this name is down, and has not been replaced yet.
     LeaderDown(String),
-    /// All BFT consenters hold requests, but make no block.
+    /// All BFT consenters have pending requests, but produce no block.
     Stalled,
     /// The orderers refuse requests, as when they cannot reach Kafka. Holds the error of one of them.
     Refused(String),
@@ -75,7 +75,8 @@ pub fn with_known_height(context: &OperationContext, state: &ChannelState<'_>) -
             .count()
 }
 
-/// Why a channel orders no transactions. None if it does, or if too few orderers can be observed.
+/// Returns the reason why a channel does not order transactions. Returns `None` if the channel works, or if too few orderers can be
+/// observed.
 pub async fn outage(context: &OperationContext, state: &ChannelState<'_>) -> Option<Outage> {
     let is_missing = |member: &Member<'_>| member.is_serving && member.ledger.is_none();
     if state.orderers.iter().all(is_missing) {
@@ -138,7 +139,7 @@ pub async fn outage(context: &OperationContext, state: &ChannelState<'_>) -> Opt
     }
 }
 
-/// BFT always names a leader, and replaces one that is down only after a timeout.
+/// Returns the outage of a BFT channel, if any. BFT always names a leader, and replaces a stopped leader only after a timeout.
 fn bft_outage(
     context: &OperationContext,
     state: &ChannelState<'_>,

@@ -28,7 +28,7 @@ use crate::operations::channels::update::{has_policy, policies_command};
 use crate::remarks;
 use crate::removed::{Removed, user_item};
 
-/// What the ledger should no longer have.
+/// The removed and revoked subjects, which should no longer be active on the ledger.
 pub struct Drift {
     removed: Removed,
     /// The administrator's certificate of each removed organization, by the organization's name.
@@ -52,7 +52,7 @@ impl Drift {
                 Some((name.strip_prefix("Admin@")?.to_owned(), certificate.clone()))
             })
             .collect();
-        // Only an organization of the spec that has its CA's key can revoke a user.
+        // A user can be revoked only if the user's organization is in the spec and has its CA's key.
         users.retain(|name, _| {
             let org = format!(
                 "{}/{}",
@@ -92,7 +92,7 @@ impl Drift {
             .filter_map(|name| of_removed_channel(context, survey, name))
             .collect();
         let mut chaincodes = Vec::new();
-        // Other tools also manage an imported channel, so the spec describes only a part of it.
+        // Skip imported channels. Other tools also manage them, so the spec describes only a part of each.
         for state in survey
             .channels
             .iter()

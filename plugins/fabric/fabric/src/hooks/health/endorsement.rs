@@ -19,7 +19,8 @@ pub struct Chaincodes {
     pub blocked: Vec<String>,
 }
 
-/// Peers at the addresses `unreachable` do not count. Returns `None` if no peer can be asked.
+/// Asks the discovery service for the channel's chaincodes. Peers at the addresses `unreachable` do not count. Returns `None` if no
+/// peer can be asked.
 pub async fn discover(
     context: &OperationContext,
     state: &ChannelState<'_>,

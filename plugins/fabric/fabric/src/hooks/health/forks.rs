@@ -43,8 +43,8 @@ pub async fn check(context: &OperationContext, state: &mut ChannelState<'_>) {
     }
 }
 
-/// Compares the newest blocks of other parties' nodes with this party's blocks. Their orderers are the reference if they are a
-/// quorum, or if this party has no consenter.
+/// Compares the newest blocks of other parties' nodes with this party's blocks. The other parties' orderers are the reference if they
+/// form a quorum, or if this party has no consenter.
 async fn between_parties(
     context: &OperationContext,
     state: &ChannelState<'_>,
@@ -158,7 +158,7 @@ async fn problems(context: &OperationContext, state: &ChannelState<'_>) -> Vec<(
             }
         }
     }
-    // The reference is an orderer if there is one: the one with the most blocks, and among those the leader.
+    // Selects the reference node. Prefers the orderer with the most blocks, and the leader if several have as many.
     let reference = tips.iter().max_by_key(|(member, (number, _))| {
         let is_leader = member.ledger.as_ref().and_then(|ledger| ledger.is_leader);
         (!member.node.is_peer(), *number, is_leader)

@@ -30,7 +30,8 @@ pub async fn check(context: &OperationContext, state: &ChannelState<'_>) -> Opti
     let (channel, is_bft) = (&state.channel.name, context.ordering.kind == BFT);
     let source = Source::find(context, state.channel).await?;
     let mut config = source.config().await?;
-    // A peer that has joined since it started has also counted block 0.
+    // Skip peers that joined the channel after their last start. Such a peer has also counted block 0, so its count exceeds the config
+    // sequence.
     peers.retain(|peer| {
         peer.height() > number_of(&config.block)
             && configs_since_start(peer) <= config.config.sequence
@@ -66,7 +67,8 @@ pub async fn check(context: &OperationContext, state: &ChannelState<'_>) -> Opti
     Some(finding.hint(hint::command(&context.network, &restart)))
 }
 
-/// Whether too few of the `known` BFT consenters remain for their quorum. A moved orderer counts, because its old address may work.
+/// Returns whether too few of the `known` BFT consenters remain to form a quorum. An orderer that has moved still counts, because its
+/// old address may work.
 fn lacks_quorum(known: &[Listed], current: &[Listed]) -> bool {
     let remaining = known.iter().filter(|former| {
         let certificate = String::from_utf8_lossy(&former.certificate);

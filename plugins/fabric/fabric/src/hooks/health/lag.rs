@@ -17,9 +17,9 @@ use crate::client::metrics::height;
 
 /// How long a node may take to reach the height of the others, in milliseconds. A peer retries its orderers every 5 seconds.
 const GRACE_PERIOD_MS: u64 = 10_000;
-/// A peer that needs longer than this for the blocks that it lacks is not ready, in milliseconds.
+/// A peer is not ready if it needs longer than this to fetch its missing blocks, in milliseconds.
 pub const MAX_LAG_MS: u64 = 30_000;
-/// The first pause between two readings and the longest, in milliseconds.
+/// The initial and the maximum polling interval, in milliseconds.
 const PAUSES_MS: (u32, u32) = (100, 1_000);
 
 /// The heights that one node should reach, by channel.
@@ -68,14 +68,14 @@ fn target(state: &ChannelState<'_>, member: &Member<'_>) -> u64 {
     next.max(state.peers_height())
 }
 
-/// Whether every BFT consenter here holds requests that are not in a block yet.
+/// Whether every BFT consenter of this party has requests that are not in a block yet.
 fn has_waiting_requests(state: &ChannelState<'_>) -> bool {
     let voters = state.orderers.iter().filter(|orderer| orderer.is_voting());
     let pools = voters.map(|orderer| orderer.ledger.as_ref().and_then(|ledger| ledger.pool));
     pools.min().flatten().is_some_and(|requests| requests > 0)
 }
 
-/// Reads the metrics of a node until it has reached its targets or the grace period ends. Returns the last ones that it read.
+/// Polls the metrics of a node until it has reached its targets or the grace period ends. Returns the last metrics.
 async fn wait(
     context: &OperationContext,
     node: &Node,
@@ -99,7 +99,7 @@ async fn wait(
     ledgers
 }
 
-/// Compares the first reading of each node with the `later` one, which exists for the nodes that were behind.
+/// Compares each node's first metrics with its `later` metrics. Only the nodes that were behind have `later` metrics.
 fn judge(
     context: &OperationContext,
     state: &mut ChannelState<'_>,

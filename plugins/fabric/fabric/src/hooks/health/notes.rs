@@ -28,7 +28,7 @@ pub async fn of_survey(
     let mut findings: Diagnostics = nodes
         .filter_map(|(node, probe)| of_node(context, node, probe))
         .collect();
-    // One channel at a time, which limits the number of processes in a peer's container.
+    // Check one channel at a time, to limit the number of processes in a peer's container.
     let mut unreachable = Vec::new();
     for state in &survey.channels {
         let addresses = routes::unreachable_peers(context, state).await;
@@ -84,7 +84,7 @@ pub async fn of_survey(
                 .push(warning(NAME, "", message).hint(hint::command(&context.network, &command)));
         }
     }
-    // These checks read many blocks, so `--wait` must not repeat them.
+    // Run these checks only if there is no error. They read many blocks, and `--wait` would repeat them after an error.
     if findings.iter().all(|note| note.severity != Severity::Error) {
         for (state, chaincodes) in survey.channels.iter().zip(chaincodes) {
             findings.extend(Box::pin(gateway::check(context, state)).await);
@@ -226,7 +226,7 @@ fn of_member(
         let message = format!(
             "the removal of {node} is unfinished: it is no longer a consenter of channel {channel}"
         );
-        // Other parties may take days to sign the updates of the remaining channels.
+        // With other parties, this is only a warning, because they may take days to sign the updates of the remaining channels.
         let finding = if state.foreign > 0 {
             warning(NAME, "", message)
         } else {
@@ -280,7 +280,7 @@ fn of_member(
             format!("{node} is stuck at block {height} of {target} in channel {channel}"),
         ),
     };
-    // Version 0.2.0 leaves the same state after an interrupted `orderer-remove` and an interrupted `repair`.
+    // Mention both remedies. In version 0.2.0, an interrupted `orderer-remove` and an interrupted `repair` leave the same state.
     let message = if is_non_voter {
         let remove = remove();
         format!("{message}; to finish a removal instead of repairing the orderer, run `{remove}`")
@@ -315,7 +315,8 @@ fn of_consenters(context: &OperationContext, state: &ChannelState<'_>) -> Diagno
     notes.collect()
 }
 
-/// The note about a chaincode without an endorsement plan. `None` if the error about a damaged peer gives the cause.
+/// Returns the note about a chaincode without an endorsement plan. Returns `None` if an error about a damaged peer already explains the
+/// cause.
 fn of_blocked(
     context: &OperationContext,
     survey: &Survey<'_>,
@@ -348,8 +349,8 @@ fn of_blocked(
     Some(error(NAME, "", message).hint(hint))
 }
 
-/// Errors about chaincodes whose policy in the spec needs an organization of this party that has no working peer. This is the
-/// fallback if the discovery service cannot be used.
+/// Returns an error for each chaincode whose policy in the spec needs one of this party's organizations that has no working peer. This
+/// is the fallback if the discovery service is unavailable.
 fn of_endorsers(
     context: &OperationContext,
     survey: &Survey<'_>,

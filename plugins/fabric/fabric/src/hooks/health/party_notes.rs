@@ -13,7 +13,7 @@ use crate::client::hint;
 use crate::config::consenters::{has_endpoint, listed};
 use crate::config::parties::is_newcomer;
 
-/// The hint for an outage that this party cannot end.
+/// The hint for an outage that only another party can fix.
 pub const ASK_PARTY: &str = "ask the parties that run the orderers to check them; if they run, check the connection to them";
 
 /// Reports forks, unobserved ordering, and unfinished additions of orderers.

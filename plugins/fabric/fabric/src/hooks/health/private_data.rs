@@ -1,4 +1,4 @@
-//! Finds private writes of which a peer has only the hash.
+//! Finds private data that a peer is missing, which means that it has only the hash.
 //!
 //! Fabric has no query or metric for them, and a ledger is too large to scan. So the check reads the newest blocks, and the
 //! blocks from which the peer [skipped private data](fabric_service::lifecycle::run_peer).
@@ -91,7 +91,7 @@ pub async fn check(
         }
     }
     missing.first()?;
-    // Data may have expired during the check.
+    // Read the height again, because data may have expired during the check.
     let height = context.ledger_height(peer.node, channel).await?;
     missing.retain(|(number, (_, collection))| {
         collection.block_to_live == 0 || number.saturating_add(collection.block_to_live) >= height

@@ -1,5 +1,5 @@
-//! Dials the addresses in a channel from this party's pods. Open connections hide an address that no longer works, and gossip also
-//! uses the connections that the other side opens.
+//! Tests the addresses in a channel by connecting from this party's pods. A broken address can otherwise go unnoticed, because existing
+//! connections stay open, and gossip also uses the connections that the other side opens.
 
 use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::quorum::Liveness;
@@ -91,7 +91,7 @@ pub async fn of_orderers(
         let node = context.network.subject(&orderer.node.id).ok()?;
         let (host, number) = Network::outside(node, port::ORDERER)?;
         let is_moved = address != format!("{host}:{number}");
-        // Some load balancers do not route a pod's connection back to that pod.
+        // Skip an orderer's own address, because some load balancers do not route a pod's connection back to that pod.
         (from.node.id != orderer.node.id).then_some(async move {
             let failed = unreachable(context, &from.node.id, &[&address]).await.len();
             (failed > 0).then_some((&orderer.node.name, address, is_moved))

@@ -32,13 +32,13 @@ pub enum Problem {
     Unloaded,
     /// The orderer is not one of the channel's consenters.
     NotConsenter,
-    /// The peer has more blocks than the orderers, which have this many.
+    /// The peer has more blocks than the orderers. Holds the orderers' height.
     Ahead(u64),
     /// The node's block with this number differs from the named node's block.
     Forked(u64, String),
-    /// The node has fewer blocks than this and receives none.
+    /// The node is below this height and receives no blocks.
     Stuck(u64),
-    /// The node has fewer blocks than this and is receiving them.
+    /// The node is below this height and is catching up.
     CatchingUp(u64),
     /// The peer is receiving blocks, but is so far below this height that its clients time out.
     FarBehind(u64),
@@ -97,7 +97,7 @@ pub struct ChannelState<'a> {
     pub orderers: Vec<Member<'a>>,
     /// The number of consenters, or of orderers if the consensus type has no consenters.
     pub size: usize,
-    /// How many of them belong to other parties.
+    /// How many of the orderers in `size` belong to other parties.
     pub foreign: usize,
     /// The nodes of other parties.
     pub others: View,
@@ -227,7 +227,7 @@ pub async fn snapshot(context: &OperationContext, is_asked: impl Fn(&str) -> boo
         nodes: BTreeMap::new(),
         channels: Vec::new(),
     };
-    // Peers come first: read in this order, a healthy peer never has more blocks than the orderers.
+    // Read the peers first, so that a healthy peer never appears to have more blocks than the orderers.
     for of_peers in [true, false] {
         let nodes = context.orgs.iter().flat_map(|org| {
             let nodes = if of_peers { &org.peers } else { &org.orderers };
@@ -240,8 +240,8 @@ pub async fn snapshot(context: &OperationContext, is_asked: impl Fn(&str) -> boo
             });
         survey.nodes.extend(join_all(probes).await);
     }
-    // A node crashes only in contact with another running node. If no node responds and no other party shares a channel, there is no
-    // crash to look for.
+    // These crashes occur only when a node connects to another running node. So skip the logs if no node responds and no other party
+    // shares a channel.
     if !survey.has_answers()
         && !context
             .channels
@@ -262,7 +262,7 @@ pub async fn snapshot(context: &OperationContext, is_asked: impl Fn(&str) -> boo
     let channels = context.channels.iter();
     let channels = channels.map(|channel| read_channel(context, channel, &survey));
     let mut channels = join_all(channels).await;
-    // One channel at a time, which limits the number of processes in a peer's container.
+    // Check one channel at a time, to limit the number of processes in a peer's container.
     for state in &mut channels {
         let parties = count_consenters(context, state);
         state.others = view::observe(context, state, &parties).await;
@@ -319,7 +319,8 @@ async fn read_channel<'a>(
     state
 }
 
-/// The configuration on the orderer with the most blocks, or on the peer with the most blocks if no orderer here is as far.
+/// Returns the configuration from the orderer with the most blocks. Uses the peer with the most blocks instead, if that peer is ahead
+/// of all local orderers.
 async fn newest_config(
     context: &OperationContext,
     state: &ChannelState<'_>,
@@ -339,7 +340,8 @@ async fn newest_config(
     Some(open_config_block(block.ok()?).ok()?.group)
 }
 
-/// Counts the consenters by the configuration. Without it, uses the spec and the record, or asks Raft. Returns the other parties.
+/// Counts the consenters in the channel's configuration. If that is unavailable, uses the spec and the record, or Raft's metrics.
+/// Returns the other parties.
 fn count_consenters(context: &OperationContext, state: &mut ChannelState<'_>) -> Parties {
     let (channel, config) = (state.channel, state.config.as_ref());
     let others = match config {
@@ -393,7 +395,8 @@ fn count_consenters(context: &OperationContext, state: &mut ChannelState<'_>) ->
 
 /// Compares the spec with the channel's configuration, which may still lack an organization or a consenter.
 fn check_membership(context: &OperationContext, state: &mut ChannelState<'_>) {
-    // A new peer denies its configuration until it has the block that adds its organization. Orderers deliver only to members.
+    // A new peer refuses to return its configuration until it has the block that adds its organization. But orderers deliver only to
+    // members, so a known orderer height shows that this party is a member.
     let is_replaying = state.config.is_none() && known_height(&state.others.orderers) > 0;
     let members = state
         .config_or_first()
@@ -403,7 +406,7 @@ fn check_membership(context: &OperationContext, state: &mut ChannelState<'_>) {
     for peer in &mut state.peers {
         let is_member = |members: &policy::MemberSet| members.contains(&peer.org.msp_id);
         peer.receives_blocks = members.as_ref().is_none_or(is_member);
-        // A party with orderers joins its peers only after their organization became a member.
+        // This is expected: a party with orderers joins its peers only after their organization has become a member.
         if !peer.receives_blocks && !state.orderers.is_empty() && state.foreign == 0 {
             peer.problem = None;
         }
@@ -440,7 +443,7 @@ fn check_membership(context: &OperationContext, state: &mut ChannelState<'_>) {
         if is_consenter {
             continue;
         }
-        // With a system channel, an orderer keeps a stub of the channels of which it is not a consenter.
+        // With a system channel, an orderer keeps a stub of each channel in which it is not a consenter.
         if ledger
             .relation
             .is_none_or(|relation| relation == Relation::ConfigTracker)

@@ -18,13 +18,13 @@ use crate::config::parties::{Parties, node_at};
 
 /// How many CLI processes run in a peer's container at the same time.
 const PARALLEL_FETCHES: usize = 3;
-/// How many of this party's peers are asked for the running peers.
+/// The maximum number of this party's peers that are asked for the list of running peers.
 const MAX_VIEWERS: usize = 3;
 
 /// A node of another party in one channel.
 #[derive(Debug, Clone, Default)]
 pub struct Remote {
-    /// The subject ID, or the name of a node that no bundle has.
+    /// The subject ID, or the node's name if it is not in any bundle.
     pub id: String,
     /// The name in messages.
     pub name: String,
@@ -72,9 +72,9 @@ impl Remote {
 /// The nodes of other parties in one channel.
 #[derive(Debug, Clone, Default)]
 pub struct View {
-    /// Their consenters, or their orderers if the consensus type has no consenters.
+    /// The other parties' consenters, or their orderers if the consensus type has no consenters.
     pub orderers: Vec<Remote>,
-    /// Their peers. An organization without known peers has one placeholder.
+    /// The other parties' peers. An organization without known peers has one placeholder.
     pub peers: Vec<Remote>,
     /// The application policies that differ from the defaults, if they were read. Other parties can change them.
     pub policies: Option<Policies>,
@@ -140,14 +140,14 @@ pub fn known_height(nodes: &[Remote]) -> u64 {
         .unwrap_or(0)
 }
 
-/// Observes the other parties of a channel. Takes no step unless the channel is shared.
+/// Observes the other parties of a channel. Sends no request unless the channel is shared.
 pub async fn observe(
     context: &OperationContext,
     state: &ChannelState<'_>,
     parties: &Parties,
 ) -> View {
     let mut view = View::unobserved(&context.network, parties);
-    // Peers come first: read in this order, a healthy peer never has more blocks than the orderers.
+    // Read the peers first, so that a healthy peer never appears to have more blocks than the orderers.
     if !view.peers.is_empty() {
         discover_peers(context, state, &mut view.peers).await;
         view.policies = state
@@ -164,7 +164,7 @@ pub async fn observe(
         )
         .await;
     }
-    // The record may be older than the number of consenters that Raft reports.
+    // The record may be outdated, so adjust the list to the number of consenters that Raft reports.
     view.orderers
         .sort_by_key(|orderer| orderer.state != Liveness::Alive);
     view.orderers.truncate(state.foreign);
@@ -270,7 +270,7 @@ async fn ask_orderer(
     }
 }
 
-/// Decides the state of the unknown consenters by the number of active consenters, which the Raft leader sends to its followers.
+/// Infers the state of the unobserved consenters from the number of active consenters, which the Raft leader sends to its followers.
 fn apply_raft_count(state: &ChannelState<'_>, view: &mut View) {
     let voters = state.orderers.iter().filter(|own| own.is_voting());
     let counts =

@@ -1,4 +1,4 @@
-//! Recent transactions, as the growth of a peer's counters between two calls of the hook.
+//! Reports recent transactions by comparing a peer's counters between two calls of the hook.
 //!
 //! Fabric delivers blocks only to a client that signs its request, and the hook has no key. The metrics have no transaction
 //! IDs, but they count transactions by chaincode and validation code, and they cost no extra request.
@@ -10,7 +10,7 @@ use fabric_transaction::metrics::{Channel, Metrics, TransactionCounts};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-/// The counters that were reported last. Each peer counts from its own start, so only one peer's counters are comparable.
+/// The counters from the previous call. Each peer counts from its own start, so counters of different peers cannot be compared.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Cursor {
     peer: String,
@@ -37,7 +37,7 @@ pub fn recent(
     batches.collect()
 }
 
-/// The batch of one channel. `all_queried` tells whether the host named every running node.
+/// Returns the batch of one channel. `all_queried` is true if the host named every running node.
 fn batch(
     last: Option<Cursor>,
     reports: &[(&str, &Channel)],
@@ -59,7 +59,7 @@ fn batch(
     };
     let items = match last {
         None => growth(&Cursor::default(), &next, None),
-        // The height grows before the counters do, so the cursor waits for the counters.
+        // A peer updates its height before its counters, so advance the cursor only when the counters have changed.
         Some(last) if same_peer.is_some() && last.counts == next.counts => return None,
         Some(last) if same_peer.is_some() => growth(&last, &next, Some(now_ms)),
         // The peer is down. Continue with another peer's counters.

@@ -44,7 +44,7 @@ pub async fn classify(
             &all.collect::<Vec<_>>(),
         )
     };
-    // Under traffic, an orderer that has merely answered first has the newest blocks by now.
+    // Read the suspects a second time. Under traffic, an orderer may seem behind only because it answered first.
     let suspects = first.iter().filter(|(_, metrics)| {
         let mut channels = quorums.iter();
         channels.any(|(channel, _)| problem_in(channel, metrics).is_some())

@@ -1,7 +1,7 @@
 //! What a transaction needs besides a quorum of consenters: endorsers, and the orderers of Solo and Kafka.
 //!
-//! The policies come from the spec, unless the survey has read the channel's configuration. An organization that was not
-//! observed never replaces another endorser, but its absence is not reported as an outage either.
+//! The policies come from the spec, unless the survey has read the channel's configuration. An organization that was not observed does
+//! not count as an available endorser. It is not reported as down either.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -154,7 +154,7 @@ fn resolve<'a>(network: &Network, channel: &'a extra::Channel, policy: &'a str) 
 }
 
 impl Endorsers<'_> {
-    /// A policy that the spec does not define is assumed to need all members.
+    /// Returns the condition of a channel policy. A policy that the spec does not define is assumed to need all members.
     fn policy(&self, text: &str) -> Condition {
         if let Ok(policy) = parse_signature(text) {
             return Condition::all(self.rules(policy.rule.as_slice(), &policy.identities));
@@ -171,7 +171,7 @@ impl Endorsers<'_> {
         among_observed(count, observed.collect()).unwrap_or_else(|| Condition::all([]))
     }
 
-    /// Converts the rules of one `OutOf`. Each mention of an organization among them needs another peer.
+    /// Converts the rules of one `OutOf`. If they mention an organization several times, each mention needs a separate peer.
     fn rules(&self, rules: &[SignaturePolicy], principals: &[MspPrincipal]) -> Vec<Condition> {
         let mut mentions: BTreeMap<String, usize> = BTreeMap::new();
         let convert = |rule: &SignaturePolicy| match rule.r#type.as_ref()? {
@@ -223,7 +223,7 @@ fn running(subject: &Subject) -> Condition {
     Condition::Running(subject.id.clone())
 }
 
-/// Omits the threshold around a single condition, because the host stores the result.
+/// Returns a threshold condition. A single condition is returned unwrapped, to keep the result that the host stores small.
 fn threshold(at_least: usize, mut of: Vec<Condition>) -> Condition {
     if (at_least, of.len()) == (1, 1) {
         return of.remove(0);

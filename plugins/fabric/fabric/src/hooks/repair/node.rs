@@ -22,7 +22,7 @@ const START_TIMEOUT_MS: u64 = 300_000;
 const NO_PROGRESS_TIMEOUT_MS: u64 = 180_000;
 /// Pause between two progress messages, in milliseconds.
 const REPORT_INTERVAL_MS: u64 = 15_000;
-/// The first pause between two readings and the longest, in milliseconds.
+/// The initial and the maximum polling interval, in milliseconds.
 const PAUSES_MS: (u32, u32) = (250, 3_000);
 
 /// Paths to discard, by volume.

@@ -1,8 +1,8 @@
 //! Repairs an orderer: discards its data of the affected channels, and joins them again from their newest config block.
 //!
 //! A Raft leader remembers how much of the log each member has, and a member that comes back with less crashes with
-//! `tocommit is out of range`. So the orderer is first removed from the consenters and later added again, which gives it a new
-//! Raft id. BFT has no such state, and neither has a Raft channel without a leader.
+//! `tocommit is out of range`. So the orderer is first removed from the consenters and later added again, which gives it a new Raft id.
+//! This step is not needed with BFT, or in a Raft channel without a leader.
 
 use chain_plugin_sdk::quorum::Liveness;
 use chain_plugin_sdk::repair::Plan;
@@ -30,11 +30,11 @@ use crate::report::report;
 /// How the orderer gets back into a channel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Method {
-    /// It leaves the consenters, joins as a follower, and becomes a consenter again.
+    /// The orderer leaves the consenters, joins as a follower, and becomes a consenter again.
     NewConsenter,
-    /// It joins as the consenter that it was.
+    /// The orderer joins with its existing consenter entry.
     SameConsenter,
-    /// It recreates the channel from the system channel and the Kafka topic.
+    /// The orderer recreates the channel from the system channel and the Kafka topic.
     Kafka,
 }
 
@@ -195,7 +195,7 @@ impl OrdererRepair {
         if self.channels.is_empty() {
             return Ok(done);
         }
-        // The orderer's copy of a channel is outdated, so nothing is read from it.
+        // Exclude the repaired orderer as a source, because its copy of each channel is outdated.
         context.remove_orderer(&orderer.id);
         let context = &context;
         for rejoin in self.with_method(Method::NewConsenter) {
@@ -310,7 +310,8 @@ fn is_intact(orderer: &Member<'_>) -> bool {
 struct Others<'a> {
     /// The intact orderer of this party that has the most blocks.
     newest: Option<&'a Member<'a>>,
-    /// How many take part in the consensus. An unobserved orderer counts, because it may be a leader that remembers the lost log.
+    /// The number of orderers that take part in the consensus. An unobserved orderer counts, because it may be a leader that remembers
+    /// the lost log.
     available: usize,
     /// An orderer of this party that may have its data, but does not run.
     down: Option<&'a Node>,
@@ -378,7 +379,7 @@ impl<'a> Others<'a> {
     }
 }
 
-/// The error for a Raft orderer of 1.4, whose consenters no operation can change.
+/// Returns the error for a Fabric 1.4 Raft orderer. No operation can change the consenters in that release.
 fn needs_election(context: &OperationContext, channel: &str, orderer: &Node) -> Diagnostics {
     let message = format!(
         "cannot repair {} in Fabric 1.4: it can catch up only after channel {channel} and the system channel have elected new leaders",

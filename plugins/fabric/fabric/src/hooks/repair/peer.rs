@@ -29,8 +29,8 @@ const COUCHDB_VOLUME: &str = "couchdb";
 /// The ledgers of all channels, and private data that waits for its block. Installed chaincode packages are elsewhere.
 const LEDGERS: [&str; 2] = ["ledgersData", "transientstore"];
 
-/// The databases that a peer rebuilds from its blocks: what `peer node rebuild-dbs` drops, and the redo log of `CouchDB`. The
-/// peer's container cannot run that command while the peer is stopped.
+/// The databases that a peer rebuilds from its blocks: the paths that `peer node rebuild-dbs` drops, and the redo log of `CouchDB`. The
+/// repair cannot use that command, because a stopped peer has no container to run it in.
 const DATABASES: [&str; 6] = [
     "ledgersData/stateLeveldb",
     "ledgersData/configHistory",
@@ -49,9 +49,10 @@ enum Reset {
     Restart,
     /// The peer rebuilds its databases from its own blocks.
     Databases,
-    /// The peer has no blocks, so the state in `CouchDB` is ahead of them.
+    /// The leftover state in `CouchDB` is discarded. The peer has no blocks, so that state is ahead of them.
     LeftoverState,
-    /// The peer's blocks differ from the orderers', or it may have committed blocks over leftover state.
+    /// The peer's ledgers are discarded. Its blocks differ from the orderers' blocks, or it may have committed blocks over leftover
+    /// state.
     Ledgers,
 }
 
@@ -194,12 +195,12 @@ impl PeerRepair {
         } else {
             restart_without(&context, peer, self.discarded_paths()).await?;
         }
-        // A repair has no snapshot.
+        // A repair does not join from a snapshot.
         for channel in &mut context.channels {
             channel.about.snapshot_peers.clear();
         }
         let history = history::collect(&context).await.0;
-        // The other peers may be broken or stopped.
+        // Use only the repaired peer, because the other peers may be broken or stopped.
         for org in &mut context.orgs {
             org.peers.retain(|other| other.id == peer.id);
         }
@@ -238,7 +239,7 @@ impl PeerRepair {
                 .unwrap_or(*target);
             catch_up(&context, peer, &channel.name, target).await?;
         }
-        // A peer that skipped private data restarts when it has caught up.
+        // Wait again, because a peer that skipped private data restarts when it has caught up.
         wait_until_serving(&context, peer).await?;
         let text = format!("{} is in its channels", peer.name);
         Ok(Report {
@@ -266,7 +267,8 @@ impl PeerRepair {
     }
 }
 
-/// The height of a channel that other parties order. A party may be unable to observe them until its peer has joined again.
+/// Returns the height of a channel that other parties order. This party may be unable to observe their orderers until its peer has
+/// rejoined.
 async fn shared_height(
     context: &OperationContext,
     channel: &Channel,

@@ -292,7 +292,8 @@ async fn run_steps(
                 let open =
                     commit(context, channel, &peers, &definition, whose, use_gateway).await?;
                 if let Some(pending) = open {
-                    // A hook cannot write the proposal, and scripts expect the files of the approvals first.
+                    // Write the proposal only if this is not a hook, which cannot write files, and if the approval files are already
+                    // written. Scripts expect those files first.
                     let writes_file = context.receipts.is_some()
                         && receipts::unwritten(context, channel, &definition.name, Kind::Approval)
                             .is_empty();

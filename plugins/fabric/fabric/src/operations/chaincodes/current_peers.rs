@@ -13,7 +13,7 @@ use crate::client::error::NodeError;
 use crate::client::retry::NodeRetry;
 use crate::config::parties::has_foreign_orderers;
 
-/// How often the time limit starts again while a peer is making progress, in milliseconds.
+/// How often the timeout is reset while a peer is making progress, in milliseconds.
 const PROGRESS_INTERVAL_MS: u64 = 30_000;
 
 /// For each organization of this party in a channel, a peer that has reached the channel's height.
@@ -23,10 +23,10 @@ pub struct CurrentPeers<'a> {
 }
 
 impl<'a> CurrentPeers<'a> {
-    /// Waits until each organization has such a peer.
+    /// Waits until each organization has a peer that has reached the channel's height.
     ///
-    /// The channel's height is the greatest that an orderer of this party reports. A party without orderers can only compare
-    /// its peers with each other.
+    /// The channel's height is the greatest height among this party's orderers. A party without orderers can only compare its peers
+    /// with each other.
     pub async fn find(
         context: &'a OperationContext,
         channel: &'a Channel,
@@ -84,7 +84,7 @@ pub async fn highest_peer<'a>(
     })
 }
 
-/// The greatest height among the orderers of this party. Its peers count too if other parties have orderers.
+/// Returns the greatest height among this party's orderers. If other parties have orderers, this party's peers count too.
 pub async fn channel_height(
     context: &OperationContext,
     channel: &Channel,

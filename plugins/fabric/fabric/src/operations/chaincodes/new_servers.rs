@@ -1,4 +1,4 @@
-//! Keeps an organization from switching to a package whose source does not build or start.
+//! Prevents an organization from switching to a package whose source does not build or start.
 
 use chain_plugin_sdk::{Act, Diagnostics, Http, Tls};
 use fabric_service::{Network, extra, kind, port};

@@ -24,8 +24,8 @@ fn draining<'a>(context: &'a OperationContext, chaincode: &Chaincode) -> Vec<&'a
     servers.filter(is_draining).collect()
 }
 
-/// Marks the draining servers of a chaincode as drained, so that the host removes them. Call it when the definition in the
-/// spec is committed. It first waits until all peers have that commit. Returns whether there were such servers.
+/// Marks the draining servers of a chaincode as drained, so that the host removes them. Call it when the definition in the spec is
+/// committed. The function first waits until all peers have that commit. Returns whether there were such servers.
 pub async fn mark_drained(
     context: &OperationContext,
     chaincode: &Chaincode,
@@ -67,7 +67,8 @@ async fn check_all_peers(
     Ok(())
 }
 
-/// Has the host remove the drained servers. A hook must not call this: the host removes them after the hook.
+/// Asks the host to remove the drained servers. A hook must not call this function, because the host removes them after the hook
+/// anyway.
 pub async fn prune(context: &OperationContext) -> Result<(), Diagnostics> {
     amend(context, "removing old chaincode servers", &json!({})).await
 }

@@ -306,7 +306,7 @@ pub async fn upgrade(
         let hint = "add `version=...`; otherwise, the old and new code would have the same package";
         return Err(refuse_with("version", "/version", message, hint));
     }
-    // The hook that deploys the new version receives no arguments.
+    // Store the `gateway` choice, because the hook that deploys the new version receives no arguments.
     votes::update(context, context.channel(&about.channel)?, |stored| {
         stored.gateway_commits.remove(&chaincode.id);
         if uses_gateway(args) {

@@ -97,7 +97,7 @@ pub async fn wait_until_defined(
     let name = &chaincode.about.name;
     let is_legacy = context.network.release.system_channel();
     let mut retry = NodeRetry::new(context);
-    // The timeout depends on the state, so the loop checks it.
+    // Set no timeout here. The loop checks the timeout, which depends on the state.
     let mut poll = Retry::new(context.runner()?, PAUSE_MS, u64::MAX).report_changes();
     loop {
         let state = match query(context, channel, chaincode, place).await {

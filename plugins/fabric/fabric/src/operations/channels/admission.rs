@@ -1,8 +1,9 @@
 //! Adds a peer organization to a channel without halting its chaincodes.
 //!
-//! An organization can approve chaincode only as a member, but a majority may need its endorsement at once. So the update that
-//! adds it [pins](pinned) such policies, and a second update unpins them when its peers run the chaincodes. The first update
-//! carries the second one with this party's signatures, so the new member needs neither a file nor another operator.
+//! A majority policy may need a new member's endorsement immediately, but an organization can approve chaincode only after it is a
+//! member. So the update that adds the organization also [pins](pinned) such policies to the existing members. A second update unpins
+//! them once the new peers run the chaincodes. The second update is already signed by this party and attached to the first, so the new
+//! member can submit it alone.
 
 use std::collections::BTreeSet;
 
@@ -119,7 +120,7 @@ impl Endorsers {
     }
 }
 
-/// The endorsement policies of a chaincode and its collections that refer to the channel.
+/// Returns the endorsement policies of a chaincode and of its collections. Includes only policies that refer to the channel.
 fn rules(chaincode: &DefinedChaincode) -> impl Iterator<Item = Rule> {
     let collections = chaincode
         .collections
@@ -252,7 +253,7 @@ async fn policies_to_pin(
     names
 }
 
-/// Attaches the signed update that unpins the policies, if the first update leaves any pinned.
+/// If the first update leaves any policy pinned, signs the second update, which unpins the policies, and attaches it to the first.
 fn with_second_update(
     context: &OperationContext,
     config: &Config,
@@ -332,7 +333,7 @@ pub async fn complete(
         signatures,
     }) = &mut presigned
     {
-        // The signer's certificate may have been revoked since.
+        // Check the signatures again, because a signer's certificate may have been revoked after it signed.
         signatures.retain(|signed| {
             let (header, update) = (signed.signature_header.as_slice(), config_update.as_slice());
             SignatureHeader::decode(header).is_ok_and(|signer| {
@@ -351,14 +352,14 @@ pub async fn complete(
         Ok(())
     };
     let outcome = change::apply_with(context, channel, edit, |_, update| {
-        // Only the signatures come from the ledger. This party signs nothing but the update that it computed.
+        // Take only the signatures from the ledger. This party signs only the update that it has computed itself.
         let envelope = unsigned(update);
         Ok(presigned
             .clone()
             .filter(|signed| signed.config_update == envelope.config_update)
             .unwrap_or(envelope))
     });
-    // No script of version 0.2.0 expects this update, so it has neither a receipt nor an alias.
+    // Scripts for version 0.2.0 do not expect this update, so write neither a receipt nor an alias for it.
     let earlier = context.receipts.as_ref().map(|files| (files, files.take()));
     let mut outcome = change_report(channel, outcome.await?);
     if let Some((files, earlier)) = earlier {
@@ -405,7 +406,8 @@ async fn wait_for_endorsers(
             .as_ref()
             .map(|endorsers| endorsers.endangered(root, &after));
         if endangered.as_ref().is_some_and(Vec::is_empty) {
-            // No intermediate policy avoids this: the Gateway stops at the first sufficient set of endorsements.
+            // Transactions in flight may fail when the policy changes. An intermediate policy would not help, because the Gateway stops
+            // at the first sufficient set of endorsements.
             let says = "completing the admission; clients must resubmit a transaction that is in flight when the policy changes";
             context.runner()?.sleep(&channel.id, says, GOSSIP_MS).await;
             return Ok(None);

@@ -77,7 +77,7 @@ pub async fn genesis(
     }
 }
 
-/// Joins an orderer as a follower, and waits until it has caught up. A consenter that is behind can cost the quorum.
+/// Joins an orderer as a follower, and waits until it has caught up. A consenter that is behind could break the quorum.
 pub async fn follow(
     context: &OperationContext,
     channel: &Channel,

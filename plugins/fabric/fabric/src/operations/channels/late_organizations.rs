@@ -42,8 +42,8 @@ impl LateOrganizations {
     }
 }
 
-/// Whether the orderers of other parties serve all of this party's organizations. Their peers learn that only when they have
-/// reconnected, and have fetched all earlier blocks.
+/// Returns whether the other parties' orderers serve all of this party's organizations. The peers of those organizations find out only
+/// after they have reconnected and fetched all earlier blocks.
 pub async fn is_admitted(context: &OperationContext, channel: &Channel) -> bool {
     let Ok(first) = decode_config_block(&channel.first) else {
         return false;
@@ -66,7 +66,8 @@ pub async fn is_admitted(context: &OperationContext, channel: &Channel) -> bool 
     true
 }
 
-/// Adds the organizations that the spec lists and the channel lacks. This needs no leader if all of them have always been members.
+/// Adds the organizations that the spec lists and the channel lacks. If all organizations have always been members, the channel needs
+/// no leader for this.
 pub async fn add_late_organizations(
     context: &OperationContext,
     roster: &Roster,
@@ -157,7 +158,7 @@ pub async fn wait_for_membership(
     for (org, admin) in members {
         for peer in &org.peers {
             let check = async || match context.height(channel, peer, admin).await {
-                // The peer of a returning member also responds before it has the block of its removal.
+                // Also check the height. The peer of a returning member responds even before it has the block that removed the member.
                 Ok(height) if height > late.added_in => Ok(()),
                 Err(error) if !error.message.contains("access denied") => Err(NodeError {
                     verdict: Verdict::TryAgain,
@@ -176,7 +177,7 @@ pub async fn wait_for_membership(
                     )
                 }
             };
-            // The time limit starts again while the peer receives blocks.
+            // Reset the timeout whenever the peer receives blocks.
             let mut previous = None;
             while let Err(errors) = context.retry(&peer.id, &check).await {
                 let height = context.ledger_height(peer, &channel.name).await;

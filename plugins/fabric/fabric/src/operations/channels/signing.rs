@@ -62,7 +62,7 @@ pub async fn sign(
         &envelope,
         &signed.added,
     );
-    // This command is also how a signer reads the update, so it never submits.
+    // Never submit here, because signers also use this command just to read the update.
     let next = if signed.missing.as_ref().is_some_and(MemberSet::is_empty)
         && context.can_submit(channel).await
     {
@@ -126,7 +126,7 @@ pub async fn submit_files(
         let quorum = RemovalCheck::new(context, args).await?;
         quorum.check(context, channel, &block.group, &seen.result)?;
     }
-    // This party cannot read the block that removes it.
+    // This party cannot read the block that removes it, so do not wait for that block.
     if veto::leaves(context, channel, &block.group, &seen.result) {
         change::send_update(context, channel, &envelope, &block.group).await?;
         let last = Some(veto::version(&block.group));

@@ -180,7 +180,7 @@ pub fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), 
     for part in groups {
         group = group.groups.get_mut(*part).ok_or_else(absent)?;
     }
-    // Otherwise the end of an admission would undo this change.
+    // Remove the pin. Otherwise, completing the admission of a new member would undo this change.
     group.policies.remove(&format!("{last}{}", pinned::SUFFIX));
     if text.is_empty() {
         group.policies.remove(last);

@@ -1,7 +1,8 @@
 //! Tracks the recovery of an organization whose CA has expired.
 //!
-//! `cert-renew` renews such a CA with its key. The nodes then trust the renewed TLS CA through their own configuration, and the
-//! renewed identities start within the validity of the CA that the channels still have. `rotate` then updates the channels.
+//! `cert-renew` renews such a CA with its key. The nodes then trust the renewed TLS CA through their local configuration. The channels
+//! still have the old CA, so the renewed identity certificates get a start date within its validity. `rotate` then updates the
+//! channels.
 
 use chain_plugin_sdk::health::PERMANENT;
 use chain_plugin_sdk::{Diagnostic, Host, Subject, error};
@@ -13,7 +14,7 @@ use crate::config::quorum::ALLOW_QUORUM_LOSS;
 use crate::config::revoked::{RevokedIdentities, remembered};
 use crate::hooks::status::ca_expires_at;
 
-/// The recovery stage, named after what still trusts only the expired CA.
+/// The stage of the recovery. Each stage is named after the components that still have only the expired CA.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Stage {

@@ -249,7 +249,7 @@ impl Directory<'_> {
             profile.organizations.insert(org.name.clone(), about);
             profile.peers.extend(peers);
             profile.orderers.extend(orderers);
-            // The samples look up their CA as `ca.DOMAIN`.
+            // Fabric's samples look up their CA as `ca.DOMAIN`.
             if let (Addresses::Forwarded(_), Some(first)) =
                 (&self.addresses, authorities.values().next())
             {

@@ -63,7 +63,7 @@ pub struct Renewal {
     subjects: Vec<Subject>,
     /// The certificate item that is not renewed for these subjects.
     except: Option<&'static str>,
-    /// Further items for the same rollout, as `SUBJECT:ITEM`.
+    /// Additional items to renew in the same rollout, as `SUBJECT:ITEM`.
     authorities: Vec<String>,
     /// The organizations whose expired CAs are renewed too, each with its state.
     expired: Vec<(Subject, RevokedIdentities)>,
@@ -79,7 +79,7 @@ pub struct Renewal {
 }
 
 impl Renewal {
-    /// Selects everyone in an organization who is not revoked, for a change of its CAs.
+    /// Selects all of an organization's subjects that are not revoked, for a change of its CAs.
     pub fn of_org(
         network: &Network,
         org: &Subject,
@@ -95,7 +95,7 @@ impl Renewal {
             },
             revoked.who(),
         );
-        // Chaincode servers are replaced instead.
+        // Skip chaincode servers, which are replaced instead of renewed.
         for subject in certificate_holders(network, org).filter(|subject| {
             subject.kind != kind::SERVER && !is_revoked(subject, &revoked, &identity, host)
         }) {
@@ -199,7 +199,7 @@ impl Renewal {
                 let is_named =
                     |name: &String| [short, &subject.name, &subject.id].contains(&&**name);
                 unmatched.retain(|name| !is_named(name));
-                // A new certificate would not be on the revocation list.
+                // Do not renew a revoked certificate, because the new certificate would not be on the revocation list.
                 let is_revoked = is_revoked(subject, &revoked, &identity, host);
                 if arguments
                     .only
@@ -311,7 +311,7 @@ impl Renewal {
                 on: CHAIN.to_owned(),
                 says: "renewing certificates".to_owned(),
                 sensitive: false,
-                // The rollout has a time limit for each node.
+                // Set no timeout here, because the rollout has a time limit for each node.
                 timeout_ms: u32::MAX,
                 act: Act::Renew(items),
             };
@@ -480,12 +480,12 @@ fn is_being_rotated(subject: &Subject, org: &OrgIdentity, host: &dyn Host) -> bo
         || (subject.kind == kind::SERVER && org.changing_tls_cas().is_some())
 }
 
-/// Chaincode servers and CA servers have only a TLS certificate.
+/// Returns whether a subject has a signing certificate. Chaincode servers and CA servers have only a TLS certificate.
 fn has_signing_identity(subject: &Subject) -> bool {
     ![kind::SERVER, kind::CA].contains(&subject.kind.as_str())
 }
 
-/// `peer0` for `peer0.org1`, and `Admin` for `Admin@org1`.
+/// Returns the name without its organization: `peer0` for `peer0.org1`, and `Admin` for `Admin@org1`.
 fn short_name<'a>(subject: &'a Subject, org: &Subject) -> &'a str {
     let short = subject.name.strip_suffix(org.name.as_str());
     let short = short.and_then(|name| name.strip_suffix(['.', '@']));

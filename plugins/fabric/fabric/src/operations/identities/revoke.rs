@@ -94,7 +94,7 @@ pub fn start(inputs: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
 }
 
 impl Revocation {
-    /// Revokes the certificates of a key that `rotate` has replaced. `serial` belongs to the last of them.
+    /// Revokes the certificates of a key that `rotate` has replaced. `serial` is the serial number of the newest certificate.
     pub fn of_replaced(
         start: &Start<'_>,
         subject: &Subject,

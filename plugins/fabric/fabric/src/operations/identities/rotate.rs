@@ -33,7 +33,7 @@ enum MemberStep {
     Consenter,
     /// Adds the staged certificate to the administrators of an organization without node OUs.
     AddAdmin,
-    /// Removes this certificate from these administrators.
+    /// Removes this certificate from the administrators of an organization without node OUs.
     RemoveAdmin(String),
     /// Revokes the certificate with this serial number, and all earlier certificates.
     Revoke(Vec<u8>),
@@ -130,8 +130,9 @@ fn run_step(
     }
 }
 
-/// Makes an organization's nodes trust its current and its staged CA, which are the same after the activation. This restart must follow
-/// the channel update, because an orderer reconnects with the CAs that the channel had at the first connection.
+/// Restarts an organization's nodes, so that they trust both its current and its staged CA. After the activation, the two are the same.
+/// The restart must follow the channel update, because a running orderer keeps using the CAs that the channel had at its first
+/// connection.
 struct Refresh {
     org: String,
     state: RevokedIdentities,
@@ -282,7 +283,7 @@ fn ca_step(
             }
             start.run(|run| async move {
                 let report = renewal.run(&run.context).await?;
-                // A skipped node would stop working when the old CA is removed.
+                // Fail if a node was skipped, because it would stop working when the old CA is removed.
                 match report.notes.first() {
                     Some(skipped) if except.is_some() => {
                         Err(refuse(NAME, "", skipped.message.clone()))

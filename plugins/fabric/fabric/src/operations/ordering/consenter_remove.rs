@@ -25,7 +25,7 @@ pub fn args() -> Value {
     })
 }
 
-/// Removes the consenter. Refuses one that is an orderer of this party, which `orderer-remove` removes together with its node.
+/// Removes the consenter. Refuses an orderer of this party, because `orderer-remove` removes such a consenter together with its node.
 pub async fn remove(context: &OperationContext, args: &Value) -> Result<Report, Diagnostics> {
     check_consensus_type(context)?;
     let address = args.get("address").and_then(Value::as_str);
@@ -33,7 +33,8 @@ pub async fn remove(context: &OperationContext, args: &Value) -> Result<Report, 
     let quorum = RemovalCheck::new(context, args).await?;
     let mut changed = Vec::new();
     for channel in &context.channels {
-        // An imported orderer has the key of the consenter that it replaces, and joins only after this removal.
+        // Skip an imported orderer that has not joined yet. It has the key of the consenter that it replaces, and joins only after this
+        // removal.
         let mut orderers = Vec::new();
         for orderer in context.orgs.iter().flat_map(|org| &org.orderers) {
             if !channel.is_external()

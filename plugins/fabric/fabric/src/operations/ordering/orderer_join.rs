@@ -65,7 +65,8 @@ pub async fn join_orderers(
                 let mut consenters = consenters.iter();
                 consenters.any(|entry| entry.has_key_of(&orderer.tls_certificate))
             });
-        // The other orderers would deny it their blocks.
+        // An orderer cannot join before its organization is in the channel, because the other orderers would refuse to deliver blocks
+        // to it.
         if joined.is_none()
             && parties::is_newcomer(context, channel, org)
             && config.is_none_or(|config| !parties::orders(&config.group, org))

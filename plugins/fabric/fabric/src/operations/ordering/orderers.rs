@@ -97,8 +97,9 @@ pub async fn make_consenters(
     Ok(outcome)
 }
 
-/// An orderer rejects transactions until it has seen its own addition, and a Gateway does not retry them with Raft. So the endpoint
-/// follows in a second update. If other parties must sign, this does nothing, and they get one update with both changes.
+/// Makes an orderer a Raft consenter without publishing its endpoint, which follows in a second update. An orderer rejects transactions
+/// until it has seen its own addition, and with Raft a Gateway does not retry them. If other parties must sign, this function does
+/// nothing, and they get one update with both changes.
 async fn add_vote_first(
     context: &OperationContext,
     roster: &Roster,

@@ -1,7 +1,8 @@
 //! The steps of `orderer-add` for a party that adds orderers to the channel of other parties.
 //!
-//! The other parties sign two updates: the first lets the organization's orderers fetch blocks, and the second gives an orderer its
-//! vote when it has caught up. With Raft, this party then announces the orderer's endpoint alone.
+//! The other parties sign two updates. The first lets the organization's orderers fetch blocks. The second makes an orderer a consenter
+//! once it has caught up. With Raft, this party then publishes the orderer's endpoint in a third update, which needs no other
+//! signatures.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::edit;
@@ -64,7 +65,7 @@ pub async fn add_org(
     .await
 }
 
-/// Continues until an orderer votes, or until other parties must sign.
+/// Runs the remaining steps until an orderer is a consenter, or until other parties must sign.
 pub async fn request_vote(
     context: &OperationContext,
     roster: &Roster,
@@ -76,7 +77,8 @@ pub async fn request_vote(
         imported::follow(context, channel, orderer).await?;
         let consenter = roster.consenter(&orderer.id)?;
         outcome = change::apply(context, channel, |root| {
-            // With BFT, a Gateway sends to all endpoints, and derives the quorum from their number.
+            // With BFT, add the endpoint in the same update. A Gateway sends to all endpoints, and derives the quorum from their
+            // number.
             if context.ordering.kind == BFT {
                 add_consenter(BFT, root, consenter)
             } else {

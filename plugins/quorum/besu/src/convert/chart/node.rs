@@ -19,7 +19,7 @@ use crate::settings::{Setting, Settings};
 /// The pod labels that the host sets to its own values.
 const OWN_LABELS: [&str; 4] = ["component", "instance", "managed-by", "name"];
 
-/// The chart's init container, which gives the volume to the user that the new pod has too.
+/// The name of the chart's init container that changes the owner of the volume. The new pod runs as that same user.
 const PERMISSION_FIX: &str = "volume-permission-besu";
 
 /// Besu's minimum gas price without a profile, in wei.
@@ -42,9 +42,9 @@ pub struct OldNode {
     pub genesis: String,
     /// The name of the PVC.
     pub claim: String,
-    /// The enode URLs of its static nodes and bootnodes.
+    /// The enode URLs of the node's static nodes and bootnodes.
     pub peers: Vec<String>,
-    /// The JSON-RPC namespaces that it serves over HTTP.
+    /// The JSON-RPC namespaces that the node serves over HTTP.
     pub apis: Vec<String>,
     pub pull_secrets: Vec<String>,
     pub translation: Translation,
@@ -52,7 +52,7 @@ pub struct OldNode {
     pub container: Map<String, Value>,
     pub storage: Map<String, Value>,
     pub placement: Map<String, Value>,
-    /// What the new pod keeps from the old pod's template.
+    /// The parts of the old pod's template that the new pod keeps.
     template: Value,
 }
 
@@ -319,7 +319,7 @@ fn environment(container: &Container<'_>) -> (Vec<Variable>, Vec<Variable>) {
     })
 }
 
-/// Describes the settings with which applications or the node itself would behave differently in the new pod.
+/// Describes the unsupported settings. Without them, the node or its applications would behave differently in the new pod.
 fn unsupported(translation: &Translation) -> impl Iterator<Item = String> {
     let ports = translation.omitted.get(&Omission::OtherPort);
     let ports =

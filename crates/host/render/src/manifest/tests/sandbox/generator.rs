@@ -4,7 +4,7 @@ use super::*;
 
 pub struct Generator {
     pub state: [u8; 32],
-    /// The foreign name of this seed. An escape often needs one name in two places.
+    /// The name of a foreign object, fixed for this seed. An escape attempt often needs the same name in two places.
     pub target: &'static str,
 }
 
@@ -117,7 +117,7 @@ impl Generator {
         } else {
             f::object(&self.object())
         };
-        // The plugin also claims what it refers to.
+        // The plugin also renders the objects that it refers to.
         for (field, kind) in [
             ("secret", "v1 Secret"),
             ("claimName", "v1 PersistentVolumeClaim"),

@@ -18,9 +18,9 @@ use crate::names::comma_separated;
 use crate::operations::chaincodes::current_peers::CurrentPeers;
 use crate::operations::chaincodes::invoke::committed_definition;
 
-/// Commits a definition, endorsed by this party's organizations and by any other organizations that the channel's
-/// policy requires. Their endorsements travel as a file, unless `use_gateway` is set and the Gateway reaches their
-/// peers. The file is the default because version 0.2.0 returns no endorsement for a committed definition, which breaks scripts.
+/// Commits a definition, endorsed by this party's organizations and by any other organizations that the channel's policy requires. The
+/// other organizations exchange their endorsements as a file, unless `use_gateway` is set and the Gateway reaches their peers. The file
+/// is the default because version 0.2.0 returns no endorsement for a committed definition, which breaks scripts.
 pub async fn commit(
     context: &OperationContext,
     channel: &Channel,
@@ -105,7 +105,7 @@ async fn commit_through_gateway(
     peers: &[&Node],
     says: &str,
 ) -> Result<bool, Diagnostics> {
-    /// Other peers may lack the block with the last approval, or may not be discovered yet.
+    /// How long to retry. Other peers may lack the block with the last approval, or may not be discovered yet.
     const TIMEOUT_MS: u64 = 45_000;
     let Some(gateway) = peers.first().map(|peer| (*peer, signer)) else {
         return Ok(false);

@@ -1,4 +1,4 @@
-//! Plans a rotation, or says why Fabric does not allow it.
+//! Plans a rotation, or explains why Fabric does not allow it.
 
 use chain_plugin_sdk::rotate::{Action, Plan};
 use chain_plugin_sdk::{Diagnostics, Report, Subject, warning};
@@ -36,7 +36,7 @@ pub fn make(start: &Start<'_>, subject: &Subject, key: &str) -> Result<Report, D
     let identity: OrgIdentity = required_fact(host, &org.id, role::MSP)?;
     let ordering: Ordering = required_fact(host, CHAIN, role::ORDERER)?;
     check(start, subject, key, &identity)?;
-    // Any restart would lose the connections that still work.
+    // Refuse while a CA is expired, because any restart would lose the connections that still work.
     if let Some(note) = expired_ca::check(network, host, start.what.now_ms, Stage::Nodes) {
         return Err(vec![note]);
     }
@@ -150,7 +150,7 @@ fn check(
     ))
 }
 
-/// `old` is the signing certificate, which chaincode servers and CA servers do not have.
+/// Plans the rotation of a node or user. `old` is the signing certificate, which chaincode servers and CA servers do not have.
 fn of_member(
     subject: &Subject,
     old: Option<String>,
@@ -197,7 +197,8 @@ fn of_member(
     Ok(plan)
 }
 
-/// `cert-renew` has already renewed the CAs, and restarted the nodes. The network works only when the channels have all of them.
+/// Plans the recovery from expired CAs. `cert-renew` has already renewed the CAs and restarted the nodes. The network works again only
+/// when the channels have all renewed CAs.
 fn of_expired_cas(start: &Start<'_>) -> Result<Plan, Diagnostics> {
     let (mut plan, host) = (Plan::default(), start.host);
     let orgs = expired_ca::orgs_at(&start.network, host, start.what.now_ms, Stage::Channels);
