@@ -314,7 +314,7 @@ async fn a_backup_starts_what_a_killed_one_has_left_and_not_what_the_user_has_st
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_does_not_take_the_organisations_of_the_original() {
+async fn a_copy_does_not_take_the_organizations_of_the_original() {
     let home = Operator::new(plane(), "orgs").await;
     let copy = Operator::new(plane(), "orgscopy").await;
     write_keys(&home);

@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_keeps_its_color_and_neighbours_differ() {
+    fn a_name_keeps_its_color_and_neighbors_differ() {
         assert_eq!(of_name("node0"), of_name("node0"));
         let colors: std::collections::BTreeSet<u8> =
             (0..8).map(|i| of_name(&format!("node{i}"))).collect();

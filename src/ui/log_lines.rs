@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_terminal_gets_colour_and_clean_lines() {
+    fn a_terminal_gets_color_and_clean_lines() {
         let (printer, seen) = Printer::capture(true);
         let labels = ["node0 a".to_owned(), "node0 b".to_owned()];
         let lines = LogLines::new(&printer, &labels, false);

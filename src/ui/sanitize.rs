@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn colours_pass_and_are_reset_at_the_end() {
+    fn colors_pass_and_are_reset_at_the_end() {
         assert_eq!(
             line("\u{1b}[32mINFO\u{1b}[0m x"),
             "\u{1b}[32mINFO\u{1b}[0m x"
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn text_loses_colours_too() {
+    fn text_loses_colors_too() {
         assert_eq!(text("\u{1b}[31mno\u{1b}[0m\nnext\u{7}"), "no\nnext");
         assert_eq!(one_line("a\n  b\tc\u{1b}[2J"), "a b c");
     }

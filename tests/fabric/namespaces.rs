@@ -265,7 +265,7 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_organisation_lives_in_a_namespace_of_its_own() {
+async fn each_organization_lives_in_a_namespace_of_its_own() {
     let one = Operator::new(plane(), "fabrichome").await;
     let spec = "--stack fabric --orgs nsa,nsb --orderer-org nso --peers 1";
     one.run(&format!("create net {spec} --dry-run=server"));

@@ -6,7 +6,7 @@ use super::front::Front;
 use super::plane::plane;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn channels_and_organisations_are_seen_in_a_browser() {
+async fn channels_and_organizations_are_seen_in_a_browser() {
     let _front = Front::of(plane(), "shown");
     let one = Operator::new(plane(), "fabricpage").await;
     one.run(

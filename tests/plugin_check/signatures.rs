@@ -166,7 +166,7 @@ fn an_index_with_a_key_leads_to_nothing_unsigned() {
 }
 
 #[test]
-fn an_artefact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
+fn an_artifact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     let (user, registry, maker) = (User::new(), OciRegistry::start(), Cosign::new());
     let component = hostile_component("good");
     user.write("good.wasm", &component);

@@ -235,7 +235,7 @@ pub(super) fn push(user: &User, registry: &OciRegistry) -> (String, String) {
 }
 
 #[test]
-fn an_artefact_is_signed_by_what_older_versions_of_cosign_write() {
+fn an_artifact_is_signed_by_what_older_versions_of_cosign_write() {
     let (sigstore, registry) = (Sigstore::new(), OciRegistry::start());
     let user = user_of(&sigstore);
     let (artifact, manifest) = push(&user, &registry);
@@ -290,7 +290,7 @@ fn an_artefact_is_signed_by_what_older_versions_of_cosign_write() {
 }
 
 #[test]
-fn an_artefact_is_signed_by_a_bundle_that_refers_to_it() {
+fn an_artifact_is_signed_by_a_bundle_that_refers_to_it() {
     let (sigstore, registry) = (Sigstore::new(), OciRegistry::start());
     let user = user_of(&sigstore);
     let (artifact, manifest) = push(&user, &registry);
@@ -299,7 +299,7 @@ fn an_artefact_is_signed_by_a_bundle_that_refers_to_it() {
     said.assert_contains("found no cosign signature");
     let sign = |about: &[u8]| {
         let kind = "application/vnd.dev.sigstore.bundle.v0.3+json";
-        let bundle = sigstore.sign_artefact(about, ANN).to_string().into_bytes();
+        let bundle = sigstore.sign_artifact(about, ANN).to_string().into_bytes();
         let signature = json!({"schemaVersion": 2, "artifactType": kind, "layers": [
             {"mediaType": kind, "digest": digest(&bundle), "size": bundle.len()},
         ]});

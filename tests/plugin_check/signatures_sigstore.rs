@@ -150,7 +150,7 @@ impl Sigstore {
     }
 
     /// Returns the bundle that `cosign sign` would upload for an artifact with this manifest.
-    pub fn sign_artefact(&self, manifest: &[u8], signing: Signing) -> Value {
+    pub fn sign_artifact(&self, manifest: &[u8], signing: Signing) -> Value {
         let kind = "application/vnd.in-toto+json";
         let statement = json!({
             "_type": "https://in-toto.io/Statement/v1",

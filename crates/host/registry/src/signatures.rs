@@ -3,7 +3,7 @@
 //!
 //! Signatures are fetched only if a signer is required, and only in that signer's format.
 
-mod artefact;
+mod artifact;
 pub(crate) mod link;
 mod referrers;
 
@@ -74,7 +74,7 @@ pub async fn verify(
     let checked = match (&fetched.signature, signer) {
         // Registries do not store minisign signatures.
         (SignaturePlace::Registry(_), Signer::Minisign(_)) => Ok(None),
-        (SignaturePlace::Registry(place), _) => artefact::verify(place, signer, root, http).await,
+        (SignaturePlace::Registry(place), _) => artifact::verify(place, signer, root, http).await,
         (place, _) => {
             let component = fetched.plugin.component()?.unwrap_or_default();
             let signature = text(place, signer, http).await;

@@ -40,7 +40,8 @@ pub fn path_keys(plugin: &Plugin) -> BTreeMap<String, bool> {
     let declared: BTreeSet<&String> = properties(&plugin.declared().options)
         .map(|(name, _)| name)
         .collect();
-    for (name, property) in properties(&descriptor.options).filter(|it| declared.contains(it.0)) {
+    let options = properties(&descriptor.options).filter(|(name, _)| declared.contains(*name));
+    for (name, property) in options {
         for name in aliases(property).chain([name.as_str()]) {
             if is_secret(property) {
                 keys.extend(["File", "Env"].map(|suffix| (format!("{name}{suffix}"), true)));

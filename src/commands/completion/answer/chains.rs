@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_of_a_chain_without_organisations_are_alone() {
+    fn nodes_of_a_chain_without_organizations_are_alone() {
         let nodes = [("chain", "", false), ("node/node0", "chain", true)];
         let chains = alone(head("a", "quorum", &nodes));
         assert_eq!(chains.names().values(), ["a"]);

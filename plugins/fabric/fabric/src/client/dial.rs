@@ -25,7 +25,7 @@ const TIMEOUT_MS: u32 = 30_000;
 
 /// The result of a connection test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Dialled {
+pub enum Dialed {
     /// The host name resolves, and the port, if one was given, accepts connections.
     Reached,
     /// The host name does not resolve.
@@ -36,7 +36,7 @@ pub enum Dialled {
     NotTried,
 }
 
-impl Dialled {
+impl Dialed {
     fn of(exit_code: i32) -> Self {
         match exit_code {
             0 => Self::Reached,
@@ -54,7 +54,7 @@ fn command(host: &str, port: Option<u16>) -> Vec<String> {
 }
 
 /// Tests an address from the pod of the orderer or peer `from`. Without a port, only resolves the host name.
-pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>) -> Dialled {
+pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>) -> Dialed {
     let step = Step {
         on: from.to_owned(),
         says: String::new(),
@@ -72,7 +72,7 @@ pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>
         }),
     };
     let answer = runner.act(step).await.answer;
-    answer.map_or(Dialled::NotTried, |response| Dialled::of(response.code))
+    answer.map_or(Dialed::NotTried, |response| Dialed::of(response.code))
 }
 
 #[cfg(test)]
@@ -83,11 +83,11 @@ mod tests {
     use super::*;
 
     /// Runs the script locally, with the shell code `first` prepended.
-    fn dialed(first: &str, host: &str, port: Option<u16>) -> Dialled {
+    fn dialed(first: &str, host: &str, port: Option<u16>) -> Dialed {
         let mut words = command(host, port);
         words[2].insert_str(0, first);
         let ended = pod_shell::command(&words).output().unwrap();
-        Dialled::of(ended.status.code().unwrap())
+        Dialed::of(ended.status.code().unwrap())
     }
 
     #[test]
@@ -96,15 +96,15 @@ mod tests {
         let port = Some(listener.local_addr().unwrap().port());
         // `nc` waits until the server closes the connection.
         let server = std::thread::spawn(move || drop(listener.accept()));
-        assert_eq!(dialed("", "127.0.0.1", port), Dialled::Reached);
+        assert_eq!(dialed("", "127.0.0.1", port), Dialed::Reached);
         server.join().unwrap();
-        assert_eq!(dialed("", "127.0.0.1", port), Dialled::Unanswered);
-        assert_eq!(dialed("", "127.0.0.1", None), Dialled::Reached);
+        assert_eq!(dialed("", "127.0.0.1", port), Dialed::Unanswered);
+        assert_eq!(dialed("", "127.0.0.1", None), Dialed::Reached);
         let no_programs = "command() { return 1; }\n";
-        assert_eq!(dialed(no_programs, "127.0.0.1", port), Dialled::NotTried);
+        assert_eq!(dialed(no_programs, "127.0.0.1", port), Dialed::NotTried);
         let busybox = "PATH=/none\nnc() { return 1; }\n";
-        assert_eq!(dialed(busybox, "127.0.0.1", port), Dialled::Unanswered);
+        assert_eq!(dialed(busybox, "127.0.0.1", port), Dialed::Unanswered);
         let unknown = "getent() { return 2; }\n";
-        assert_eq!(dialed(unknown, "127.0.0.1", port), Dialled::Unresolved);
+        assert_eq!(dialed(unknown, "127.0.0.1", port), Dialed::Unresolved);
     }
 }

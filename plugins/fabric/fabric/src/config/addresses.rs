@@ -50,7 +50,7 @@ pub fn move_consenter(
 
 /// Returns whether the other consenters reconnect to a moved consenter immediately. Raft consenters do so only if its certificate in
 /// the channel also changes. Otherwise, and always with BFT, they keep their existing connections until they restart.
-pub fn is_dialled_at_once(kind: &str, before: &Listed, consenter: &Consenter) -> bool {
+pub fn is_dialed_at_once(kind: &str, before: &Listed, consenter: &Consenter) -> bool {
     kind == RAFT && before.certificate != consenter.raft.server_tls_cert.as_bytes()
 }
 
@@ -225,12 +225,12 @@ mod tests {
             assert_eq!(all[0].address(), "o.example:443");
             assert!(endpoints(&group, org).contains("o.example:443"), "{kind}");
             assert!(!endpoints(&group, org).contains(&old.address()), "{kind}");
-            assert!(!is_dialled_at_once(kind, &old, &consenter));
+            assert!(!is_dialed_at_once(kind, &old, &consenter));
             let renewed = Listed {
                 certificate: b"the one before".to_vec(),
                 ..old.clone()
             };
-            assert_eq!(is_dialled_at_once(kind, &renewed, &consenter), kind == RAFT);
+            assert_eq!(is_dialed_at_once(kind, &renewed, &consenter), kind == RAFT);
             let once = group.clone();
             assert!(
                 move_consenter(kind, &mut group, &consenter)

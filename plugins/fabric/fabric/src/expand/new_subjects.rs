@@ -158,12 +158,12 @@ pub fn ports<'a>(
         .flat_map(|service| &service.ports)
         .filter(move |port| port.reach != "pod")
         .filter(move |port| prefix.is_none_or(|prefix| port.name.starts_with(prefix)))
-        .filter(move |port| port.name != port::PEER_CHAINCODE || peers_are_dialled(services))
+        .filter(move |port| port.name != port::PEER_CHAINCODE || peers_are_dialed(services))
 }
 
 /// Returns whether chaincode connects to peers. This is the case if a Docker daemon or a builder starts the chaincode, but not if it
 /// runs as a server.
-pub fn peers_are_dialled(services: &[ServiceSpec]) -> bool {
+pub fn peers_are_dialed(services: &[ServiceSpec]) -> bool {
     let serves = |service: &ServiceSpec| {
         service
             .ports

@@ -8,7 +8,7 @@ use fabric_service::{Network, port};
 
 use super::survey::{ChannelState, Member};
 use crate::client::context::OperationContext;
-use crate::client::dial::{Dialled, dial};
+use crate::client::dial::{Dialed, dial};
 use crate::client::hint;
 use crate::config::consenters::listed;
 use crate::exposure::{ip_address, split};
@@ -32,7 +32,7 @@ async fn unreachable<'a>(
         let attempts = chunk.iter().map(|address| async move {
             let (host, number) = split(address);
             let result = dial(runner, from, &host, number).await;
-            matches!(result, Dialled::Unresolved | Dialled::Unanswered).then_some(*address)
+            matches!(result, Dialed::Unresolved | Dialed::Unanswered).then_some(*address)
         });
         failed.extend(join_all(attempts).await.into_iter().flatten());
     }

@@ -22,7 +22,7 @@ use serde_json::json;
 
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::metrics::{fetch_metrics, height};
-use crate::config::addresses::{is_dialled_at_once, move_back, move_consenter};
+use crate::config::addresses::{is_dialed_at_once, move_back, move_consenter};
 use crate::config::change::{self, ChangeOutcome, change_report, indented};
 use crate::config::consenters::{BFT, Listed, RAFT};
 use crate::config::revoked::{IdentityState, remember, remembered};
@@ -197,7 +197,7 @@ async fn move_orderers(
             if let Some(was) = &was
                 && before.active != Some(1)
                 && !reached.contains(&orderer.name)
-                && !is_dialled_at_once(kind, was, consenter)
+                && !is_dialed_at_once(kind, was, consenter)
             {
                 moved
                     .notes

@@ -27,7 +27,7 @@ use fabric_transaction::definition::EndorsementPolicy;
 use fabric_transaction::proposal::lifecycle;
 
 use crate::client::context::{Chaincode, Channel, OperationContext};
-use crate::client::dial::{Dialled, dial};
+use crate::client::dial::{Dialed, dial};
 use crate::client::discovery::DiscoveredPeer;
 use crate::client::{blocks, hint};
 use crate::config::change::{self, ChangeOutcome, change_report};
@@ -207,7 +207,7 @@ async fn check_route(
             anchor.port.try_into().ok(),
         )
         .await;
-        if matches!(result, Dialled::Reached | Dialled::NotTried) {
+        if matches!(result, Dialed::Reached | Dialed::NotTried) {
             return None;
         }
     }

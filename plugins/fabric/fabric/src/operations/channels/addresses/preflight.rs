@@ -8,7 +8,7 @@ use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, error};
 use fabric_service::{Network, port};
 
 use crate::client::context::{Node, OperationContext};
-use crate::client::dial::{Dialled, dial};
+use crate::client::dial::{Dialed, dial};
 use crate::hosts::check_certificate_host;
 use crate::operations::channels::channel::anchors;
 use crate::remarks::shared_addresses;
@@ -111,11 +111,11 @@ async fn check_routes(context: &OperationContext) -> Result<BTreeSet<String>, Di
             port,
         } = attempt;
         let why = match (dialed, port) {
-            (Dialled::Unresolved, _) => format!("{host}, which does not resolve in"),
-            (Dialled::Unanswered, Some(port)) => {
+            (Dialed::Unresolved, _) => format!("{host}, which does not resolve in"),
+            (Dialed::Unanswered, Some(port)) => {
                 format!("{host}:{port}, which does not accept connections from")
             }
-            (Dialled::Reached, Some(_)) => {
+            (Dialed::Reached, Some(_)) => {
                 reached.insert(of);
                 continue;
             }
