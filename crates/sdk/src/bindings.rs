@@ -423,8 +423,8 @@ pub mod chain {
             }
             #[allow(unused_unsafe, clippy::all)]
             /// Returns a kept item or a file from `configure`. Public items are always readable. Access to the plugin's own
-            /// secrets depends on the phase. `provision` can read those of a new subject and of its ancestors. `render` can read
-            /// those of the current subject. `operate` can read those that the operation declares. Reading another role's secret
+            /// secrets depends on the phase. `provision` can read the secrets of a new subject and its ancestors. `render` can read
+            /// the current subject's secrets. `operate` can read those that the operation declares. Reading another role's secret
             /// requires the consent of both descriptors and of the user.
             #[allow(async_fn_in_trait)]
             pub fn kept(from: &Ref) -> Option<_rt::Vec<u8>> {
@@ -590,7 +590,7 @@ pub mod exports {
         pub mod plugin {
             /// Optional, for stacks only. `expand` turns the user's spec into subjects, and must be a pure function. The spec
             /// includes the resolved services with their ports, and the options of clusters, organizations and nodes. `born` lists
-            /// the existing subjects, which must keep their `id`, `ordinal` and `born-ms`. `next` has the next free ordinal of each
+            /// the existing subjects, which must keep their ID, ordinal and creation time. `next` has the next free ordinal of each
             /// kind.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod stack {
@@ -5233,7 +5233,7 @@ pub mod exports {
                     }
                 }
                 /// The result of `provision`, which is called on every run to derive the facts. After the first run, the plugin can
-                /// read the subject's public items but not its secrets. `keep` then contains only new items, such as those of a role
+                /// read the subject's public items but not its secrets. `keep` then contains only new items, such as the items of a role
                 /// that was added later, and renewed items.
                 #[derive(Clone, PartialEq)]
                 pub struct Provisioned {
