@@ -60,13 +60,13 @@ func TestBurst(t *testing.T) {
 		want  string
 	}{
 		"pending transactions are bounded": {
-			&pool{capacity: 100}, Burst{4, 20, almostTen}, "20.0 tx/s (20.0 sustained), p99 1.00s, committed 200, failed 0, rejected 0",
+			&pool{capacity: 100}, Burst{Senders: 4, Pending: 20, Duration: almostTen}, "20.0 tx/s (20.0 sustained), p99 1.00s, committed 200, failed 0, rejected 0",
 		},
 		"latency includes rejections": {
-			&pool{capacity: 5}, Burst{1, 20, almostTen}, "5.0 tx/s (5.0 sustained), p99 2.00s, committed 50, failed 0, rejected 10 (the pool is full)",
+			&pool{capacity: 5}, Burst{Senders: 1, Pending: 20, Duration: almostTen}, "5.0 tx/s (5.0 sustained), p99 2.00s, committed 50, failed 0, rejected 10 (the pool is full)",
 		},
 		"a sender continues after a loss": {
-			&pool{capacity: 100, dropAt: 2}, Burst{1, 7, burstTimeout + almostTen}, "1.0 tx/s (1.2 sustained), p99 1.00s, committed 70, failed 7, rejected 0",
+			&pool{capacity: 100, dropAt: 2}, Burst{Senders: 1, Pending: 7, Duration: burstTimeout + almostTen}, "1.0 tx/s (1.2 sustained), p99 1.00s, committed 70, failed 7, rejected 0",
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -79,7 +79,7 @@ func TestBurst(t *testing.T) {
 
 func TestBurstFailsIfNothingCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, err := Burst{1, 1, time.Second}.Run(t.Context(), &pool{capacity: 1, dropAt: 1}, Endpoint{})
+		_, err := Burst{Senders: 1, Pending: 1, Duration: time.Second}.Run(t.Context(), &pool{capacity: 1, dropAt: 1}, Endpoint{})
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v; want a timeout", err)
 		}
