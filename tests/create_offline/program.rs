@@ -78,7 +78,7 @@ fn needs_tools_man_has_no_warnings() {
     assert!(blockchain(&place, "manual man1").status.success());
     let pages = files(&place.path().join("man1"));
     let man = |args: &[&str]| {
-        Program::new("man")
+        std::process::Command::new("man")
             .args(args)
             .current_dir(place.path())
             .env("LC_ALL", "C")
