@@ -139,16 +139,26 @@ func movePartnerPeer(r *run) {
 
 var quotedCommand = regexp.MustCompile("`kubectl[ -]chain ([^`]+)`")
 
-// moveOrderers takes away the addresses of all orderers. Alpha then runs only what `doctor` prints.
+// moveOrderers takes away the addresses of all orderers. Alpha then runs only what the commands print.
 func moveOrderers(r *run) {
 	hosts := r.replaceLoadBalancers(numbered("orderer%d.orderer", r.voters)...)
 	r.expectFailure(r.awaitDoctor("the orderers cannot connect to"), "ordering has halted", "set another `host`")
-	r.must("apply", "-f", r.fileWithHosts(hosts, hosts), timeoutFlag())
-	_, hint, _ := strings.Cut(r.awaitDoctor("without their old addresses").output, "without their old addresses")
+	applied := r.try("apply", "-f", r.fileWithHosts(hosts, hosts), timeoutFlag())
+	r.succeed(applied)
+	if strings.Contains(applied.output, "to renew the certificate") {
+		r.errorf("`apply` advises a renewal that cannot work on a halted chain: %s", applied)
+	}
+	// Both commands must lead to the remedy, and the renewal must not advise itself.
+	renewal := r.try("run", "cert-renew", "--timeout=40s")
+	r.expectFailure(renewal, "ordering has halted", "without their old addresses")
+	if strings.Contains(renewal.output, "finish the restarts") {
+		r.errorf("the renewal advises itself: %s", renewal)
+	}
+	_, hint, _ := strings.Cut(applied.output, "without their old addresses")
 	hint, _, _ = strings.Cut(hint, "\n")
 	commands := quotedCommand.FindAllStringSubmatch(hint, -1)
 	if len(commands) == 0 {
-		r.check(errors.New("`doctor` prints no command"))
+		r.check(errors.New("`apply` prints no remedy"))
 	}
 	for _, command := range commands {
 		r.must(withoutNamespace(strings.Fields(command[1]))...)

@@ -173,9 +173,9 @@ type loadPath struct {
 func (n loadNetwork) compareCost(work string, senders int, paths []loadPath, theirs burstTarget) client.Throughput {
 	unlimited := client.Burst{Senders: senders, Pending: n.pending, Duration: measuredDuration}
 	ourSpeed, theirSpeed := paths[0].target.send(unlimited), theirs.send(unlimited)
-	paced := unlimited
 	// Both networks together can sustain this rate.
-	paced.Rate = max(1, int(min(ourSpeed.Sustained(), theirSpeed.Sustained())/3))
+	rate := max(1, int(min(ourSpeed.Sustained(), theirSpeed.Sustained())/3))
+	paced := client.Burst{Senders: senders, Pending: n.pending, Duration: measuredDuration, Rate: rate}
 	for index, path := range paths {
 		results := sendTogether(paced, path.target, theirs)
 		if results[0].Failed+ourSpeed.Failed > 0 {

@@ -28,6 +28,7 @@ func main() {
 	service := flag.String("burst", "", "send a burst to this `SERVICE:PORT`; requires a route to ClusterIPs")
 	senders := flag.Int("senders", 50, "number of senders in a burst")
 	pending := flag.Int("pending", 1000, "maximum number of uncommitted transactions in a burst")
+	rate := flag.Int("rate", 0, "maximum number of transactions per second in a burst; 0 means no limit")
 	flag.Parse()
 	kubeconfig := os.Getenv("CHAIN_TEST_KUBECONFIG")
 	if kubeconfig == "" || *protocol == "" || *namespace == "" || *chain == "" {
@@ -40,7 +41,7 @@ func main() {
 		err = awaitPods(cluster, ledger)
 	}
 	if err == nil && *service != "" {
-		err = runBurst(cluster, ledger, *service, client.Burst{Senders: *senders, Pending: *pending, Duration: *duration})
+		err = runBurst(cluster, ledger, *service, client.Burst{Senders: *senders, Pending: *pending, Duration: *duration, Rate: *rate})
 	} else if err == nil {
 		err = run(cluster, ledger, *duration)
 	}
