@@ -203,7 +203,7 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
     let error = result.as_ref().err().map(AsRef::as_ref);
     let halt = Box::pin(context.engine.explain_halt(error)).await;
     if let Some(halt) = &halt {
-        print_halt(&context.printer, halt);
+        print_halt(&context.printer, halt, result.is_ok());
     }
     crate::commands::leave_to_exit((
         std::mem::take(&mut context.engine.catalog),

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use chain_engine::change::FailedRevision;
 use chain_engine::doctor::Halt;
 use chain_model::redact::known::{self, Author};
+use chain_process::suggestion::suggest;
 use chain_runtime::Catalog;
 use clap::error::ErrorKind;
 
@@ -80,10 +81,16 @@ fn undo_hint(error: &anyhow::Error) -> Option<String> {
 }
 
 /// Prints why a chain is halted, and the remedies.
-pub(super) fn print_halt(printer: &Printer, halt: &Halt) {
+pub(super) fn print_halt(printer: &Printer, halt: &Halt, has_succeeded: bool) {
     printer.warning(&format!("chain {} cannot commit transactions", halt.chain));
     for cause in &halt.causes {
         printer.message(&Message::new(Level::Warning, &cause.message).hint(cause.hint.as_ref()));
+    }
+    if has_succeeded {
+        let doctor = suggest!("doctor", halt.chain);
+        printer.note(&format!(
+            "if this change was the fix, the nodes may need a minute; to check again, run: {doctor}"
+        ));
     }
 }
 

@@ -81,4 +81,21 @@ async fn a_change_is_seen_before_remembered_after_and_taken_back() {
     let history = rows(&tool, "back");
     let last = history.last().unwrap();
     last.assert_contains(" rollback to 1 nodes: 3 -> 2");
+
+    let notes = || text(&tool.output("history back").stderr);
+    notes().assert_lacks("not listed");
+    for _ in 0..6 {
+        tool.run("stop back --all");
+        tool.run("start back --all");
+    }
+    notes().assert_contains("some revisions are not listed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_restart_order_lists_a_group_with_one_node() {
+    let admin = plane().namespace("alone").await;
+    let tool = Tool::new(&admin.namespace);
+    tool.run("create alone --stack evm --nodes 1");
+    let output = tool.output("diff alone --image-pull-secret other");
+    text(&output.stderr).assert_contains("plan: restart order: node0\n");
 }

@@ -149,7 +149,7 @@ func moveOrderers(r *run) {
 		r.errorf("`apply` advises a renewal that cannot work on a halted chain: %s", applied)
 	}
 	// Both commands must lead to the remedy, and the renewal must not advise itself.
-	renewal := r.try("run", "cert-renew", "--timeout=40s")
+	renewal := r.try("run", "cert-renew")
 	r.expectFailure(renewal, "ordering has halted", "without their old addresses")
 	if strings.Contains(renewal.output, "finish the restarts") {
 		r.errorf("the renewal advises itself: %s", renewal)

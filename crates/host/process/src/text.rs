@@ -138,6 +138,7 @@ impl Pieces {
 }
 
 /// Like `format!`, but [`Text::of`] still finds the hints and lines in the result.
+#[doc(hidden)]
 #[macro_export]
 macro_rules! compose {
     ($($format:tt)+) => {
