@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use chain_engine::change::FailedRevision;
 use chain_engine::doctor::Halt;
+use chain_model::finding::Remedy;
 use chain_model::redact::known::{self, Author};
 use chain_process::suggestion::suggest;
 use chain_runtime::Catalog;
@@ -86,7 +87,13 @@ pub(super) fn print_halt(printer: &Printer, halt: &Halt, has_succeeded: bool) {
     for cause in &halt.causes {
         printer.message(&Message::new(Level::Warning, &cause.message).hint(cause.hint.as_ref()));
     }
-    if has_succeeded {
+    // A remedy with a known command, such as `start`, is still needed.
+    if has_succeeded
+        && halt
+            .causes
+            .iter()
+            .all(|cause| cause.remedy == Remedy::Manual)
+    {
         let doctor = suggest!("doctor", halt.chain);
         printer.note(&format!(
             "if this change was the fix, the nodes may need a minute; to check again, run: {doctor}"

@@ -20,8 +20,8 @@ use chain_model::state::{Head, Revision, Store as _};
 use chain_render::manifest::yaml;
 
 /// Explains the gaps between revision numbers.
-const OMITTED: &str = "some revisions are not listed: the history keeps only the last revision of each command, \
-    and ten configuration changes and ten other revisions";
+const OMITTED: &str = "some revisions are not listed: the history keeps the last ten configuration changes and the last ten other \
+    revisions, and a command that takes several steps keeps only its final revision";
 
 /// Show the revision history of a chain
 ///

@@ -323,7 +323,10 @@ impl Engine {
             _ => return Err(TransactionError::OutOfScope.into()),
         }
         tracing::info!(target: STEP, "locking chain {chain}");
-        let _ = self.signs.chain.set((home.clone(), chain.to_owned()));
+        let _ = self
+            .signs
+            .chain
+            .set((home.clone(), chain.to_owned(), std::time::Instant::now()));
         let mut reported = String::new();
         loop {
             let holder = match Box::pin(self.try_lock(home, &store, command, progress)).await {

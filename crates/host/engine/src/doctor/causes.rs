@@ -14,6 +14,8 @@ pub(super) fn put_first(findings: &mut [Finding]) {
     findings.sort_by_key(|finding| {
         (
             Reverse(finding.severity),
+            // A health check can pass only after the other problems are fixed.
+            finding.code == Code::HealthCheckPending,
             !is_cause(finding) && finding.code != Code::VolumeFull,
         )
     });
@@ -63,6 +65,14 @@ pub(super) fn put_first(findings: &mut [Finding]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pending_health_check_follows_the_halt_that_blocks_it() {
+        let codes = [Code::HealthCheckPending, Code::NoQuorum];
+        let mut findings = codes.map(|code| code.error(String::new(), None));
+        put_first(&mut findings);
+        assert_eq!(findings[0].code, Code::NoQuorum);
+    }
 
     #[test]
     fn no_restart_is_advised_while_a_policy_isolates_the_nodes() {

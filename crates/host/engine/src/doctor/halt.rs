@@ -3,7 +3,7 @@
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use chain_cluster::Connection;
 use chain_model::finding::{Code, Finding, Remedy, Severity};
@@ -21,11 +21,14 @@ const RESUME_WITHIN: Duration = Duration::from_secs(15);
 /// The longest time by which a diagnosis delays the result of a command.
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(90);
 
+/// An operation that fails after this time has probably waited for the chain. An earlier failure is usually a refusal.
+const LONG_WAIT: Duration = Duration::from_secs(20);
+
 /// The findings that the failed change reports itself, or that name no cause.
 const SYMPTOMS: [Code; 5] = [
     Code::CheckFailed,
     Code::CommandInterrupted,
-    Code::Drift,
+    Code::HealthCheckPending,
     Code::NodeNotReady,
     Code::RevisionUnfinished,
 ];
@@ -33,8 +36,8 @@ const SYMPTOMS: [Code; 5] = [
 /// What an engine has noticed during its changes. An operation hides the failure of a rollout in its own error.
 #[derive(Default)]
 pub(crate) struct Signs {
-    /// The primary namespace and the name of the locked chain.
-    pub chain: OnceLock<(Connection, String)>,
+    /// The primary namespace and the name of the locked chain, and when the engine took the lock.
+    pub chain: OnceLock<(Connection, String, Instant)>,
     /// Whether a rollout has ended without waiting for a healthy network.
     pub is_unverified: AtomicBool,
     /// Whether the chain was halted before the change.
@@ -62,16 +65,17 @@ impl Engine {
         &mut self,
         error: Option<&(dyn std::error::Error + 'static)>,
     ) -> Option<Halt> {
-        let (home, chain) = self.signs.chain.get()?.clone();
+        let (home, chain, locked) = self.signs.chain.get()?.clone();
         let errors = || std::iter::successors(error, |error| error.source());
         let has_timed_out = error.is_some()
-            && (self.signs.has_timed_out.load(Ordering::Relaxed)
-                || errors().any(|error| error.downcast_ref().is_some_and(is_about_nodes)));
-        let is_likely = has_timed_out || self.signs.was_halted.load(Ordering::Relaxed);
+            && (self.signs.has_timed_out.load(Ordering::Relaxed) || errors().any(is_timeout));
         let is_possible = match error {
             None => self.signs.is_unverified.load(Ordering::Relaxed),
             Some(_) => errors().any(may_follow_from_halt),
         };
+        let is_likely = has_timed_out
+            || self.signs.was_halted.load(Ordering::Relaxed)
+            || (error.is_some() && is_possible && locked.elapsed() >= LONG_WAIT);
         if !is_likely && !is_possible {
             return None;
         }
@@ -117,12 +121,22 @@ impl Engine {
         };
         let (mut diagnosis, commits) =
             Box::pin(self.diagnose(home, &request, None, &quiet)).await?;
+        let mut codes = diagnosis.findings.iter().map(|finding| &finding.code);
+        let is_unfinished =
+            codes.any(|code| [Code::RevisionFailed, Code::RevisionUnfinished].contains(code));
         diagnosis.findings.retain(|finding| {
             commits.state == CommitState::No
-                && finding.severity == Severity::Error
+                && match finding.code {
+                    // An unfinished change explains the drift. Otherwise, somebody has edited an object, which can be the cause.
+                    Code::Drift => !is_unfinished,
+                    _ => finding.severity == Severity::Error,
+                }
                 && !SYMPTOMS.contains(&finding.code)
                 && !matches!(finding.remedy, Remedy::Rollback { .. })
         });
+        diagnosis
+            .findings
+            .sort_by_key(|finding| finding.code != Code::Drift);
         Ok(diagnosis.findings)
     }
 
@@ -144,11 +158,14 @@ impl Engine {
     }
 }
 
+/// Whether the command has given up waiting for a node or for a plugin's health check.
+fn is_timeout(error: &(dyn std::error::Error + 'static)) -> bool {
+    error.downcast_ref().is_some_and(is_about_nodes)
+        || matches!(error.downcast_ref(), Some(OperateError::Timeout { .. }))
+}
+
 /// Whether a halted chain can cause this error, although the error may have another cause.
 fn may_follow_from_halt(error: &(dyn std::error::Error + 'static)) -> bool {
     matches!(error.downcast_ref(), Some(ChangeError::QuorumLoss(_)))
-        || matches!(
-            error.downcast_ref(),
-            Some(OperateError::Failed { .. } | OperateError::Timeout { .. })
-        )
+        || matches!(error.downcast_ref(), Some(OperateError::Failed { .. }))
 }

@@ -85,7 +85,7 @@ pub fn too_few_voters(needs: &Needs, has_shrunk: bool) -> Option<Finding> {
         "the fault tolerance is 0: one failure would break {}",
         names(&quorums)
     );
-    let hint = "add voters to the chain; 3 tolerate one crash, and 4 tolerate one Byzantine fault";
+    let hint = "add voters, for example with the command `scale`; 3 voters tolerate one crash, and 4 tolerate one Byzantine fault";
     Some(Code::FaultTolerance.warning(message, hint.to_owned()))
 }
 

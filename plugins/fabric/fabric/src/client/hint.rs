@@ -1,5 +1,6 @@
 //! Commands for hints, complete enough to paste.
 
+use chain_plugin_sdk::Subject;
 use fabric_service::Network;
 
 /// Returns `kubectl chain ARGUMENTS` with the chain's name and namespace.
@@ -41,4 +42,18 @@ pub fn quote(word: &str) -> String {
     } else {
         format!("\"{word}\"")
     }
+}
+
+/// The hint for a revoked user or peer that is still in the spec. A chain that was created with flags has no file yet.
+pub fn remove_from_spec(network: &Network, identity: &Subject) -> String {
+    let chain = &network.topology.chain;
+    let namespace = network
+        .chain()
+        .map(|subject| format!(" -n {}", subject.namespace))
+        .unwrap_or_default();
+    format!(
+        "to remove {}, run `kubectl chain get {chain} -o yaml{namespace} > chain.yaml`, list only the remaining names in \
+         `orgs: [{{name: ORG, {}s: [NAME]}}]`, and run: kubectl chain apply -f chain.yaml{namespace}",
+        identity.name, identity.kind
+    )
 }

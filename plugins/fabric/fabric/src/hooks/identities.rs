@@ -7,6 +7,7 @@ use fabric_service::{Network, kind, role};
 
 use super::status::{DAY, WARN_DAYS, expires_at};
 use crate::client::context::fact;
+use crate::client::hint;
 use crate::config::revoked::{RevokedIdentities, remembered};
 
 /// Returns the notes about the identities of `org`, or nothing if `node` is not its first node.
@@ -29,7 +30,7 @@ pub fn notes(
     for user in network.children(&org.id, kind::USER) {
         if revoked.contains(user.name.as_str()) {
             // Every organization has the user Admin.
-            notes.extend((!user.name.starts_with("Admin@")).then(|| still_listed(user)));
+            notes.extend((!user.name.starts_with("Admin@")).then(|| still_listed(network, user)));
             continue;
         }
         let facts: Option<NodeIdentity> = fact(host, &user.id, role::MSP)?;
@@ -40,18 +41,14 @@ pub fn notes(
     notes.extend(
         peers
             .filter(|peer| revoked.contains(peer.name.as_str()))
-            .map(still_listed),
+            .map(|peer| still_listed(network, peer)),
     );
     Ok(notes)
 }
 
-fn still_listed(identity: &Subject) -> Diagnostic {
+fn still_listed(network: &Network, identity: &Subject) -> Diagnostic {
     let message = format!("{} is revoked, but still in the spec", identity.name);
-    let hint = format!(
-        "a revocation is permanent; remove the {} from its organization in chain.yaml, and apply the file",
-        identity.kind
-    );
-    warning("revoked", "", message).hint(hint)
+    warning("revoked", "", message).hint(hint::remove_from_spec(network, identity))
 }
 
 fn expiry(user: &Subject, org: &Subject, until: i64, now: i64) -> Option<Diagnostic> {

@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 
 use crate::client::context::first_signer;
 use crate::client::context::{OperationContext, fact, required_fact};
+use crate::client::hint;
 use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::revocation::revoke;
 use crate::config::revoked::administrators;
@@ -157,7 +158,7 @@ impl Revocation {
         let authority = Certificate::parse_pem(facts.issuing_ca()).map_err(fault_at("ca", ""))?;
         let mut notes = Vec::new();
         let targets = if let Some(subject) = subject {
-            notes.extend(removed.is_none().then(|| still_listed(subject)));
+            notes.extend(removed.is_none().then(|| still_listed(network, subject)));
             own_certificates(host, subject)?
         } else {
             notes.extend(can_enroll_again(network, org));
@@ -469,14 +470,13 @@ fn authority_key(host: &dyn Host, org: &Subject) -> Result<PrivateKey, Diagnosti
 }
 
 /// Warns that a revoked identity that is still in the spec keeps its key and, for a peer, its pod.
-fn still_listed(subject: &Subject) -> Diagnostic {
+fn still_listed(network: &Network, subject: &Subject) -> Diagnostic {
     let what = match subject.kind.as_str() {
         kind::PEER => "its pod keeps running, but other peers no longer communicate with it",
         _ => "its key remains in its key Secret",
     };
     let message = format!("{} is still in the spec: {what}", subject.name);
-    warning("identity", "", message)
-        .hint("remove it from chain.yaml, then run: kubectl chain apply -f chain.yaml")
+    warning("identity", "", message).hint(hint::remove_from_spec(network, subject))
 }
 
 /// Warns that an identity can enroll again with its password, if the organization has a CA server.
