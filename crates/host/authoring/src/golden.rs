@@ -100,7 +100,8 @@ impl<'a> Case<'a> {
     }
 }
 
-/// Returns the folder itself if it is a template plugin, and otherwise its `.wasm` file. Fails unless there is exactly one.
+/// Returns the path of the only plugin in a folder. For a template plugin, this is the folder itself. Otherwise, it is the `.wasm` file in
+/// the folder. Fails if the folder has no plugin or several plugins.
 pub fn only_plugin(folder: &Path) -> Result<PathBuf> {
     if template::is_folder(folder) {
         return Ok(folder.to_owned());

@@ -24,7 +24,8 @@ use chain_runtime::{Catalog, Runtime, SharedPlugin, fits_release, is_made_for};
 pub use schema::example;
 pub(crate) use used_by_others::used;
 
-/// A public marker item for subjects that otherwise keep only secrets. It shows a later run that the secrets were already generated.
+/// The name of a public item that serves as a marker. A subject gets the marker if it would otherwise store only secrets. A later run sees
+/// the marker and knows that the secrets were already generated.
 pub const MADE: &str = "made";
 
 /// A role in the stack release that a new plugin targets.
@@ -32,7 +33,8 @@ pub const MADE: &str = "made";
 pub struct RoleOfStack<'a> {
     /// The stack's descriptor.
     pub stack: &'a Descriptor,
-    /// The default release if it has the role, and otherwise the last release that has it.
+    /// The release that the new plugin targets. This is the default release, if that release has the role. Otherwise, it is the last
+    /// release that has the role.
     pub release: &'a str,
     /// The role's declaration in that release.
     pub role: &'a Role,
@@ -53,7 +55,7 @@ impl<'a> RoleOfStack<'a> {
         })
     }
 
-    /// Returns the plugins for the role, starting with the best model for a new plugin.
+    /// Returns the plugins that can fill the role. The first plugin is the best example for a new plugin to follow.
     pub(crate) fn plugins(&self, catalog: &Catalog) -> Vec<SharedPlugin> {
         let mut plugins: Vec<SharedPlugin> = catalog
             .of_role(&self.stack.stack, &self.role.name)
@@ -83,7 +85,8 @@ impl<'a> RoleOfStack<'a> {
         seed: u8,
         runtime: &Runtime,
     ) -> Result<SampleChain, SampleChainError> {
-        // A plugin of a base stack is sampled in that stack, whose releases have different names.
+        // If the plugin belongs to a base stack, the sample chain uses the base stack. Do not pass the release then, because the base stack
+        // has different release names.
         let release = (plugin.descriptor.stack == self.stack.stack).then_some(self.release);
         SampleChain::make(
             SampleChain::file(plugin, catalog, release),
@@ -112,8 +115,8 @@ pub struct RoleExample {
     descriptor: Descriptor,
     /// Facts that are the same for all subjects of a kind, by phase and kind.
     pub facts: BTreeMap<Phase, BTreeMap<String, Value>>,
-    /// The values that differ between subjects or that other plugins use, for each subject of the sample chain. If this map is not
-    /// empty, it holds all facts of `provision`.
+    /// The example values of each subject of the sample chain. Includes values that differ between subjects, and values that other plugins
+    /// use. If this map is not empty, it also holds all facts from the `provision` phase.
     pub subjects: BTreeMap<String, SubjectExample>,
     /// The subject kinds whose pods run the plugin's container.
     pub pods: BTreeSet<String>,
@@ -187,7 +190,8 @@ impl RoleExample {
         }
     }
 
-    /// Adds the facts that the stack requires for a kind: once if all subjects have the same facts, and otherwise per subject.
+    /// Adds the facts that the stack requires for a subject kind. If all subjects have the same facts, stores a single copy. Otherwise,
+    /// stores the facts per subject.
     fn add_facts(
         &mut self,
         role: &Role,
@@ -340,8 +344,10 @@ impl RoleExample {
     }
 }
 
-/// Returns the phase in which a role produces facts about a kind. Follows the reference plugin, and returns `None` if that plugin
-/// produces no such facts. Without a reference plugin, uses the phase from which other plugins need the facts.
+/// Returns the phase in which a role produces facts about a subject kind.
+///
+/// If the role has a reference plugin (`usual`), returns that plugin's phase, or `None` if the plugin produces no such facts. Without a
+/// reference plugin, returns the phase that other plugins name in their `needs`.
 fn phase_of(
     of: RoleOfStack<'_>,
     kind: &str,
@@ -390,8 +396,8 @@ fn facts_in(
         .collect()
 }
 
-/// Returns the kinds whose pods run the plugin's container: the kinds of the reference plugin, or else the kinds that the new plugin
-/// provisions.
+/// Returns the subject kinds whose pods run the new plugin's container. Prefers the kinds that the reference plugin renders. Falls back to
+/// the kinds that the new plugin provisions.
 fn kinds_with_pod(
     usual: Option<&Descriptor>,
     sample: Option<&SampleChain>,

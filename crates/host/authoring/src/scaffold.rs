@@ -124,8 +124,8 @@ pub fn generate(request: &Request<'_>, catalog: &Catalog, runtime: &Runtime) -> 
     })
 }
 
-/// Returns the base stack that a new plugin should target instead of `role.stack`. This applies if the role's reference plugin comes
-/// from the base stack and fails with the defaults of `role.stack`. A plugin for the base stack works in both stacks.
+/// Returns the base stack, if a new plugin should target the base stack instead of `role.stack`. That is the case if the role's reference
+/// plugin comes from the base stack and fails with the defaults of `role.stack`. A plugin for the base stack works in both stacks.
 fn required_stack(
     role: RoleOfStack<'_>,
     catalog: &Catalog,

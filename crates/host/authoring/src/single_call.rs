@@ -118,7 +118,7 @@ impl CallInput {
     /// Parses an input. Fails if it is not valid JSON or does not match the contract's types.
     pub fn parse(text: &str) -> Result<Self, SingleCallError> {
         let mut all: Value = serde_json::from_str(text)?;
-        // These two are plain JSON and not contract records, so exclude them from the conversion.
+        // Take `spec` and `host` out of the input before it is converted. Both are plain JSON, not types of the plugin contract.
         let mut take = |key: &str| match all.as_object_mut() {
             Some(map) => map.remove(key).unwrap_or_default(),
             None => Value::Null,

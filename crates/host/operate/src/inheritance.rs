@@ -25,7 +25,7 @@ pub struct Inheritance {
     features: BTreeMap<String, Vec<Feature>>,
 }
 
-/// The parts of a stack that a chain uses only if the plugin of `role` lists the stack under `needs`.
+/// Optional phases and images of a stack. A chain uses them only if the plugin that fills `role` lists the stack under `needs`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -45,8 +45,8 @@ pub struct Feature {
     pub name: String,
     /// What the plugin's author can do.
     pub hint: Option<String>,
-    /// Alternative requirements. Each is a space-separated list of declarations, and the plugin must have all declarations of one
-    /// alternative.
+    /// The alternative ways to provide the feature. Each alternative is a space-separated list of declarations. The plugin must have all
+    /// declarations of at least one alternative.
     requires: Vec<String>,
 }
 
@@ -74,7 +74,7 @@ pub fn is_default(owner: &ResolvedService, operation: &Operation) -> bool {
     overriding_roles(owner, operation).is_some()
 }
 
-/// Returns whether an operation is a default, and a service has its own operation for the same hook.
+/// Returns whether a service overrides this default operation. A service does so by declaring its own operation for the same hook.
 pub fn is_overridden<'a>(
     owner: &ResolvedService,
     operation: &Operation,
@@ -88,8 +88,8 @@ pub fn is_overridden<'a>(
         .any(|own| !own.hook.is_empty() && own.hook == operation.hook)
 }
 
-/// Returns whether users can run an operation by name. A default operation is hidden if another plugin overrides it or uses the same
-/// name. After a name clash, its hook still runs.
+/// Returns whether users can run an operation by name. A default operation is hidden if another plugin overrides it, or has an operation
+/// with the same name. If only the name is the same, the host still calls the default operation as a hook.
 pub fn is_listed(
     owner: &ResolvedService,
     operation: &Operation,
@@ -136,7 +136,8 @@ pub fn lost_features(
         .unwrap_or_default();
     features.retain(|feature| !feature.requires.iter().any(is_met));
     if service.plugin.base().is_some() {
-        // A derived plugin inherits all declarations of its base, so it can lose a feature only by changing the value of a fact.
+        // For a derived plugin, check only the features that require a specific value of a fact. A derived plugin inherits all declarations
+        // of its base, so it cannot lose any other feature.
         features.retain(|feature| {
             feature
                 .requires

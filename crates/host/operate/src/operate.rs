@@ -159,7 +159,7 @@ pub trait StepExecutor {
         items: &[String],
     ) -> impl Future<Output = Result<Response, Failure>>;
 
-    /// Carries out an act of a kind that `host-features` lists.
+    /// Runs a step of an additional kind. `host-features` lists the supported kinds.
     fn other(
         &self,
         _on: &Subject,
@@ -184,7 +184,7 @@ pub trait StepExecutor {
         tokio::time::sleep(duration)
     }
 
-    /// Receives the warnings that the plugin logged, including the reads that the host refused, when the operation has ended.
+    /// Called when the operation has ended. Receives the plugin's logged warnings, including warnings about reads that the host refused.
     fn warned(&self, _warnings: Vec<String>) {}
 
     /// Returns the current time, in milliseconds since the Unix epoch.
@@ -336,7 +336,8 @@ async fn run_in_sandbox<A: StepExecutor>(
     })
 }
 
-/// Whether an operation needs its secrets to reach the nodes. If so, it gets them even as a hook that normally has no secrets.
+/// Returns whether an operation needs its secrets to reach the nodes. Such an operation gets its secrets even when it runs as a hook that
+/// normally gets none.
 #[doc(hidden)]
 pub fn authenticates(operation: &Operation) -> bool {
     operation.args.get(chain_runtime::AUTHENTICATES) == Some(&Value::Bool(true))

@@ -1,5 +1,5 @@
-//! Restores the state of a run from a chain's records: the revision's facts, public items and configured files, the stored state of
-//! operations, and the vaults that an interrupted run left.
+//! Restores the state of a run from a chain's records. Restores the revision's facts, public items and configured files, the stored state
+//! of operations, and any key Secrets from an interrupted run.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -33,7 +33,7 @@ impl std::fmt::Debug for Item {
     }
 }
 
-/// Reads a secret item from its vault when a permitted guest requests it.
+/// Reads a secret item from its key Secret when an authorized plugin requests the item.
 pub trait SecretReader: Send + Sync {
     /// Returns the item's bytes, or the reason why they are unavailable.
     fn read(&self, place: &ItemAddress) -> Result<Option<Vec<u8>>, String>;
@@ -42,7 +42,7 @@ pub trait SecretReader: Send + Sync {
 /// The facts of each instance of a role about one subject.
 type Instances = BTreeMap<String, Facts>;
 
-/// Facts together with their JSON text. The text is cached because each node reads the facts of all its peers.
+/// Facts together with their JSON text. The text is cached because the plugin call for each node reads the facts of all other nodes.
 #[derive(Default)]
 struct Facts {
     values: Map<String, Value>,
@@ -218,7 +218,7 @@ impl RunState {
     }
 }
 
-/// The data that one service may read in one phase, relative to the subject of the current call.
+/// The data that one service may read in one phase. What is visible also depends on the subject of the current plugin call.
 pub struct ServiceView {
     run_state: Arc<RunState>,
     role: String,
@@ -244,8 +244,8 @@ impl ServiceView {
         }
     }
 
-    /// Creates the view of `service` in `phase`. `consents` holds the (owner role, reader role, item) triples that both descriptors and
-    /// the user allow.
+    /// Creates the view that `service` has during `phase`. `consents` lists the secrets that roles may share, as (owner role, reader role,
+    /// item). The descriptors of both plugins and the user have approved each entry.
     pub fn new(
         run_state: Arc<RunState>,
         service: &ResolvedService,
@@ -320,7 +320,8 @@ impl ServiceView {
                     || self.run_state.is_ancestor(&from.subject, &current)
                     || self.run_state.is_ancestor(&current, &from.subject)
             }
-            // All pods share the plugin's chain-level keys, and the pods of an add-on share the add-on's keys.
+            // Allow secrets of the current subject. During `render`, a plugin may also read its own chain-level secrets. An add-on may read
+            // its own secrets from any of its subjects.
             _ => {
                 from.subject == current
                     || (own && self.phase == Phase::Render && from.subject == "chain")

@@ -1,9 +1,10 @@
 //! Loads the secrets that an operation may use, before the operation starts.
 //!
-//! An operation may use the secrets of its own role that it lists under `secrets`. Another role's secret also requires an entry in
-//! `takes` for the `operate` phase, and the consent of that role and the user. Only the secrets of the operation's subject, its
-//! ancestors and its descendants are loaded, unless the operation declares the whole chain. An operation without `secrets` reads no
-//! vault.
+//! An operation lists the secrets that it uses under `secrets`. That is enough for secrets of its own role. Another role's secret also
+//! requires an entry in `takes` for the `operate` phase, and the consent of that role and the user.
+//!
+//! Only the secrets of the operation's subject, its ancestors and its descendants are loaded, unless the operation declares the whole
+//! chain. An operation without `secrets` reads no key Secret.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,7 +16,8 @@ use crate::service::{ResolvedService, split_key};
 use chain_model::state::{Head, ItemAddress, PublicData, Store, StoreError, Vault};
 use chain_runtime::contract::Subject;
 
-/// The (owner role, reader role, item) triples that both descriptors and the user allow.
+/// The approved sharing of secrets between roles, as (owner role, reader role, item). The descriptors of both plugins and the user must
+/// approve each entry.
 pub type Consents = BTreeSet<(String, String, String)>;
 
 /// The value of `secretsOf` for an operation that uses the secrets of every subject of the chain.
@@ -81,7 +83,7 @@ impl Secrets {
         std::mem::take(&mut self.missed.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Adds all secret items of a vault.
+    /// Adds all secret items of a key Secret.
     pub fn add(&mut self, vault: &Vault) {
         self.add_some(vault, |_, _, _| true);
     }
@@ -98,7 +100,7 @@ impl Secrets {
         }
     }
 
-    /// Loads the secrets that an operation may use. Fails if a vault is missing or unreadable, or differs from the record in the
+    /// Loads the secrets that an operation may use. Fails if a key Secret is missing or unreadable, or differs from the record in the
     /// chain's state.
     pub async fn of_operation<S: Store>(
         store: &S,

@@ -53,7 +53,8 @@ pub fn split_key(key: &str) -> (&str, &str) {
     key.split_once('/').unwrap_or((key, key))
 }
 
-/// Describes a service to plugins. They see a derived plugin as its base, whose behavior they know.
+/// Describes a service for other plugins. A derived plugin is reported under the name of its base plugin, because other plugins know how
+/// the base plugin behaves.
 pub fn service_spec(service: &ResolvedService) -> ServiceSpec {
     let known = service.plugin.base().unwrap_or(&service.plugin);
     ServiceSpec {
@@ -80,13 +81,14 @@ impl fmt::Debug for Secret {
 pub struct Options {
     /// The options that may be shown and stored, with defaults filled in.
     pub public: Map<String, Value>,
-    /// Large files without the keys that `x-chain-bulk` lists, by property.
+    /// Shortened copies of large JSON files, by option name. The copies omit the JSON keys that `x-chain-bulk` lists.
     pub abridged: Map<String, Value>,
     /// The options that must not be shown or stored, by property.
     pub secret: BTreeMap<String, Secret>,
     /// The names of the options that the user set.
     pub given: BTreeSet<String>,
-    /// The settings in the spec, such as `options/rate`, `image` or `images/proxy`, each with whether a flag has set it.
+    /// The settings that the spec lists, such as `options/rate`, `image` or `images/proxy`. The value is true if a command-line flag set
+    /// the setting.
     pub listed: BTreeMap<String, bool>,
 }
 

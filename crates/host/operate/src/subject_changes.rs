@@ -6,7 +6,7 @@ use chain_plugin_sdk::before_apply::Arguments;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_runtime::contract::Subject;
 
-/// Returns the changes of the subjects that a hook covers, or `None` if there are none.
+/// Returns the added, changed and removed subjects, or `None` if there are none. Considers only the subject kinds that the hook covers.
 pub fn find(hook: &Operation, stored: &[Subject], planned: &[Subject]) -> Option<Arguments> {
     let is_covered = |subject: &&Subject| hook.covers.contains(&subject.kind);
     let mut remaining: BTreeMap<_, _> = stored

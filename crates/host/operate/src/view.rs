@@ -9,7 +9,7 @@ use crate::service::ResolvedService;
 use crate::service::service_spec;
 use chain_runtime::addon::addon_of;
 
-/// The kind with which an add-on selects all pods of any stack.
+/// The generic subject kind. An add-on lists this kind to select all pods of any stack.
 const NODE: &str = "node";
 
 /// Returns the kind that a subject has for a plugin, or `None` if the plugin does not see the subject.
@@ -18,7 +18,7 @@ pub fn kind_for<'a>(service: &ResolvedService, subject: &'a Subject) -> Option<&
     if let addon @ Some(_) = addon_of(subject) {
         return is_own(service, addon).then_some(kind);
     }
-    // For an add-on, the kind `addon` means its own subject.
+    // For an add-on, the kind `addon` always means the add-on's own subject. So rename a stack's kind that has the same name.
     let kind = if service.is_addon() && chain_model::addon::is_addon_kind(kind) {
         "stack-addon"
     } else {
@@ -66,7 +66,7 @@ pub fn topology_for<'a>(
     Cow::Owned(seen)
 }
 
-/// Removes the subjects that a plugin does not see from the lists of IDs in a hook's arguments.
+/// Filters the lists of subject IDs in a hook's arguments. Removes each subject that is hidden from the plugin.
 pub(crate) fn hide_in_arguments(service: &ResolvedService, all: &Topology, arguments: &mut Value) {
     let hidden: Vec<&Subject> = all
         .subjects

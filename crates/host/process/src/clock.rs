@@ -1,13 +1,14 @@
-//! The wall clock, corrected to the time of the API server. Users share locks and timestamps, and their own clocks may differ.
+//! The wall clock, corrected to the time of the API server. Users share locks and timestamps, but the clocks of their computers may differ.
 //!
-//! Each response has a `Date` header, so the correction needs no request. A build with crash points can take times from the
-//! environment.
+//! Each response has a `Date` header, so the correction needs no extra request. In a test build, environment variables can override the
+//! time.
 
 use std::ops::RangeInclusive;
 use std::sync::{Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// How many milliseconds each server is ahead of the local clock, by URL, in the order of their first responses.
+/// The URL of each API server, and how many milliseconds its clock is ahead of the local clock. The server that responded first is listed
+/// first.
 static OFFSETS: Mutex<Vec<(String, i64)>> = Mutex::new(Vec::new());
 
 /// Returns [`cluster_ms`], unless a test has fixed the time.
@@ -50,8 +51,8 @@ pub fn observe(server: &str, sent_ms: u64, date_ms: i64) {
     }
 }
 
-/// Returns the offset closest to `offset` that is consistent with `date_ms`. The server read its clock during the request, and dropped
-/// the milliseconds.
+/// Corrects the clock offset as little as possible, so that it agrees with the server's `Date` header (`date_ms`). The header gives only a
+/// range of possible offsets: the server read its clock at some time during the request, and dropped the milliseconds.
 fn adjusted(offset: i64, request: RangeInclusive<i64>, date_ms: i64) -> i64 {
     let most = date_ms
         .saturating_sub(*request.start())
@@ -59,7 +60,7 @@ fn adjusted(offset: i64, request: RangeInclusive<i64>, date_ms: i64) -> i64 {
     offset.min(most).max(date_ms.saturating_sub(*request.end()))
 }
 
-/// Returns the milliseconds in an environment variable. Only a build with crash points reads the variable.
+/// Reads a number of milliseconds from an environment variable. Only a test build (a build with crash points) reads the variable.
 pub fn test_override(variable: &str) -> Option<u64> {
     if !crate::crash::IS_TEST_BUILD {
         return None;

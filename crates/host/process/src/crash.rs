@@ -58,7 +58,8 @@ pub fn point(name: fmt::Arguments<'_>) {
     }
 }
 
-/// Counts the points whose names contain the words in `variable`. Returns whether the count has reached the number in `variable`.
+/// Returns whether an environment variable selects the current crash point. The variable has the form `N,WORD,…`. It selects the Nth crash
+/// point whose name contains all the words. `matches` counts such crash points.
 fn is_selected(variable: &str, matches: &std::sync::atomic::AtomicU64, name: &str) -> bool {
     use std::sync::atomic::Ordering;
 

@@ -16,7 +16,7 @@ const MIN_FILES: usize = 32;
 
 /// Files below one directory. Their content is durable once [`Batch::sync`] returns.
 pub struct Batch {
-    /// The directory and its device, if syncing it completes the batch.
+    /// The directory and its device ID. Set only if a single sync of the directory makes the whole batch durable.
     deferred: Option<(File, u64)>,
 }
 
@@ -56,8 +56,8 @@ mod system {
         file.metadata().ok().map(|metadata| metadata.dev())
     }
 
-    /// Returns the device if one sync can cover the batch. On FUSE and on network file systems, `syncfs` may return before the data is
-    /// durable.
+    /// Returns the directory's device ID if a single `syncfs` call can make the whole batch durable. Only known local file systems qualify.
+    /// On FUSE and on network file systems, `syncfs` may return before the data is durable.
     #[cfg(target_os = "linux")]
     pub fn batch_device(directory: &File) -> Option<u64> {
         /// The magic numbers of ext4, XFS, Btrfs and F2FS.

@@ -46,8 +46,8 @@ pub fn of_user(
         .map(|base| base.join(PROGRAM))
 }
 
-/// The folder that contains `grants.json`. Unlike [`of_user`], it accepts a relative path and a home that does not exist yet,
-/// because users may have stored grants there.
+/// Returns the folder that contains `grants.json`. Unlike [`of_user`], this function accepts a relative path, and a home directory that
+/// does not exist yet. Users may already have stored grants in such places.
 pub fn grants_of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
     let path = |name: &str| {
         variable(name)

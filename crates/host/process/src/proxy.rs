@@ -136,7 +136,8 @@ impl Proxy {
         Url::parse(&url).map_err(|_| ProxyError::Invalid(self.setting))
     }
 
-    /// For a SOCKS proxy with credentials, returns the URL without them. The proxy may accept only anonymous connections.
+    /// Returns the URL of a SOCKS proxy without its credentials, because the proxy may accept only anonymous connections. Returns `None`
+    /// unless this is a SOCKS proxy with credentials.
     pub fn anonymous_socks_url(&self) -> Option<Url> {
         let mut proxy = self.clone();
         proxy.credentials.take()?;

@@ -47,7 +47,7 @@ static SCOPE: RwLock<Option<Scope>> = RwLock::new(None);
 /// The arguments of the running command, if [`Suggestion::repeat_with`] may suggest it.
 static ARGUMENTS: OnceLock<Vec<String>> = OnceLock::new();
 
-/// Whether one of these arguments is a secret.
+/// Whether any argument of the running command is a secret.
 static HAS_SECRET: AtomicBool = AtomicBool::new(false);
 
 /// Records the arguments of the running command, without credentials.
@@ -56,8 +56,8 @@ pub fn record_arguments(arguments: impl IntoIterator<Item = String>) {
     let _ = ARGUMENTS.set(arguments);
 }
 
-/// Records that an argument is a secret. The command is then never suggested for repetition, because it would behave differently
-/// without that argument.
+/// Records that an argument of the running command is a secret. Messages then never suggest repeating the command. The suggestion would
+/// have to omit the secret, and the command would behave differently.
 #[doc(hidden)]
 pub fn record_secret_argument() {
     HAS_SECRET.store(true, Ordering::Relaxed);
@@ -108,7 +108,7 @@ impl Scope {
         }
     }
 
-    /// Returns the quoted flags that a command with these arguments lacks.
+    /// Returns the flags that must be added to a suggested command, because `arguments` lacks them. The flags are quoted for a shell.
     fn missing_flags(&self, arguments: &[&str]) -> Vec<String> {
         let has = |names: &[&str]| {
             let mut flags = arguments.iter().filter_map(|word| word.split('=').next());
@@ -178,7 +178,8 @@ impl Suggestion {
         }
     }
 
-    /// The running command with another value of one flag. Returns `None` before [`record_arguments`].
+    /// Returns the running command with `flag` set to `value`. Returns `None` if an argument is a secret, or if [`record_arguments`] has
+    /// not been called.
     pub fn repeat_with(flag: &str, value: &str) -> Option<Self> {
         let arguments = ARGUMENTS
             .get()

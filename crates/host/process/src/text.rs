@@ -14,7 +14,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// The text of both separators. It is a static, so that it has a unique address.
 static SEPARATOR: [u8; 7] = *b"\nhint: ";
 
-/// The margin before each continuation line of foreign text.
+/// The margin before each continuation line of untrusted text.
 const MARGIN: &str = "  | ";
 
 /// The maximum number of composed strings to remember. A long-running command forgets them at this limit.
@@ -116,7 +116,8 @@ impl Pieces {
             Piece::Other(text) => text,
         });
         let text: String = texts.collect();
-        // Do not remember a string that has only separators. An equal foreign text would otherwise be treated as a separator too.
+        // Do not remember a string that consists only of separators. Otherwise, untrusted text with the same content would be treated as a
+        // separator too.
         let has_words = self
             .0
             .iter()
@@ -159,7 +160,7 @@ pub(crate) fn map_lines(text: &str, edit: impl Fn(&str) -> String) -> String {
     HINT.join([message].into_iter().chain(hints).map(edited))
 }
 
-/// A message and its hints, as the host has written them. Foreign text inside them cannot imitate a new line.
+/// A message and its hints, as the host wrote them. Untrusted text inside them cannot imitate a new line of the host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Text {
     /// The text before the first hint.
@@ -168,7 +169,7 @@ pub struct Text {
     pub hints: Vec<Lines>,
 }
 
-/// The lines of a message or of one hint. `Display` distinguishes the line breaks in foreign text from the host's line breaks.
+/// The lines of a message or of one hint. `Display` shows line breaks from untrusted text differently from the host's own line breaks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lines(Vec<String>);
 
@@ -202,7 +203,8 @@ impl Text {
 }
 
 impl Lines {
-    /// Returns the text for a terminal. `clean` is called on each of the host's lines, which may contain line breaks from foreign text.
+    /// Returns the text for a terminal. Calls `clean` on each line that the host wrote. Such a line may contain further line breaks from
+    /// untrusted text.
     pub fn render(&self, clean: impl Fn(&str) -> String) -> String {
         let mut out = Vec::new();
         for line in &self.0 {

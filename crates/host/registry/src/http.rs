@@ -67,7 +67,8 @@ impl HttpClient {
         })
     }
 
-    /// Returns whether to use plain HTTP for a registry: with `--plain-http`, or for a loopback registry that has no TLS.
+    /// Returns whether to use plain HTTP for a registry. This is true if the user passed `--plain-http`, or if the registry is on a
+    /// loopback address and has no TLS.
     pub(super) async fn is_plain(&self, registry: &str) -> bool {
         if self.plain_http {
             return true;

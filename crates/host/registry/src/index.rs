@@ -172,7 +172,7 @@ impl PluginIndexes {
         std::fs::remove_dir_all(&path).map_err(|source| RegistryError::File { path, source })
     }
 
-    /// Returns `INDEX/PLUGIN` for each plugin that is the stack `name`. Unreadable entries are skipped.
+    /// Searches all indexes for stack plugins called `name`, and returns each match as `INDEX/PLUGIN`. Skips unreadable entries.
     pub fn stacks_named(&self, name: &str) -> Vec<String> {
         let mut found = Vec::new();
         for index in self.all() {

@@ -40,8 +40,8 @@ pub struct FetchedPlugin {
     pub address: String,
     /// The location of the plugin's signature.
     pub signature: SignaturePlace,
-    /// The index that listed the plugin, and the plugin's publisher. The first of them with a trusted key determines the required
-    /// signer.
+    /// The names under which a trusted key may be stored: the index that listed the plugin, and the plugin's publisher. The first name that
+    /// has a trusted key determines the required signer.
     pub publishers: Vec<String>,
     /// The verified signer. `None` until [`signatures::verify`] has succeeded.
     pub signed_by: Option<Signer>,

@@ -105,7 +105,8 @@ impl<'c> Session<'c> {
                 let sent = self.http.send(method.clone(), url, &headers, body.clone());
                 sent.await?
             };
-            // The target of a redirect must not choose the token service that receives the password.
+            // Answer an authentication challenge only if the registry itself sent it. After a redirect, another server could otherwise
+            // choose the token service that receives the password.
             let is_from_registry = is_own && response.url().origin() == self.base.origin();
             match response.status() {
                 StatusCode::UNAUTHORIZED if is_from_registry && !is_retry => {

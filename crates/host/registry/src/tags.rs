@@ -67,8 +67,8 @@ pub async fn newest(
     Err(invalid(format!("the list has more than {MAX_PAGES} pages")))
 }
 
-/// Returns whether `tag` is a later release than `current`. Ignores prereleases. Also ignores a plain number if `current` has dots,
-/// because it is probably a date or a commit.
+/// Returns whether `tag` is a later release than `current`. Ignores prereleases. If `current` has dots, also ignores a tag without dots,
+/// because such a tag is probably a date or a commit.
 fn is_update(current: &str, tag: &str) -> bool {
     !tag.contains(['-', '+'])
         && tag.contains('.') == current.contains('.')

@@ -64,8 +64,10 @@ pub struct Affected {
     pub replacement: String,
 }
 
-/// Returns the advisories for `image`, which a chain uses as the plugin's image `name`. Checks the image only if the last part of its
-/// repository matches the default image. The tags of another image may not be versions of the same program.
+/// Returns the advisories that affect `image`. `name` is the image's name in the plugin's descriptor.
+///
+/// Checks `image` only if its repository has the same last path segment as the plugin's default image. Another repository may contain a
+/// different program, with unrelated version tags.
 pub fn affecting(plugin: &Descriptor, name: &str, image: &str) -> Option<Affected> {
     let default = plugin.images.iter().find(|image| image.name == name)?;
     let ((repository, tag), (original, default_tag)) = split(image).zip(split(&default.default))?;

@@ -1,4 +1,5 @@
-//! The command line arguments that a plugin depends on. Neither its option for extra arguments nor a patch may replace them.
+//! Protects the command-line arguments that a plugin depends on. Users may not replace these arguments, either through the plugin's option
+//! for extra arguments or through a patch.
 
 #[cfg(test)]
 mod tests;
@@ -22,7 +23,7 @@ use crate::manifest::PATCHES;
 use crate::options::properties;
 use crate::resolve::{Resolved, ResolvedService};
 
-/// The keyword, on a list option, that maps each flag to its rule.
+/// The schema keyword that maps each reserved flag to its rule. A plugin sets the keyword on its option for extra arguments.
 pub const KEYWORD: &str = "x-chain-reserved";
 
 /// A script that copies the folder `$0` into the folder `$1`. It moves older entries with the same names aside, because they would
@@ -35,7 +36,7 @@ const COPY: &str = r#"cd "$0" && old=$(mktemp -d "$1/.replaced.XXXXXX") && for e
 struct Rule {
     /// The values that the plugin itself uses, which are harmless.
     values: Vec<String>,
-    /// The option that sets the flag. The flag may also have this option's value.
+    /// The plugin option that sets the flag. The user may repeat the flag with the same value as this option.
     option: Option<String>,
     /// Whether a patch of `args` must keep the flag.
     required: bool,
@@ -70,15 +71,16 @@ pub(crate) fn list_options(service: &ResolvedService) -> impl Iterator<Item = &s
     declared(service).map(|(name, _)| name)
 }
 
-/// Returns the flag that a variable stands for. By convention, the program `NAME` reads `--some-flag` from `NAME_SOME_FLAG`.
+/// Returns the flag that corresponds to an environment variable. By convention, the program `NAME` reads `--some-flag` from
+/// `NAME_SOME_FLAG`.
 fn conventional_flag(service: &ResolvedService, variable: &str) -> Option<String> {
     let name = variable.to_lowercase().replace('_', "-");
     let name = name.strip_prefix(&service.plugin.descriptor.container)?;
     name.starts_with('-').then(|| format!("-{name}"))
 }
 
-/// Returns the flag that a program reads from this variable, if the plugin reserves that flag or has it among the `arguments`. A plugin
-/// that parses the variables itself also resolves such overlaps itself.
+/// Returns the flag that an environment variable overlaps with. The flag must be reserved by the plugin or be present in `arguments`.
+/// Returns `None` if the plugin parses the variables itself, because the plugin then resolves such overlaps.
 pub(crate) fn flag_of_variable(
     service: &ResolvedService,
     arguments: &[Value],
@@ -124,7 +126,7 @@ pub(crate) fn objects_with<'a>(value: &'a Value, key: &str) -> Vec<&'a Value> {
         .collect()
 }
 
-/// A reserved flag that the user has replaced. If the conflict has no value, the user has removed the flag.
+/// A reserved flag that the user has replaced or removed. `value` is `None` if the user has removed the flag.
 struct Conflict<'a> {
     flag: &'a str,
     rule: &'a Rule,
@@ -144,8 +146,8 @@ fn conflicts<'a>(
     for (flag, rule) in rules {
         let used = values(arguments, flag);
         let dropped = (replaces_all && rule.required && used.is_empty()).then_some(None);
-        // A patch repeats all rendered arguments, including values that differ between chains. So check a patch only if the rule lists
-        // the allowed values, or concerns the ledger.
+        // For a patch, check the flag only if its rule lists the allowed values or concerns the ledger. A patch must repeat all rendered
+        // arguments, including values that differ between chains.
         let is_checked = !replaces_all || rule.ledger || !rule.values.is_empty();
         let replaced = used
             .into_iter()
@@ -167,7 +169,8 @@ fn conflicts<'a>(
 }
 
 impl Conflict<'_> {
-    /// Returns the message and the hint. Without `option`, the arguments come from a patch.
+    /// Returns the message and the hint for this conflict. `option` names the option that has the arguments. It is `None` if the arguments
+    /// come from a patch.
     fn describe(
         &self,
         service: &ResolvedService,
@@ -226,7 +229,7 @@ fn invalid_setting(
     (plugin, note)
 }
 
-/// Compares the variables with the rules, for a plugin that reads them as arguments.
+/// Returns a note for each environment variable that would replace a reserved argument. Used for plugins that treat variables as arguments.
 fn of_variables(
     service: &ResolvedService,
     rules: &BTreeMap<String, Rule>,
@@ -252,7 +255,8 @@ fn of_variables(
     notes.collect()
 }
 
-/// Refuses each new conflict with a reserved argument, and returns a warning for each conflict that the `stored` spec already has.
+/// Checks the user's settings for conflicts with reserved arguments. A new conflict is an error. A conflict that already exists in the
+/// stored spec (`stored`) only returns a warning.
 pub(crate) fn check(
     resolved: &Resolved,
     stored: Option<&Value>,
@@ -339,7 +343,7 @@ pub fn can_move_ledger(services: &[ResolvedService]) -> bool {
     all.any(|(_, rules)| rules.values().any(|rule| rule.ledger))
 }
 
-/// A ledger that is outside its pod's volumes because of an argument. `Display` shows that argument.
+/// A ledger that is stored outside the pod's volumes, because a command-line argument points elsewhere. `Display` prints that argument.
 #[derive(Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MisplacedLedger {
@@ -396,7 +400,8 @@ impl MisplacedLedger {
             })
     }
 
-    /// Returns the steps that move the ledger to the volume. The example commands use `node`, and `context` selects its cluster.
+    /// Returns instructions for moving the ledger to the pod's volume. The example commands in the instructions target `node`. `context` is
+    /// the kubeconfig context of the node's cluster.
     pub fn steps(&self, node: &Subject, context: &str) -> String {
         let cause = if self.path.is_some() {
             &self.flag

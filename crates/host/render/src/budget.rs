@@ -98,7 +98,7 @@ pub fn entry(texts: &[&str]) -> usize {
     ENTRY_BYTES + texts.iter().map(|text| text.len()).sum::<usize>()
 }
 
-/// Estimates the size of parsed JSON, in which an object takes a B-tree node, and every other value takes a slot.
+/// Estimates the memory that JSON text needs after parsing. Counts one B-tree node for each object, and one slot for every other value.
 fn json(text: &str) -> usize {
     let size = |byte| match byte {
         b'{' => 640,

@@ -136,7 +136,8 @@ fn role_schema(name: &str, of: &[(&Descriptor, &Role)], catalog: &Catalog) -> Va
     schema
 }
 
-/// Returns the rule that applies if the file names this stack. The default stack's rule also applies if the file names no stack.
+/// Returns an `if`/`then` schema that applies when a chain file selects this stack. For the default stack, the schema also applies when the
+/// file selects no stack.
 fn of_stack(stack: &Descriptor, is_default: bool) -> Value {
     let named = json!({"properties": {"stack": {"const": stack.stack}}, "required": ["stack"]});
     let condition = if is_default {

@@ -128,7 +128,8 @@ pub struct Prepared {
     pub quorums: Vec<Group>,
     /// The builds of third-party plugins that the chain does not store yet.
     pub builds: Vec<Vec<u8>>,
-    /// One line for each plugin, default or node of another party that changes, and for each image that an upgrade keeps.
+    /// Lines that describe the changes to the user. There is one line for each changed plugin, changed default, and changed node of another
+    /// party. There is also one line for each image that stays the same during an upgrade.
     pub changed_defaults: Vec<String>,
 }
 
@@ -206,7 +207,7 @@ pub async fn prepare_from<S: Store>(
         output.inventory,
     )?;
     if let Some(last) = last.as_ref().filter(|last| last.lock != revision.lock) {
-        // A new build of a built-in plugin belongs to an upgrade of the binary, which has its own line.
+        // Do not list new builds of built-in plugins. They come with an upgrade of this program, which is reported in a separate line.
         let mut outside = revision.clone();
         outside.lock.retain(|_, pin| {
             !was_built_in(last, &pin.plugin) || !was_built_in(&revision, &pin.plugin)
@@ -239,7 +240,8 @@ pub async fn prepare_from<S: Store>(
     })
 }
 
-/// Marks the subjects whose keys are not stored yet, and keeps the facts that the hook `before-remove` may still need.
+/// Marks each subject as pending if its keys are not stored yet. Also keeps the facts of removed subjects, because the hook `before-remove`
+/// may still need them.
 fn keep_pending(head: &mut Head, outcome: &mut Outcome, stored: &PublicData) {
     let removed = head
         .subjects

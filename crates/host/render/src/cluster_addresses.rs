@@ -71,8 +71,8 @@ pub fn add_placeholders<'a>(
     }
 }
 
-/// Returns the endpoints whose addresses a cluster assigns, each with its subject. These have a previously observed address or the
-/// placeholder.
+/// Returns the endpoints that get their external address from a cluster, each with its subject. Such an endpoint has either the placeholder
+/// address, or an address that was read from the cluster earlier.
 pub fn assigned<'a>(
     subjects: &'a [Subject],
     head: &'a Head,

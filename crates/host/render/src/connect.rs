@@ -112,8 +112,8 @@ pub async fn describe_for<S: Store>(
         let prefix = Prefix::of(service, services);
         let own_arguments = json!(prefix.arguments(arguments));
         let mut loaded = LoadedKeys::default();
-        // The hook has no side effects, so it can run again after its missing secrets are loaded. That way only one identity's key
-        // Secrets are read, instead of every subject's.
+        // Call the hook repeatedly, and load the secrets that it missed between the calls. This is safe because the hook has no side
+        // effects. It means that only the key Secrets of one identity are read, instead of those of every subject.
         let report = loop {
             let call = OperationCall {
                 service,

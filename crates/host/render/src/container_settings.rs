@@ -46,7 +46,8 @@ pub(crate) fn services_with_pods(outcome: &Outcome) -> BTreeSet<String> {
     services.map(ResolvedService::key).collect()
 }
 
-/// Refuses all new settings that cannot work, and returns a warning for each one that the `stored` spec already has.
+/// Checks the `resources` and `env` of each service. A new setting that cannot work is an error. If the stored spec (`stored`) already has
+/// the setting, returns a warning instead.
 pub(crate) fn check(
     resolved: &Resolved,
     stored: Option<&Value>,
@@ -73,7 +74,7 @@ pub(crate) fn check(
                 hint: "create a Secret of your own for the variable".to_owned(),
             });
         }
-        // A plugin with a container may get its pods later, for example with the first chaincode.
+        // Skip a plugin that declares a container but has no pods yet. Its pods may appear later, for example with the first chaincode.
         let is_known =
             service.plugin.descriptor.container.is_empty() || with_pods.contains(&service.key());
         if service.resources.is_null() || !is_known {
@@ -139,7 +140,7 @@ fn patch(service: &ResolvedService, target: &str, name: &str) -> String {
     format!("{{target: {{{target}}}, patch: {{spec: {{template: {{spec: {pod}}}}}}}}}")
 }
 
-/// Returns a problem for each variable of an entry of `nodes` that the stack does not turn into a pod.
+/// Handles an entry of `nodes` for which the stack creates no pod. Returns a problem for each environment variable of that entry.
 fn of_unused_node(
     resolved: &Resolved,
     service: &ResolvedService,

@@ -111,8 +111,8 @@ pub fn readers(catalog: &Catalog) -> impl Iterator<Item = Reader<'_>> {
     recognizers(catalog).filter(|(_, format)| format.read)
 }
 
-/// Returns the [`readers`], plus the formats that plugins only recognize. For such a file, the plugin returns an error that explains
-/// how to start.
+/// Returns the [`readers`], and also the formats that a plugin recognizes but cannot convert. For a file in such a format, the plugin
+/// returns an error that tells the user how to get started.
 pub fn recognizers(catalog: &Catalog) -> impl Iterator<Item = Reader<'_>> {
     catalog.built_in_first().flat_map(|plugin| {
         let formats = plugin.descriptor.formats.iter();

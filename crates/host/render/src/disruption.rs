@@ -48,7 +48,7 @@ impl AllowedDown {
         Self::KeepsQuorum(margin.count(weights))
     }
 
-    /// Returns the stricter of two limits. A quorum that can still be kept takes precedence over a lost quorum.
+    /// Combines two limits. If both keep quorum, returns the lower limit. If only one keeps quorum, returns that limit.
     fn and(self, other: Self) -> Self {
         match (self, other) {
             (Self::KeepsQuorum(one), Self::KeepsQuorum(other)) => Self::KeepsQuorum(one.min(other)),
@@ -88,7 +88,8 @@ impl Margin {
         (spare > 0).then_some(Self { spare, room })
     }
 
-    /// Returns whether the chain would halt if a voter with this weight went down, but only because other nodes are stopped.
+    /// Returns whether stopped nodes are the only reason why a voter with this weight must not go down. The chain would halt without this
+    /// voter now, but would continue if no node were stopped.
     pub fn blocks(self, weight: u128) -> bool {
         self.room < weight && weight <= self.spare
     }
@@ -117,7 +118,8 @@ pub fn max_unavailable(group: &Rollout, members: usize) -> usize {
         .max(1)
 }
 
-/// Returns how many of `members` may be down if the stack gives the limit as a fraction, or `None` if it gives a number.
+/// Returns how many group members may be down, if the stack defines the limit as a fraction (`minority` or `third`). Returns `None` if the
+/// stack defines a fixed number.
 fn spare(group: &Rollout, members: usize) -> Option<usize> {
     match group.max_unavailable.as_str() {
         "minority" => Some(members.saturating_sub(1) / 2),
@@ -160,8 +162,10 @@ struct NamespacePods {
     voting: usize,
 }
 
-/// If the group `is_shared`, other parties can change the voters at any time, and the stored `quorums` do not show that. So every
-/// member counts as a voter, and only one may be down.
+/// Returns the disruption budgets of a group, one for each namespace.
+///
+/// If the group is shared with other parties (`is_shared`), those parties can change the voters at any time, so `quorums` may be outdated.
+/// Every member then counts as a voter, and only one member may be down.
 fn budgets(
     group: &Rollout,
     members: &[&Subject],
@@ -438,7 +442,7 @@ mod tests {
             limits("third", &places, &seven, &[]),
             [least(2), least(1), least(2)]
         );
-        // If no voter can be spared, each namespace may still drain.
+        // Even if the quorum needs every voter, each namespace still allows an eviction, so that `kubectl drain` can finish.
         let two = [quorum(Rule::TwoThirds, 2)];
         assert_eq!(
             limits("third", &["a", "b"], &two, &[]),

@@ -129,8 +129,8 @@ fn options_in<'a>(spec: &'a mut ChainSpec, key: &str) -> Option<&'a mut Map<Stri
 }
 
 impl Resolved {
-    /// Returns the setting that controls `claim`, or `None` if no option controls it. If the chain `exists`, its spec includes the
-    /// stack's defaults, so only a non-default value counts as set by the user.
+    /// Returns the setting that controls `claim`, or `None` if no option controls it. The spec of an existing chain (`exists` is true)
+    /// includes the stack's defaults. In that case, only a non-default value counts as set by the user.
     pub fn source_of(&self, claim: &str, exists: bool) -> Option<Source> {
         if is_node_port(claim) {
             return Some(self.source_of_ports(exists));
@@ -206,7 +206,7 @@ impl Resolved {
                         .map(|(_, service)| service),
                 );
             }
-            // Only the user may assign an existing object to a plugin.
+            // Ignore an option that names an existing Kubernetes object. Only the user may give a plugin access to such an object.
             if services.iter().any(|service| {
                 crate::options::referenced_kind(&service.plugin.descriptor.options, option)
                     .is_some()
@@ -264,8 +264,8 @@ impl Resolved {
         differs(said)
     }
 
-    /// Returns a number slightly above the number at the end of `claim`, or `None` if that would exceed the option's `maximum`. The
-    /// offset depends only on the chain's name and namespace, so a recreated chain gets the same number.
+    /// Proposes a replacement for the number at the end of `claim`, by adding an offset. Returns `None` if the result would exceed the
+    /// option's `maximum`. The offset depends only on the chain's name and namespace, so a recreated chain gets the same number.
     pub fn another(&self, claim: &str) -> Option<Value> {
         let taken: u64 = claim.rsplit('/').next()?.parse().ok()?;
         let digest = Sha256::digest(format!("{}/{}", self.namespace, self.chain));

@@ -106,8 +106,8 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     FileKind::Unknown
 }
 
-/// Returns the reader of a file that lists another party's nodes. Its format has the key `[]=PREFIX`, and the first entry of
-/// the file starts with that prefix.
+/// Returns the reader for a file that lists another party's nodes. A format declares such files with `[]=PREFIX` in its `keys`. The format
+/// matches if the first entry of the file starts with `PREFIX`.
 #[doc(hidden)]
 pub fn list_reader<'a>(raw: &RawFile, catalog: &'a Catalog) -> Option<Reader<'a>> {
     readers(catalog).find(|(_, format)| {
@@ -119,7 +119,8 @@ pub fn list_reader<'a>(raw: &RawFile, catalog: &'a Catalog) -> Option<Reader<'a>
     })
 }
 
-/// Whether the tree has the value that `/a/b` or `/a/b=text` describes. `*` is any item of a list, and `~1` is a slash.
+/// Returns whether `tree` matches the pattern in `word`. The pattern `/a/b` requires a value at that path, and `/a/b=text` also requires
+/// that text. In the path, `*` matches any list item, and `~1` stands for a slash.
 fn has_pointer(tree: &Node, word: &str) -> bool {
     let Some(word) = word.strip_prefix('/') else {
         return false;
@@ -141,7 +142,8 @@ fn has_pointer(tree: &Node, word: &str) -> bool {
         .any(|node| expected.is_none() || node.text() == expected)
 }
 
-/// Whether `word` is `PREFIX*`, and a key in any table of a TOML text has that prefix.
+/// Returns whether any key in a TOML text matches the pattern in `word`. Only patterns of the form `PREFIX*` can match. Searches all
+/// tables.
 fn has_toml_prefix(text: &str, word: &str) -> bool {
     word.strip_suffix('*').is_some_and(|prefix| {
         let mut keys = text.lines().filter_map(|line| line.split_once('='));

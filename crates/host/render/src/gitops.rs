@@ -189,7 +189,7 @@ impl GitOpsSource<'_> {
         steps
     }
 
-    /// Whether an object's health depends on an add-on: its workload, its Jobs, its claims, or its external Service.
+    /// Returns whether an object's health depends on an add-on. This is true for the add-on's workloads, Jobs, PVCs and external Services.
     fn is_addon_health(&self, object: &Object) -> bool {
         // A Job may wait for the add-on's own pods.
         let is_of_addon = chain_model::object::get(

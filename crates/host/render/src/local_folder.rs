@@ -96,7 +96,7 @@ pub(crate) enum PackError {
 }
 
 impl PackError {
-    /// Returns how to proceed, if ignoring files helps.
+    /// Returns a hint on how to fix the error, if there is one. For most errors, the hint suggests ignoring files.
     pub(crate) fn hint(&self) -> Option<String> {
         if matches!(self, Self::GoModule { .. }) {
             return Some(
@@ -121,8 +121,8 @@ pub(crate) fn address(digest: &str) -> ItemAddress {
     ItemAddress::new("chain", ROLE, ROLE, digest)
 }
 
-/// Returns the digests of all folders that the spec names or a pod mounts. A pod that is being drained may mount a folder that only
-/// an earlier spec named.
+/// Returns the digests of all folders that are in use. Includes the folders in the spec and the folders that pods mount. A draining pod may
+/// still mount a folder from an earlier spec.
 pub(crate) fn in_use(resolved: &Resolved, parts: &[RenderedPart]) -> BTreeSet<String> {
     let references = parts.iter().flat_map(|part| part.rendered.references());
     let bound = references
@@ -131,7 +131,8 @@ pub(crate) fn in_use(resolved: &Resolved, parts: &[RenderedPart]) -> BTreeSet<St
     bound.chain(&resolved.folders.digests).cloned().collect()
 }
 
-/// Adds the archives of the folders in `public` that this command did not read to `layout`.
+/// Loads folder archives from the store, and adds them to `layout`. Loads each folder that `public` lists, unless this command has already
+/// read the folder from the local disk.
 pub async fn load_stored<S: Store>(
     store: &S,
     resolved: &Resolved,

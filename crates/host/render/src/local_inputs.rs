@@ -28,13 +28,15 @@ use crate::{Resolved, ResolvedService, settings, undeclared};
 /// The key in the chain's state under which its [`History`] is stored.
 const MARK: &str = "chain.dev/references";
 
-/// The maximum number of plain values in the history. Once it is reached, every value counts as a former plain value.
+/// The maximum number of plain-text values that the history records. When the history is full, the host assumes that plugins have already
+/// received every value as plain text.
 const MAX_PLAIN_VALUES: usize = 1000;
 
 /// The prefix of the permission to receive one file, folder, variable or object. A plugin cannot request this permission.
 pub const PERMISSION: &str = "read:";
 
-/// Returns the keys whose values the host reads for a plugin, each with whether it is a secret. A base reads its own options.
+/// Returns the spec keys that name a file, folder or variable that the host reads for a plugin. The map's value is true for a secret. Omits
+/// options that the plugin inherits, because only its base plugin reads them.
 pub fn path_keys(plugin: &Plugin) -> BTreeMap<String, bool> {
     let (descriptor, mut keys) = (&plugin.descriptor, BTreeMap::new());
     let declared: BTreeSet<&String> = properties(&plugin.declared().options)
@@ -132,14 +134,15 @@ fn third_party(resolved: &Resolved) -> impl Iterator<Item = &ResolvedService> {
     services.filter(|service| !service.plugin.is_built_in())
 }
 
-/// Returns the key, kind and name of each object that a value refers to only because the plugin's schema marks it as a reference.
+/// Returns the Kubernetes objects that a service's options refer to, as (option, kind, name). These options are references only because the
+/// plugin's schema marks them as such.
 fn declared_objects<'a>(
     resolved: &'a Resolved,
     service: &'a ResolvedService,
 ) -> Vec<(&'a str, &'static str, &'a str)> {
     let schema = &service.plugin.declared().options;
     let options = properties(schema).filter_map(|(option, property)| {
-        // Skip an option with a default, because pods may not use an object that such an option names.
+        // Skip an option that has a default. Pods are not allowed to use an existing object that such an option names.
         let is_unusable =
             property.get("default").is_some() && existing_kind(schema, option).is_some();
         let kind = referenced_kind(schema, option).filter(|_| !is_unusable)?;
@@ -180,8 +183,8 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
         input.is_foreign = !is_written || loaded.user_input(key, source).is_none();
         let digest = pins.find_map(|pin| pin.digest.as_ref());
         input.is_for_other_build = digest.is_some_and(|digest| *digest != plugin.digest);
-        // If the spec is not from a file, the user has typed the value, or an earlier revision has passed this check with the same
-        // build.
+        // If the spec does not come from a file, treat the value like a flag in two cases. Either the user has typed the value, or an
+        // earlier revision has passed this check with the same plugin build.
         let is_checked = is_written && digest == Some(&plugin.digest);
         input.is_flag =
             is_typed(key, source) || (loaded.path.is_none() && (is_checked || !input.is_foreign));
@@ -206,7 +209,7 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
             }
         }
     }
-    // These names come from a third-party converter, and do not appear in the user's files.
+    // Also add the object names that a third-party converter produced, if they do not appear in the user's files.
     for (key, kind, name) in is_converted
         .then(|| named_objects(spec))
         .into_iter()
@@ -254,7 +257,8 @@ impl History {
     /// Adds the references and the plain values of a spec that has passed [`check`].
     pub(crate) fn record(resolved: &Resolved, head: &mut Head, last: Option<&Revision>) {
         let mut history: Self = head.parsed_mark("chain", MARK).unwrap_or_default();
-        // The revision may be from a release without a history.
+        // If there is no history yet, also record the values of the last revision. An older release may have written that revision without
+        // a history.
         let earlier =
             last.filter(|_| history == Self::default() && third_party(resolved).next().is_some());
         let earlier = earlier.map(|last| json!(last.settings));

@@ -37,7 +37,8 @@ pub fn of(service: &ResolvedService) -> Option<Value> {
     Some(json!({"env": variables, "memoryLimit": bytes}))
 }
 
-/// Returns the images, resources, variables and extra arguments that a spec gives to a service, for the chain or for any node.
+/// Collects the main container's settings for a service from a spec: images, resources, variables and extra arguments. Includes both
+/// chain-wide settings and the settings of individual nodes.
 fn settings(spec: &Value, service: &ResolvedService) -> BTreeSet<String> {
     let lists = arguments::list_options(service).map(|option| format!("/options/{option}"));
     let fixed = ["/image", "/resources", "/env"].map(str::to_owned);
@@ -51,7 +52,8 @@ fn settings(spec: &Value, service: &ResolvedService) -> BTreeSet<String> {
     values.collect()
 }
 
-/// Combines all notes about invalid settings into one error. Does not fail if the `stored` spec already has all of these settings.
+/// Fails if a plugin has reported invalid settings, and lists them all in one error. Does not fail if the stored spec (`stored`) already
+/// has all of these settings.
 pub(crate) fn refuse_invalid(
     outcome: &Outcome,
     spec: &Value,

@@ -22,7 +22,7 @@ pub fn of<'a>(spec: &'a ChainSpec, node: &Subject) -> Option<&'a String> {
     claim.filter(|_| is_node && node.workload.is_some())
 }
 
-/// Returns whether the storage of a subject is such a PVC.
+/// Returns whether a subject's storage is an existing PVC from `nodeClaims`.
 pub(crate) fn is_used(layout: &ChainLayout, storage: &Storage) -> bool {
     let claim = storage.claim.as_deref();
     claim.is_some_and(|claim| layout.is_given("", KIND, claim))

@@ -64,7 +64,8 @@ impl NodeSpecs {
         Ok(all)
     }
 
-    /// Returns a service of a node, if the revision has that node. An entry without a name is found by the node's present `index`.
+    /// Returns a service of a node, if the revision has that node. Looks up the node by name. If the revision's entry has no name, uses the
+    /// node's current position in the list (`index`).
     pub fn service(
         &self,
         node: &Subject,
@@ -93,7 +94,8 @@ impl NodeSpecs {
 }
 
 impl<'a> NodeService<'a> {
-    /// Returns a setting of the node, or else of the chain. A node with another plugin inherits nothing.
+    /// Returns the node's own value of a setting, and falls back to the chain-wide value. There is no fallback if the node uses a different
+    /// plugin than the chain.
     pub fn get<T>(self, setting: impl Fn(&'a Service) -> Option<T>) -> Option<T> {
         let inherits = self
             .own

@@ -58,11 +58,11 @@ pub fn is_secret(schema: &Value) -> bool {
         .unwrap_or(false)
 }
 
-/// The key in an option's schema for the hint to show if another chain already has objects with the same names. It is for stacks whose
-/// object names do not start with the chain's name.
+/// The schema keyword that holds a hint for name conflicts. The host shows the hint if another chain already has objects with the same
+/// names. Stacks need this hint if their object names do not start with the chain's name.
 pub const NAME_TAKEN: &str = "x-chain-name-taken";
 
-/// The key in an option's schema for its default in earlier releases. A chain that has this value keeps it.
+/// The schema keyword that holds an option's default from earlier releases. An existing chain that uses the old default keeps it.
 pub const PREVIOUS_DEFAULT: &str = "x-chain-previous-default";
 
 /// The key in an option's schema that lists its former names.
@@ -87,8 +87,8 @@ pub(crate) fn rename(schema: &Value, options: &mut Map<String, Value>) {
             aliases(property).flat_map(|alias| suffixes.iter().map(move |suffix| (alias, suffix)))
         {
             let former = format!("{alias}{suffix}");
-            // Skip an alias that is still an option. Otherwise a value that a plugin chose for one option could become a path in
-            // another.
+            // Skip a former name if the schema still has an option with that name. Otherwise, a value that a plugin chose for one option
+            // could move to another option and be read as a path.
             if chain_model::object::get(schema, &["properties", &former]).is_none()
                 && let Some(value) = options.remove(&former)
             {
@@ -148,7 +148,8 @@ pub fn check(
     check_in(schema, given, &source)
 }
 
-/// Removes the paths that the first release stored for a node's fixed file options. The chain's value applies to such an option.
+/// Removes file paths from a node's stored options. The first release stored such paths for immutable file options. Without the path, the
+/// node uses the chain-wide value.
 pub(crate) fn remove_stored_paths(
     schema: &Value,
     of_node: &mut Map<String, Value>,
@@ -165,7 +166,7 @@ pub(crate) fn remove_stored_paths(
     }
 }
 
-/// Like [`check`], for options of `loaded`, which knows their origin.
+/// Like [`check`], for options that come from a loaded spec. `loaded` records where each value came from.
 pub(crate) fn check_in(
     schema: &Value,
     given: &Map<String, Value>,
@@ -257,7 +258,7 @@ fn defaults(schema: &Value) -> impl Iterator<Item = (String, Value)> {
     })
 }
 
-/// Returns an error message if a default of a file option is larger than the file that the user could give.
+/// Returns an error message if the default of a file option exceeds the size limit for files from the user.
 pub(crate) fn oversized_default(property: &Value) -> Option<String> {
     let defaults = ["default", PREVIOUS_DEFAULT].into_iter();
     let sizes = defaults.filter_map(|key| Some(property.get(key)?.as_str()?.len()));
@@ -266,8 +267,8 @@ pub(crate) fn oversized_default(property: &Value) -> Option<String> {
     checked.err().map(|error| error.to_string())
 }
 
-/// Encodes a value that a plugin has chosen for an option, so that no later command can mistake it for a path. Text is treated as the
-/// content of a file, and is not valid for a folder option.
+/// Encodes an option value that a plugin has chosen, so that no later command can mistake the value for a path. For a file option, a string
+/// is treated as the file's content. For a folder option, a string is invalid, and the result is `None`.
 pub(crate) fn without_path(property: &Value, value: &Value) -> Option<Value> {
     match value {
         Value::String(text) if text.is_empty() => Some(value.clone()),
@@ -370,7 +371,8 @@ fn parse_option(
                 return Ok(ParsedOption::Public(value.clone()));
             }
             let input = user_input(loaded, name, path);
-            // Earlier releases stored a default as it was declared.
+            // Do not read the option's default as a path, unless the user has passed it as a path. Earlier releases stored the default
+            // unchanged, without the line break that marks file content.
             if (input.is_err() || path.is_empty()) && property.get("default") == Some(value) {
                 return Ok(ParsedOption::Public(
                     without_path(property, value).unwrap_or_default(),

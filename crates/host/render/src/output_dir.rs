@@ -103,7 +103,8 @@ impl OutputDir {
         self.0.chains()
     }
 
-    /// Records that `files` belong to a chain. Fails if a file exists with other content, and no earlier run wrote it.
+    /// Records that `files` belong to a chain. Refuses to take over an existing file with different content, unless an earlier run wrote
+    /// that file.
     #[deprecated = "use `chain_engine::local::Folder::write`"]
     pub fn claim(&self, chain: &str, files: &[OutputFile]) -> Result<(), OutputError> {
         Ok(self.0.claim(chain, &borrowed(files))?)

@@ -209,8 +209,10 @@ pub fn join(
     Ok(())
 }
 
-/// Removes a party with its subjects and their facts. The chain keeps its configured results, even if they came from this party. Fails
-/// if the party is unknown, unless an `unfinished` earlier run may already have removed it.
+/// Removes a party, its subjects and their facts. The chain keeps the results of `configure`, even if they came from this party.
+///
+/// Fails if the party is unknown. If `unfinished` is true, an unknown party is accepted, because an interrupted run may already have
+/// removed it.
 pub fn leave(public: &mut PublicData, party: &str, unfinished: bool) -> Result<(), PartyError> {
     if public.parties.remove(party).is_none() && !unfinished {
         return Err(PartyError::Unknown {
@@ -221,7 +223,8 @@ pub fn leave(public: &mut PublicData, party: &str, unfinished: bool) -> Result<(
     Ok(())
 }
 
-/// Records the chain subject with the creation time from the chain's first party. This party's own subjects get later times.
+/// Adds the record of the subject `chain` to the state. `born_ms` is the time at which the first party created the chain. This party's own
+/// subjects get later creation times.
 fn add_chain_record(head: &mut Head, born_ms: u64, namespace: &str) {
     if born_ms == 0 {
         return;

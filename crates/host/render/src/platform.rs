@@ -19,7 +19,8 @@ pub fn recorded(revision: &Revision, cluster: &str) -> Option<Platform> {
     Platform::deserialize(host_value(settings, "platform")?).ok()
 }
 
-/// Returns the spec with the recorded platforms, if it omits one of them.
+/// Fills in each platform that the spec omits with the platform from the last revision. Returns an updated copy of `resolved`, or `None` if
+/// there is nothing to fill in.
 pub(crate) fn with_recorded(resolved: &Resolved, last: Option<&Revision>) -> Option<Resolved> {
     let last = last?;
     let mut platforms = resolved.spec.platforms();

@@ -43,7 +43,8 @@ pub struct Rule {
     /// The rule applies only if each path has one of the listed values. Null matches a missing value.
     #[serde(default)]
     when: BTreeMap<String, Vec<Value>>,
-    /// Settings that conflict with the value. If the user has set one, the rule is only checked.
+    /// Settings that conflict with the rule's value. If the user has set any of them, the host checks the rule but does not apply its
+    /// value.
     #[serde(default)]
     conflicts: Vec<String>,
     #[serde(default)]
@@ -55,7 +56,7 @@ pub struct Rule {
     count: Option<String>,
     #[serde(default)]
     per_parent: bool,
-    /// The remedy, if `apply` cannot change the value.
+    /// Advice on how to meet the rule, for a value that `apply` cannot change.
     hint: Option<String>,
 }
 
@@ -125,8 +126,10 @@ pub fn release(stack: &Descriptor, profile: &str) -> Option<String> {
     Some(unquoted(&rule.value))
 }
 
-/// Sets each value of the spec's profile that the user has left out. `last` is the current revision of an existing chain, which
-/// keeps its release, its node count, its immutable options and larger sizes.
+/// Applies the spec's profile: sets each value of the profile that the user has omitted.
+///
+/// For an existing chain, `last` is the current revision. Such a chain keeps its release, its node count and its immutable options. It also
+/// keeps any size that is larger than the profile's size.
 ///
 /// Fails if the profile is malformed. An unknown stack, plugin or profile is reported when the spec is resolved.
 pub fn fill(

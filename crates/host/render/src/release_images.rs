@@ -33,14 +33,16 @@ pub(crate) fn default<'a>(plugin: &'a Descriptor, image: &'a Image, release: &st
     &variant.unwrap_or(image).default
 }
 
-/// Returns whether this main image is a former default, which older specs list but do not run. A mirror's prefix is ignored.
+/// Returns whether `image` is the former default of the main image. Older specs list that default, although their nodes run the
+/// release-specific image. Ignores the prefix of a registry mirror.
 fn is_former_default(plugin: &Descriptor, image: &str) -> bool {
     let former = text(&plugin.options, &[KEYWORD, "formerDefault"]);
     !former.is_empty() && image.ends_with(former)
 }
 
-/// Removes the key `images.CONTAINER-RELEASE`, and moves its value to `image` unless the user has chosen the main image. `is_flag` is
-/// true if a flag has just set the main image. Returns whether the value has moved.
+/// Merges the spec key `images.CONTAINER-RELEASE` into the key `image`. Always removes the first key. Moves its value to `image`, unless
+/// the user has chosen a main image. `is_flag` is true if a command-line flag has just set the main image. Returns whether the value was
+/// moved.
 pub(crate) fn merge_keys(
     entry: &mut Service,
     plugin: &Descriptor,
@@ -64,7 +66,8 @@ pub(crate) fn merge_keys(
     moves
 }
 
-/// Converts a revision that has both keys. `find` returns a plugin by its name.
+/// Converts an old revision that has both `image` and `images.CONTAINER-RELEASE`, so that only `image` remains. `find` returns a plugin by
+/// its name.
 pub fn migrate(revision: &mut Revision, find: impl Fn(&str) -> Option<SharedPlugin>) {
     let release = text(&revision.spec, &["release"]).to_owned();
     let roles = revision
@@ -118,7 +121,8 @@ fn main_image(service: &ResolvedService) -> Option<&str> {
     main.map(|(_, image)| image.as_str())
 }
 
-/// Returns the request with the images of its release in place of the last release's defaults, or `None` if the release stays.
+/// Updates the default images when a chain moves to another release. Returns a copy of `resolved` with the defaults of the new release, or
+/// `None` if the release does not change.
 pub(crate) fn follow_release(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
     let release = &resolved.release;
     let mut upgraded = (text(&last.spec, &["release"]) != release).then(|| resolved.clone())?;
@@ -186,7 +190,7 @@ pub(crate) fn follow_release(resolved: &Resolved, last: &Revision) -> Option<Res
     Some(upgraded)
 }
 
-/// Refuses a main image of an older release line than the chain's release, unless the chain already runs that image.
+/// Refuses a main image whose version is older than the chain's release line. Allows the image if the chain already runs it.
 pub(crate) fn check(resolved: &Resolved, last: Option<&Revision>) -> Result<(), ChainUpdateError> {
     let release = &resolved.release;
     let shared = resolved.services.iter().map(|service| (service, true));

@@ -33,7 +33,8 @@ pub use chain_operate::service::{ResolvedService, service_key, split_key};
 pub use paths::SpecFolders;
 pub use selected::SELECTS;
 
-/// The keyword of a stack that maps the key of a kind to the role whose pods get the variables of its entries.
+/// A keyword in a stack's schema. It maps the spec key of a subject kind to a role. The pods of that role get the environment variables
+/// from the entries under that spec key.
 const VARIABLES_FOR: &str = "x-chain-variables-for";
 
 /// The keys under `spec` that are fields of [`ChainSpec`]. See [`host_keys`].
@@ -158,7 +159,8 @@ impl Resolved {
             .collect()
     }
 
-    /// Returns the entries of the stack's kinds whose variables go to the pods of a service.
+    /// Returns the spec entries that supply environment variables to the pods of a service. The stack declares which subject kinds have
+    /// such entries.
     pub(crate) fn entries_for<'a>(
         &'a self,
         service: &'a ResolvedService,
@@ -174,7 +176,7 @@ impl Resolved {
             .map(|(_, entries)| entries)
     }
 
-    /// Returns the builds that placeholders replace.
+    /// Returns the plugin builds in the spec for which this command uses a placeholder instead of the real plugin.
     pub fn placeholders(&self) -> impl Iterator<Item = &chain_model::spec::OutsidePlugin> {
         self.spec.plugins.iter().filter(|build| {
             self.all().any(|service| {
@@ -401,7 +403,8 @@ pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> Str
     compose!("known releases: {}{example}", known.join(", "))
 }
 
-/// Hands the keys that the stack declares over to the stack. An unknown stack is reported later, when the spec is resolved.
+/// Resolves name clashes between the host's spec keys and the stack's kinds: if the stack declares a key, the stack gets that key. Does
+/// nothing for an unknown stack, which is reported when the spec is resolved.
 pub fn yield_keys(spec: &mut ChainSpec, catalog: &mut Catalog) {
     let stack = spec.stack.as_ref().map(|name| {
         if is_file_name(name) {

@@ -301,7 +301,8 @@ impl Run<'_> {
         public
     }
 
-    /// Gets the connection settings for add-ons, and closes their sessions, whose topology lacks these settings.
+    /// Gets the connection settings for add-ons. Also closes the add-ons' plugin sessions, because those sessions were opened with a
+    /// topology that lacks the settings.
     fn prepare_addons(&mut self, public: &PublicData) -> Result<(), AddonConnectError> {
         let sessions = self.sessions.get_mut();
         let sessions = sessions.unwrap_or_else(PoisonError::into_inner);

@@ -39,8 +39,8 @@ pub fn is_renewal(operation: &Operation) -> bool {
         && get(&operation.args, &["properties", RENEW_ARGUMENT]).is_some()
 }
 
-/// Returns the objects of all schedules. The schedules of a stopped chain are suspended: a restored copy may have replaced the
-/// chain, and retention would delete the backups of that copy.
+/// Returns the objects of all schedules. If the chain is stopped, its schedules are suspended. A restored copy may have replaced the
+/// stopped chain, and the old schedule's retention policy would delete the backups of that copy.
 pub(crate) fn objects(spec: &ChainSpec, layout: &ChainLayout, is_stopped: bool) -> Vec<Object> {
     let home = &layout.home_namespace;
     let own = layout.subjects.iter().filter(|subject| !subject.foreign);
@@ -77,7 +77,7 @@ pub(crate) fn objects(spec: &ChainSpec, layout: &ChainLayout, is_stopped: bool) 
                 "concurrencyPolicy": "Forbid",
                 "successfulJobsHistoryLimit": 1,
                 "jobTemplate": {"metadata": {"labels": {LABEL: key, CHAIN: layout.chain}}, "spec": {
-                    // A retry also starts the node that a killed backup left stopped.
+                    // Retry a failed Job. If a backup was killed while a node was stopped, the retry also starts that node again.
                     "backoffLimit": 2,
                     "activeDeadlineSeconds": u64::from(schedule.deadline_minutes) * 60,
                     "template": pod(key, schedule, spec, layout),

@@ -75,8 +75,8 @@ pub(crate) fn default_of(
     Some(json!(format!("{image_prefix}{default}")))
 }
 
-/// Returns whether a value of a stored spec is a default. If the revision has no record of that value, the descriptor of `build`
-/// decides.
+/// Returns whether a value in a stored spec was a default, as opposed to the user's choice. Normally the revision records this. If it does
+/// not, compares the value with the default in the plugin's descriptor (`build`).
 pub(crate) fn was_default(
     last: &Revision,
     place: &str,
@@ -99,8 +99,9 @@ pub(crate) fn was_default(
                 text(&last.spec, &["release"]),
             )
             .unwrap_or_default();
-            // The default must be guessed, because the built-in plugins of an older host are unavailable. A plugin that has just
-            // replaced another plugin has no earlier default.
+            // For a built-in plugin, guess that an older version of the default image was also a default. The built-in plugins of older
+            // hosts are unavailable, so their defaults cannot be looked up. Do not guess for a plugin that has just replaced another
+            // plugin, because it has no earlier default.
             let is_known = last
                 .settings
                 .as_ref()
@@ -172,7 +173,8 @@ impl Field<'_> {
     }
 }
 
-/// Returns the fields that have a default. A node with its own plugin adds the images that it does not set.
+/// Returns the images and options that have a default. For a node with its own plugin, also includes the images that the node leaves at
+/// their defaults.
 fn fields(resolved: &Resolved) -> Vec<Field<'_>> {
     let prefix = resolved.spec.images.prefix.as_deref().unwrap_or_default();
     let (mut seen, mut fields) = (BTreeSet::new(), Vec::new());
@@ -228,7 +230,8 @@ pub(crate) fn is_upgraded(last: &Revision, service: &ResolvedService) -> bool {
 /// Returns the settings for a new revision.
 pub(crate) fn record(resolved: &Resolved, last: Option<&Revision>) -> BTreeMap<String, Setting> {
     let fields = fields(resolved);
-    // A file that lists every value comes from `get -o yaml`, so its unchanged values are not the user's choice.
+    // Detect a chain file that was exported with `get -o yaml`. Such a file lists every value, so its unchanged values do not count as the
+    // user's choice.
     let is_in_spec = |field: &Field<'_>, last| {
         recorded_digest(last, field.service).is_some()
             && field.previous(last) == Some(&field.default)
@@ -258,8 +261,8 @@ pub(crate) fn record(resolved: &Resolved, last: Option<&Revision>) -> BTreeMap<S
     settings.chain(declared_formats(resolved)).collect()
 }
 
-/// Removes the defaults of the `accepted` plugins from a stored spec. For a built-in plugin, removes only the images, even where
-/// another plugin inherits them.
+/// Removes default values from a stored spec, for each plugin that the user has accepted (`accepted`). For a built-in plugin, removes only
+/// its default images. This includes images that another plugin inherits from the built-in plugin.
 pub fn remove_defaults(
     spec: &mut ChainSpec,
     last: &Revision,
@@ -291,8 +294,8 @@ pub fn remove_defaults(
     });
 }
 
-/// Returns the request with the earlier defaults that must not change automatically, or `None` if no such default exists. These are the
-/// fixed options of an upgraded plugin, and the images of a built-in plugin that the user has not accepted.
+/// Keeps the old defaults that must not change automatically. These are the immutable options of an upgraded plugin, and the images of a
+/// built-in plugin that the user has not accepted. Returns an updated copy of `resolved`, or `None` if there is no such default.
 pub(crate) fn keep_defaults(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
     let mut kept: Option<Resolved> = None;
     for service in resolved
@@ -379,7 +382,8 @@ fn set_image(resolved: &mut Resolved, field: &Field<'_>, image: &str) {
     });
 }
 
-/// Describes the defaults that a request takes, and the images that an upgrade keeps because they are set.
+/// Returns one line for each setting that changes to a new default. Also returns one line for each image that an upgrade leaves unchanged,
+/// because the user has set that image.
 pub(crate) fn describe_changes(resolved: &Resolved, last: &Revision) -> Vec<String> {
     let show = |value: &Value| format!("{:.200}", value.to_string().trim_matches('"'));
     let lines = fields(resolved).into_iter().filter_map(|field| {
@@ -416,7 +420,8 @@ pub(crate) fn describe_changes(resolved: &Resolved, last: &Revision) -> Vec<Stri
     lines.collect()
 }
 
-/// Returns each default image for which a built-in plugin now has another default: the plugin, the image, and the new default.
+/// Finds the chain's default images that a built-in plugin has since replaced with a new default. Returns each as (plugin, old image, new
+/// image).
 pub fn newer_images(resolved: &Resolved, last: &Revision) -> BTreeSet<(String, String, String)> {
     let last = &release_images::migrated(last.clone(), resolved);
     let outdated = fields(resolved).into_iter().filter_map(|field| {

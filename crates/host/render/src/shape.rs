@@ -370,7 +370,8 @@ pub(crate) fn placement(said: &[&Placement]) -> Value {
     }
 }
 
-/// Returns the user-created Secrets that options with `format: secret-ref` name, once for each namespace of the chain.
+/// Returns the user-created Secrets that the chain's options refer to, as (namespace, name). Such options have `format: secret-ref`. Lists
+/// each Secret once for each namespace of the chain.
 fn named_secrets(resolved: &Resolved, outcome: &Outcome) -> BTreeSet<(String, String)> {
     let namespaces: BTreeSet<&str> = outcome
         .subjects

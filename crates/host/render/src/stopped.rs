@@ -76,8 +76,8 @@ pub fn find<'a>(name: &str, subjects: &'a [Subject]) -> Result<&'a str, StopErro
     }
 }
 
-/// Returns the stopped subjects after this run. If the spec does not set `stopped`, uses the last revision's value without the removed
-/// nodes. A deleted chain restarts with all nodes running.
+/// Returns the subjects that are stopped after this run. If the spec does not set `stopped`, uses the value from the last revision and
+/// drops any removed nodes. When a deleted chain is created again, all its nodes start.
 pub fn effective_stopped(
     resolved: &Resolved,
     before: Option<&Head>,

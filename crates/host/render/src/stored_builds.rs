@@ -11,7 +11,8 @@ use chain_runtime::recorded::{MAX_STORED_BYTES, stored_address};
 use crate::resolve::outside;
 use crate::{Outcome, Resolved};
 
-/// Lists the builds in the public data, and returns those that are not `stored` yet. Adds none unless `may_add` is set.
+/// Records the third-party plugin builds in the chain's public data. Returns the builds that still need to be stored, because `stored`
+/// lacks them. If `may_add` is false, records only the builds that are already stored.
 pub(crate) fn add(
     resolved: &Resolved,
     stored: &BTreeSet<String>,

@@ -18,7 +18,8 @@ use crate::{Outcome, Resolved, ResolvedService};
 /// The code of the warnings. Their `path` is the missing permission.
 pub const CODE: &str = "not-granted";
 
-/// Parts of the labels and annotations that give a pod an identity outside the cluster.
+/// Substrings of label and annotation keys. A label or annotation with such a key gives a pod an identity outside the cluster, such as a
+/// cloud IAM role.
 const IDENTITY_KEYS: [&str; 7] = [
     "amazonaws.com/",
     "azure.workload.identity/",
@@ -47,7 +48,8 @@ pub fn warning(plugin: &Plugin, permission: String, effect: &str) -> (String, Di
     (plugin.name().to_owned(), note)
 }
 
-/// Returns a warning, with the plugin's name, for each rendered effect that the user has neither granted nor asked for.
+/// Finds effects in the output of third-party plugins that need a permission. Returns a warning for each effect, unless the user has
+/// granted the permission or asked for the effect. Each warning comes with the plugin's name.
 pub fn warnings(
     resolved: &Resolved,
     outcome: &Outcome,
@@ -91,8 +93,8 @@ pub fn warnings(
     found.into_values().collect()
 }
 
-/// Returns a warning for each image that a derived plugin adds to its base plugin's images, but that no container runs. The image's
-/// name is probably misspelled, so the pods run the base plugin's image instead.
+/// Warns if a derived plugin declares an additional image that no container uses. The image's name is probably misspelled, so the pods run
+/// the base plugin's image instead.
 pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Diagnostic)> {
     let mut notes = Vec::new();
     for service in resolved.all().chain(resolved.overrides.values()) {
@@ -157,8 +159,10 @@ pub fn unused_volumes(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Di
     notes.collect()
 }
 
-/// Returns the problems in the output of third-party plugins that individual nodes use. This output is later merged under the name of
-/// the role's chain-wide plugin, so it is checked here to keep it from using that plugin's grants.
+/// Checks the output of third-party plugins that only individual nodes use, and returns the problems.
+///
+/// A later step merges this output under the name of the role's chain-wide plugin. Without this check, a node's plugin could use the
+/// permissions of the chain-wide plugin.
 pub(crate) fn problems_of_node_plugins(
     resolved: &Resolved,
     outcome: &Outcome,
@@ -225,7 +229,8 @@ fn renderer<'a>(
         .or(Some(service))
 }
 
-/// Returns the declared images, and the texts that the user has set in options and in the stack's entries.
+/// Returns the strings that the user already knows about: the images that plugins declare, and the strings that the user has set in options
+/// or in the entries of the stack's kinds.
 fn expected_texts(resolved: &Resolved) -> BTreeSet<&str> {
     let mut texts = BTreeSet::new();
     let mut pending: Vec<&Value> = resolved.spec.kinds.values().collect();
@@ -297,7 +302,8 @@ impl Effects<'_> {
             self.add_pod(pod);
         }
         let kind = text(object, &["kind"]);
-        // The host renders the exposed Service of an add-on. A stack renders its own, and may default to node ports.
+        // Treat add-ons more strictly than stacks, because the host renders the exposed Service of an add-on. A stack renders its own
+        // exposed Services, and may use node ports by default.
         let is_addon = service.is_addon();
         match (kind, text(object, &["spec", "type"])) {
             ("Service", "LoadBalancer")

@@ -41,7 +41,7 @@ pub(crate) fn warnings(
         .partition(|subject| subject.foreign);
     let spec = spec_for_stack(resolved, &foreign);
     let next: Vec<(String, u32)> = head.next.clone().into_iter().collect();
-    // A setting may matter only for new subjects, or only for existing subjects.
+    // Expand each spec twice: as a new chain and as an existing chain. A setting may affect only one of these cases.
     let expand = |spec: &ExpandSpec| {
         let text = json!(spec).to_string();
         let mut sandbox = Sandbox::new(runtime, plugin, Arc::new(EmptyView)).ok()?;
@@ -176,7 +176,7 @@ fn clusters(spec: &ExpandSpec) -> Option<Setting> {
     })
 }
 
-/// Returns `org` and the options in the entries of `nodes`, each once.
+/// Returns the settings that the user has made in the entries of `nodes`: `org` and the node options. Lists each setting only once.
 fn node_settings(spec: &ExpandSpec) -> Vec<Setting> {
     let mut first_use: BTreeMap<&str, usize> = BTreeMap::new();
     for (index, node) in spec.nodes.iter().enumerate() {
@@ -235,8 +235,8 @@ fn remove(object: &mut Value, key: &str) {
     }
 }
 
-/// Returns a different value, of the same type if possible. A stack that reads the option reacts to one of the two values,
-/// even if the user wrote the default.
+/// Returns a value that differs from `value`, and has the same type if possible. If the user has set an option to its default, removing the
+/// option changes nothing. A different value still reveals whether the stack reads the option.
 fn other_value(value: &Value) -> Value {
     match value {
         Value::Bool(value) => json!(!value),

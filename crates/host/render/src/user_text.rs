@@ -13,7 +13,7 @@ use chain_runtime::contract::Rendered;
 /// Characters at which a plugin may split a value, or which it may quote.
 const SEPARATORS: [char; 8] = [' ', '\t', '\r', '\n', ',', '"', '\'', '\\'];
 
-/// The words that the user gave to one plugin, and that Kubernetes would change.
+/// The words in the user's options for one plugin that need escaping, because Kubernetes would expand `$(NAME)` or `$$` in them.
 pub(super) struct UserWords<'a>(BTreeSet<&'a str>);
 
 impl<'a> UserWords<'a> {

@@ -37,14 +37,15 @@ pub async fn amended_spec<S: Store>(store: &S, patch: &Value) -> Result<ChainSpe
     Ok(amended)
 }
 
-/// Whether going from `before` to `after` could change what a scheduled pod runs or where it sends backups. Only the user may
-/// make such a change, because the pod can read all keys.
+/// Returns whether a spec change could affect what a scheduled pod runs, or where the pod sends backups. Only the user may make such a
+/// change, because the pod can read all of the chain's private keys.
 pub fn affects_schedules(before: &ChainSpec, after: &ChainSpec) -> bool {
     let changes_pods = before.images != after.images || before.patches != after.patches;
     before.schedules != after.schedules || (changes_pods && !after.schedules.is_empty())
 }
 
-/// Adds `files` to each folder that an operation names only by its digest, from the same key and digest in the spec `before`.
+/// Restores the `files` of each folder that an operation specifies only by its digest. Copies them from the folder with the same field name
+/// and digest in the previous spec (`before`).
 fn complete_folders(spec: &mut Value, before: &Value) {
     let known = folder_values(before);
     let key = |pointer: &str| pointer.rsplit('/').next().map(str::to_owned);

@@ -1,5 +1,6 @@
-//! Writes a revision in an order that survives a kill: the state record with the new subjects, the references in other
-//! namespaces, the keys and the revision, and then the state record that names them.
+//! Writes a revision in an order that is safe if the process is killed: first the state record with the new subjects, then the reference
+//! `ConfigMaps` in other namespaces, then the key Secrets and the revision. The last write updates the state record to refer to those key
+//! Secrets and that revision.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +29,7 @@ pub struct Commit<'a> {
     pub folders: Vec<&'a [u8]>,
     /// The new keys.
     pub vaults: Vec<NewVault<'a>>,
-    /// The keys that an interrupted command has written, but not listed in the state.
+    /// The key Secrets from an interrupted command. They already exist, but the state record does not list them yet.
     pub found: Vec<NewVault<'a>>,
     /// The values that no other chain may have.
     pub claims: &'a BTreeSet<String>,
@@ -70,7 +71,8 @@ impl Commit<'_> {
         head
     }
 
-    /// For each subject that this revision removes, copies whether it is retired and which hooks are due.
+    /// Copies two fields from one state record to another: `retired`, and the hooks that are `due`. Copies them only for the subjects that
+    /// this revision removes.
     fn copy_retirement(&self, from: &Head, to: &mut Head) {
         for (id, _) in self
             .head
@@ -186,7 +188,7 @@ impl Transaction {
         };
         let written = try_join3(self.add_vaults(store, &commit.vaults), records, claims).await;
         if let Err(CommitError::Claimed(_)) = &written {
-            // Give up the new claims, so that one of the two chains succeeds in its next attempt.
+            // Release the newly claimed values. If two chains compete for the same value, one of them can then succeed in its next attempt.
             self.edit(store, |head| head.claims.clone_from(&commit.head.claims))
                 .await?;
         }
@@ -292,7 +294,8 @@ impl Transaction {
     }
 }
 
-/// Returns whether two states are equal except for the lock, the marks and the state of plugins.
+/// Returns whether two state records are equal. Ignores the lock and each subject's `state` map, which holds marks of the host and state of
+/// plugins.
 pub fn has_same_records(one: &Head, other: &Head) -> bool {
     let records = |head: &Head| {
         let mut head = head.clone();
@@ -305,7 +308,8 @@ pub fn has_same_records(one: &Head, other: &Head) -> bool {
     records(one) == records(other)
 }
 
-/// Adds to `wanted` the lock of `latest`, and each mark or plugin state that has changed since `base`.
+/// Merges concurrent changes into the state record that is about to be written (`wanted`). Takes the lock from `latest`. Also takes each
+/// entry of a subject's `state` map that differs between `base` and `latest`.
 fn rebase(mut wanted: Head, base: &Head, latest: &Head) -> Head {
     wanted.lock.clone_from(&latest.lock);
     for (id, before) in &base.subjects {

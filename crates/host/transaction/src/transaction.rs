@@ -18,7 +18,8 @@ use chain_process::clock::test_override;
 
 /// How long a lock lasts after its last renewal, in milliseconds.
 pub const LOCK_MS: u64 = 60_000;
-/// How long a lock holder trusts its last read of the lock. A takeover waits twice as long before it writes.
+/// How long a lock holder may assume that it still has the lock, after it last read the lock. A command that takes over the lock waits
+/// twice as long before it writes.
 const TRUSTED_FOR: Duration = Duration::from_secs(1);
 /// The maximum number of attempts for a write. A write competes with the lock renewal, and with operations that call [`remember`].
 const ATTEMPTS: u32 = 64;
@@ -44,9 +45,11 @@ pub struct Transaction(Arc<Shared>);
 struct Shared {
     request: LockRequest,
     replaced: Option<Lock>,
-    /// The latest known state, and when its request was sent. Unlike `Instant`, `SystemTime` advances while a laptop sleeps.
+    /// The latest known state record, and the time at which it was requested. The time is a `SystemTime`, because an `Instant` does not
+    /// advance while a laptop sleeps.
     seen: Mutex<(StoredHead, SystemTime)>,
-    /// Serializes the command's requests for the state. The renewal skips this queue, because a busy command may not poll it.
+    /// Makes the command send its requests for the state record one at a time. The lock renewal bypasses this queue, because a busy command
+    /// may stop polling a request that is in the queue.
     queue: futures::lock::Mutex<()>,
     loss: watch::Sender<Option<Loss>>,
     has_ended: AtomicBool,
@@ -78,7 +81,8 @@ impl Transaction {
             if let (Some(lock), WhenBusy::Fail) = (live, when_busy) {
                 return Err(lock::held(head, lock));
             }
-            // Version 0.2.0 uses its local clock, so the holder of an expired lock may still run.
+            // Treat an expired lock as a takeover too, because its holder may still be running. Version 0.2.0 of this program computes the
+            // expiry with its local clock.
             is_takeover = replaced.as_ref().is_some_and(|lock| lock.expires_ms > 0);
             head.lock = Some(request.lock(store.now_ms(), lifetime_ms()));
             Ok(())
@@ -119,13 +123,13 @@ impl Transaction {
         }))
     }
 
-    /// Returns the lock of the command that was interrupted or taken over.
+    /// Returns the previous lock that this transaction replaced. That lock belonged to a command that was interrupted or taken over.
     pub fn replaced(&self) -> Option<&Lock> {
         self.0.replaced.as_ref()
     }
 
-    /// Returns a recent state without a request. After a write, use [`read`](Self::read): a slow renewal may have put back an
-    /// earlier state here.
+    /// Returns the cached state record, without sending a request. After a write, call [`read`](Self::read) instead, because a slow lock
+    /// renewal may have overwritten the cache with an older state.
     pub fn state(&self) -> StoredHead {
         self.seen().0.clone()
     }

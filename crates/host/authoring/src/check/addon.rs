@@ -12,15 +12,15 @@ pub(super) fn is_for_any_stack(plugin: &Descriptor) -> bool {
     is_addon(plugin) && plugin.stack == ANY_STACK
 }
 
-/// Picks the stack for rehearsing an add-on that supports every stack. Prefers a stack that the author passed as a file to the default
-/// stack.
+/// Picks the stack for the rehearsal of an add-on that supports every stack. If the author passed a stack file, picks that stack.
+/// Otherwise, picks the default stack.
 pub(super) fn sample_stack(subject: &CheckedPlugin<'_>) -> Option<SharedPlugin> {
     let stacks = || subject.catalog.stacks();
     let given = stacks().filter(|stack| stack.is_from_file());
     given.chain(stacks()).next().cloned()
 }
 
-/// Returns whether a plugin is an add-on that lists no releases, and `release` is the stack's default release.
+/// Returns true if two conditions hold: `plugin` is an add-on that lists no releases, and `release` is the stack's default release.
 pub(super) fn is_rehearsed_with(plugin: &Descriptor, stack: &Descriptor, release: &str) -> bool {
     is_addon(plugin) && plugin.series.is_empty() && release == stack.default_release
 }

@@ -76,7 +76,8 @@ pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
     check
 }
 
-/// Checks that no kept item was removed or changed incompatibly. Without its declaration, an existing key would be lost or regenerated.
+/// Checks that the new version still declares each kept item (a stored item, such as a key) in a compatible way. Without its declaration,
+/// an existing key would be lost or regenerated.
 fn kept(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     for item in &old.kept {
         let Some((index, now)) = new
@@ -173,7 +174,7 @@ fn narrows(before: Option<&Value>, now: Option<&Value>) -> bool {
     }
 }
 
-/// Warns about new permissions, secrets and budgets, which users must approve again.
+/// Warns if the new version requests more permissions, more secrets or a larger budget. Users must then approve the plugin again.
 fn new_requests(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     let hint = Some("users must approve the plugin again: explain why in its changelog");
     for permission in new

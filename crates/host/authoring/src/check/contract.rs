@@ -75,7 +75,8 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     check
 }
 
-/// Checks that `describe` returns the descriptor in the custom section. Authors write `describe`, but hosts read the section.
+/// Checks that the function `describe` returns the same descriptor that the component has in its custom section. Authors write `describe`,
+/// but hosts read the custom section.
 pub fn describe(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     let mut check = Check::new("describe");
     let described =

@@ -111,7 +111,8 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
                 None,
             );
         }
-        // Check only the plugin's own needs. Its base plugin also has needs for releases that the derived plugin does not support.
+        // Check only the `needs` that this plugin declares itself, and skip the inherited `needs`. The base plugin may declare them for
+        // releases that this plugin does not support.
         if !super::addon::is_for_any_stack(descriptor)
             && subject.plugin.declared().needs.contains(need)
         {

@@ -17,7 +17,7 @@ use super::rehearsal::{CREATED_MS, resolved, run_inputs};
 use super::{Check, CheckedPlugin};
 use crate::sample_chain::SEED;
 
-/// The content of each file by name and subject, with whether the host stores the file.
+/// Maps a file's name and subject to the file's content and a flag. The flag is true if the host stores the file.
 type Files = BTreeMap<(String, String), (Vec<u8>, bool)>;
 
 /// The keys that the earlier version has generated.
@@ -92,7 +92,7 @@ fn create(
     Ok(run(resolved, subjects, known, &inputs, runtime)?)
 }
 
-/// Returns the files of `configure`, and the rendered files that are named like a genesis.
+/// Returns the files that `configure` produced, and the rendered files that have `genesis` in their name.
 fn files(outcome: &Outcome) -> Files {
     let mut files = Files::new();
     for part in &outcome.parts {

@@ -77,8 +77,8 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
     check
 }
 
-/// Returns the built-in plugin whose name the checked plugin takes. It is not a conflict if both are the same component, or if the
-/// plugin is checked against the built-in plugin as its next version.
+/// Returns the built-in plugin that has the same name as the checked plugin. Returns `None` in two harmless cases: both are the same
+/// component, or the author is checking the plugin as the next version of the built-in plugin.
 fn built_in_namesake(subject: &CheckedPlugin<'_>) -> Option<SharedPlugin> {
     let is_namesake = |other: &SharedPlugin| {
         other.is_built_in()

@@ -117,7 +117,7 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
     check
 }
 
-/// Checks the replaceable keys, because `rotate` ignores an invalid declaration.
+/// Checks the plugin's declaration of the cryptographic keys that `rotate` can replace. `rotate` silently ignores an invalid declaration.
 fn check_keys(check: &mut Check, descriptor: &Descriptor) {
     let Some(declared) = descriptor.options.get(rotate::KEYWORD) else {
         return;
@@ -219,7 +219,7 @@ fn secret(
     }
 }
 
-/// Checks that a default satisfies its schema, because the host fills it in.
+/// Checks that an option's default satisfies the schema, because the host uses the default when the user omits the option.
 fn check_default(check: &mut Check, schema: &Value, path: &str, name: &str, default: &Value) {
     // Remove `required`, because only the default is checked here and other required options may be missing.
     let mut alone = schema.clone();
@@ -279,8 +279,8 @@ pub fn flags(subject: &CheckedPlugin<'_>) -> Check {
             check.fault(&flag.path, message, None);
         }
         if let Some(other) = seen.insert(&flag.name, &flag.path) {
-            // Duplicates are valid in two cases: a role appears in several releases, or a role and a kind share a flag that accepts
-            // either value.
+            // Allow a duplicate flag in two cases. First, the same role may appear in several releases. Second, a role and a subject kind
+            // may share a flag that accepts a value for either of them.
             let part = |path: &str| path.split('/').nth(1).map(ToOwned::to_owned);
             let parts = [part(other), part(&flag.path)].map(Option::unwrap_or_default);
             let fine = parts.iter().all(|part| part == "releases")

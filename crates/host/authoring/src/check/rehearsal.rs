@@ -153,7 +153,7 @@ pub(crate) fn fill_in_plugin(subject: &CheckedPlugin<'_>, spec: &mut ChainSpec) 
     spec.services
         .entry(descriptor.role.clone())
         .or_insert_with(|| one(&descriptor.name));
-    // Fill optional roles, too, if the plugin needs them.
+    // If the plugin depends on an optional role, select a plugin for that role too.
     let Some(stack) = subject.stack() else { return };
     for need in descriptor.needs.iter().filter(|need| !need.optional) {
         let empty = |release: &Release| {
@@ -192,7 +192,7 @@ pub(crate) fn all_permissions(resolved: &Resolved) -> BTreeMap<String, BTreeSet<
         .collect()
 }
 
-/// Returns the inputs of one run, with consent to every secret that a plugin takes from another.
+/// Returns the inputs of one run. The inputs approve every request of a plugin to read another plugin's secret.
 pub(crate) fn run_inputs(
     resolved: &Resolved,
     seed: u8,
@@ -299,7 +299,8 @@ async fn rehearse(
             }
         }
     }
-    // Skip these steps after such errors, because merging the parts would report the same errors less clearly.
+    // Skip the remaining checks if schema errors or leaks were found. Those checks merge the rendered output, and would report the same
+    // errors less clearly.
     let mut used_permissions = None;
     if seen.mistakes == 0 && leaks == 0 {
         second_run::check(subject, runtime, &resolved, &vaults, &seen, check).await?;

@@ -8,7 +8,7 @@ use crate::sample_chain::SampleChain;
 use chain_render::run_state::covers;
 use chain_runtime::contract::Content;
 
-/// Adds the items and files that other plugins use to `subjects`, as the role's plugin produced them in the sample chain.
+/// Finds the items and files of `role` that other plugins use in the sample chain, and copies them into `subjects`.
 pub(super) fn add_what_others_use(
     subjects: &mut BTreeMap<String, SubjectExample>,
     sample: &SampleChain,
@@ -48,7 +48,7 @@ pub(super) fn add_what_others_use(
     }
 }
 
-/// Returns the names of a role's items and files that other roles refer to, by subject.
+/// Finds the items and files of `role` that other roles refer to. Returns their names, grouped by subject.
 pub(crate) fn used<'a>(
     sample: &'a SampleChain,
     role: &str,

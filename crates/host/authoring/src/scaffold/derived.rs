@@ -15,7 +15,8 @@ use crate::sample_chain::SEED;
 /// The length of the longest command that is shown as an example.
 const MAX_COMMAND: usize = 120;
 
-/// Returns the source files. Returns None if the role has no built-in plugin, or needs nothing but a container.
+/// Returns the source files of the new plugin. Returns `None` if the role has no built-in plugin, or if a plugin for this role needs only a
+/// container.
 pub fn sources(
     project: &Project,
     role: RoleOfStack<'_>,

@@ -91,7 +91,8 @@ fn plugin(project: &Project, mut values: Values) -> String {
     )
 }
 
-/// Returns the expression for the facts about a call's subject, and the function parameter that the expression needs.
+/// Returns two pieces of JavaScript code: an expression that yields the facts about the current subject, and the name of the function
+/// parameter that this expression uses.
 fn facts(of_kinds: Option<&BTreeMap<String, Value>>) -> (String, &'static str) {
     let Some(of_kinds) = of_kinds else {
         return ("{}".to_owned(), "");

@@ -99,7 +99,7 @@ pub fn frame(project: &Project) -> Files {
     files
 }
 
-/// Copies the source of the sample plugin, if it is for the project's stack and role.
+/// Returns a copy of the sample plugin's source files. Returns `None` if the sample plugin has a different stack or role than the project.
 pub fn sample_files(project: &Project) -> Option<Files> {
     let Descriptor {
         name, stack, role, ..

@@ -203,14 +203,14 @@ impl<'a> Example<'a> {
         }
     }
 
-    /// Returns what the plugin may read in a phase: the facts that it needs, its own facts, and the items of `subject` and its
-    /// ancestors. If `subject` is `None`, includes the items of all subjects.
+    /// Returns the data that the plugin may read in a phase. This includes the facts that the plugin needs, the plugin's own facts, and the
+    /// items of `subject` and its ancestors. If `subject` is `None`, includes the items of all subjects.
     fn answers(&self, phase: Phase, subject: Option<&str>) -> Answers {
         let outcome = &self.chain.outcome;
         let (mut answers, own) = (Answers::default(), self.service.key());
         let near = subject.map(|id| self.with_ancestors(id));
         let is_near = |about: &str| {
-            // `provision` is the call that creates the data about its subject, so that data does not exist yet.
+            // During `provision`, omit the data about the call's own subject. That call creates the data, so the data does not exist yet.
             let is_there = phase != Phase::Provision || subject != Some(about);
             is_there && near.as_ref().is_none_or(|near| near.contains(&about))
         };

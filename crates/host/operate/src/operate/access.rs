@@ -19,8 +19,12 @@ pub(super) struct AllowedTargets {
 }
 
 impl AllowedTargets {
-    /// Computes the allowed targets. A container is allowed if it is the main container of this plugin alone, or if the user granted
-    /// `exec:<container>`. A port is allowed if only this plugin declares its number, if it is open to clients, or if it lists this
+    /// Computes the containers and ports that an operation may use.
+    ///
+    /// A container is allowed if it is this plugin's main container and no other plugin shares it, or if the user granted
+    /// `exec:<container>`.
+    ///
+    /// A port is allowed in three cases: only this plugin declares the port number, the port is open to clients, or the port lists this
     /// plugin's role among its operators.
     pub(super) fn new(
         service: &ResolvedService,

@@ -3,7 +3,8 @@
 use chain_runtime::addon::SIDECAR;
 use chain_runtime::contract::operate::{Act, Exec, Logs};
 
-/// Returns whether `addon` may act on a subject. `owner` is the add-on of that subject, or `None` for the stack.
+/// Returns whether `addon` may run a step on a subject. `owner` is the add-on that owns the subject, or `None` if the stack owns the
+/// subject.
 pub(super) fn is_allowed(
     addon: &str,
     owner: Option<&str>,
@@ -11,9 +12,10 @@ pub(super) fn is_allowed(
     is_granted: impl Fn(&str) -> bool,
 ) -> bool {
     match (act, owner) {
-        // A renewal is not allowed either, because it applies to the items of all plugins.
+        // An add-on may never change the spec. It also may not renew items of the stack's subjects, because a renewal affects the items of
+        // all plugins.
         (Act::Amend(_), _) | (Act::Renew(_) | Act::Other(_), None) => false,
-        // `SUBJECT:ITEM` names an item of any subject.
+        // Check the owner of each item too, because an item in the form `SUBJECT:ITEM` can belong to any subject.
         (Act::Renew(items), Some(owner)) => {
             let mut subjects = items.iter().filter_map(|item| item.rsplit_once(':'));
             owner == addon

@@ -11,7 +11,8 @@ use super::{LONGEST_STEP, OperationScope, StepExecutor, addon_steps, done, failu
 use crate::run_state::ServiceView;
 use crate::service::ResolvedService;
 
-/// Runs a step, and records when it ended. A step that changes the chain holds `changing`, so that no other step starts meanwhile.
+/// Runs a step, and records when the step ended. If the step changes the chain, it holds the mutex (`changing`) while it runs, so that no
+/// other step can start.
 pub(super) async fn run_step<A: StepExecutor>(
     step: Step,
     scope: &OperationScope<'_>,

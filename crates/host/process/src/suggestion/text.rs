@@ -11,7 +11,7 @@ const CHAIN_VERBS: &str = "apply backup connect cp dashboard delete describe dif
 const OTHER_VERBS: &str = "create get join list restore";
 /// Subcommands of `kubectl` that hints use.
 const KUBECTL_VERBS: &str = "annotate apply create delete describe edit exec get label logs patch port-forward rollout scale";
-/// Words that indicate that a sentence continues after an undelimited command.
+/// Common English words. If such a word follows a command that has no backticks, the word probably belongs to the surrounding sentence.
 const PROSE: &str = "a again and are can does first for here if in is it of on or shows lists that the them then there this to \
     what when which who why will with";
 

@@ -121,7 +121,8 @@ fn lines(keys: &[(&str, &str)]) -> String {
     lines.collect::<Vec<_>>().concat()
 }
 
-/// Inserts a version before the first higher version, because the last version is the default.
+/// Inserts a version into the text of an index entry, before the first higher version. The order matters because the last listed version is
+/// the default.
 fn with_version(text: &str, entry: &IndexEntry, version: &str, table: &str) -> String {
     let mut listed = entry.versions.iter();
     let higher = listed

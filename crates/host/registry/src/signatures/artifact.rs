@@ -17,7 +17,7 @@ use chain_signature::cosign::{signature_tag, signatures, signed_digest};
 use chain_signature::sigstore::{Bundle, TrustedRoot};
 use chain_signature::{MAX_SIGNATURE_BYTES, SignatureError, Signer};
 
-/// The maximum number of signatures that are checked under the tag, and among the referrers.
+/// The maximum number of signatures to check. The limit applies separately to the `.sig` tag and to the artifact's referrers.
 const MAX_SIGNATURES: usize = 16;
 /// The media types that a signed artifact or a referrer can have.
 const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, \

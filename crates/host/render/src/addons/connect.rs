@@ -54,7 +54,8 @@ fn readers(resolved: &Resolved) -> impl Iterator<Item = &ResolvedService> {
     addons.filter(|addon| reads_connect(&addon.plugin.descriptor))
 }
 
-/// Returns the services whose hooks an add-on reads. Add-ons do not read each other's settings.
+/// Returns the services that provide connection settings to an add-on through their `connect` hooks. Excludes add-ons, because add-ons do
+/// not read each other's settings.
 fn providers(
     resolved: &Resolved,
     addon: &ResolvedService,
@@ -91,7 +92,7 @@ pub(crate) fn public_settings(
             providers(resolved, addon)?,
             arguments(resolved, addon, false),
         );
-        // The hook runs no steps and reads no Secret, so it has nothing to wait for.
+        // Poll the call only once. The `connect` hook runs no steps and reads no Secret, so it has nothing to wait for.
         let call = tokio::task::unconstrained(describe(&services, scope, runtime, &args));
         let described = Box::pin(call)
             .now_or_never()

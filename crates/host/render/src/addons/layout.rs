@@ -14,7 +14,7 @@ use crate::resolve::{Resolved, ResolvedService};
 use chain_runtime::addon::addon_of;
 use chain_runtime::contract::Fragment;
 
-/// Describes each add-on in `layout`, and lets it bind its connection `settings`.
+/// Adds each add-on to `layout`, and makes its connection settings (`settings`) available for mounting into its pods.
 pub(crate) fn add(
     layout: &mut ChainLayout,
     parts: &mut Vec<Part>,

@@ -24,7 +24,7 @@ pub(crate) fn append(
     {
         for kind in own_kinds(&addon.plugin.descriptor) {
             let mut subject = new_subject(resolved, addon, kind, now_ms);
-            // Commands accept the name of a subject, so it must be unique across kinds.
+            // Reject a name that another subject has, even a subject of another kind. Commands select subjects by name alone.
             let collides = |other: &&Subject| {
                 (other.name == subject.name && other.kind != "chain")
                     || workload_name(other)
@@ -104,8 +104,8 @@ fn workload_kind(plugin: &Descriptor, kind: &str) -> &'static str {
     }
 }
 
-/// Returns the ports of one pod that other pods reach. The ports `db` and `db-…` belong to the kind `addon.db`, and ports without
-/// such a prefix belong to the kind `addon`.
+/// Returns the ports of an add-on's pod that other pods can connect to. A port's name determines its subject kind. For example, the ports
+/// `db` and `db-…` belong to the kind `addon.db`. Ports without such a prefix belong to the kind `addon`.
 pub(crate) fn ports_of<'a>(
     plugin: &'a Descriptor,
     kind: &'a str,

@@ -31,8 +31,8 @@ pub(super) fn hint(chain: &str, name: &str, schema: &Value, value: &Value) -> Op
     })
 }
 
-/// Warns about each changed option that has `x-chain-applies-to`, and about the entries that a list has lost. Returns each
-/// warning with the name of its plugin.
+/// Warns about two kinds of changes: a change to an option that has `x-chain-applies-to`, and the removal of entries from a list option.
+/// Returns each warning with the name of its plugin.
 pub(super) fn limited_effects(
     resolved: &Resolved,
     last: Option<&Revision>,
@@ -51,7 +51,7 @@ pub(super) fn limited_effects(
                     .get("options")
                     .and_then(|options| options.get(name));
                 let new = service.options.public.get(name);
-                // An option that appears with its default value is not a change. An upgrade or a different plugin adds such options.
+                // Do not count a new option as changed if it has its default value. An upgrade or a different plugin adds such options.
                 let is_changed = old != new
                     && (old.is_some()
                         || service.options.given.contains(name) && new != schema.get("default"));
@@ -85,7 +85,8 @@ fn warning(code: &str, message: String, hint: String) -> Diagnostic {
     }
 }
 
-/// Names the entries that a new value of a list option removes. Users often expect a flag to add to the list.
+/// Warns if the new value of a list option drops existing entries, and names those entries. Users often expect a flag to append to the
+/// list, but the flag replaces the list.
 fn lost_entries(service: &ResolvedService, recorded: &Value) -> Vec<Diagnostic> {
     let lists = properties(&service.plugin.descriptor.options);
     let lists = lists.filter(|(_, schema)| schema.get(LIST_FILE).is_some());
@@ -104,7 +105,7 @@ fn lost_entries(service: &ResolvedService, recorded: &Value) -> Vec<Diagnostic> 
     warnings.collect()
 }
 
-/// Warns about each entry of `expose.nodes` that names no node, or that opens its node to all addresses.
+/// Checks the entries of `expose.nodes`. Warns if an entry matches no node, or makes its node reachable from all addresses.
 pub(super) fn exposed_nodes(
     resolved: &Resolved,
     subjects: &[chain_runtime::contract::Subject],

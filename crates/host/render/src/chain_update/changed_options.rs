@@ -9,8 +9,8 @@ use super::replacement::replaced_plugin;
 use crate::resolve::Resolved;
 use chain_model::state::{Head, Revision, Store, StoreError};
 
-/// Returns the previous options of the stack and of each service whose options change, by service key. A new service or plugin has no
-/// previous options.
+/// Finds the services whose options change, including the stack. Returns their previous options, by service key. Omits new services and
+/// replaced plugins, because they have no previous options.
 pub(super) fn changed_options(resolved: &Resolved, last: &Revision) -> BTreeMap<String, Value> {
     let services = resolved.services.iter().filter_map(|service| {
         let recorded =
@@ -27,7 +27,8 @@ pub(super) fn changed_options(resolved: &Resolved, last: &Revision) -> BTreeMap<
     changed.collect()
 }
 
-/// Compares the options with the last fully applied revision, if that differs from the last revision.
+/// Finds the changed options after an interrupted apply, by comparing with the last fully applied revision. Returns `None` if the last
+/// revision was fully applied.
 pub(super) async fn applied_options<S: Store>(
     store: &S,
     head: &Head,

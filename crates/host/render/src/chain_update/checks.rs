@@ -24,7 +24,7 @@ pub(super) fn check_verb(
             chain: head.chain.clone(),
         });
     }
-    // The nodes of a partially restored chain would start with incomplete data.
+    // Keep a partially restored chain stopped, because its nodes would start with incomplete data.
     if head.restored_backup().is_some() && resolved.spec.stopped != Some(Stopped::All(true)) {
         return Err(ChainUpdateError::HalfRestored {
             chain: head.chain.clone(),
@@ -65,7 +65,7 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
                     .find_map(|name| old?.get(name)),
                 service.options.public.get(name),
             );
-            // The option is new in this build or plugin.
+            // Skip an option that an upgrade or a replacement of the plugin has just introduced, unless the user sets the option.
             if was.is_none()
                 && !service.options.given.contains(name)
                 && (crate::settings::is_upgraded(last, service)
@@ -132,7 +132,7 @@ fn changed(
     let flag = format!("--{}{}", role.unwrap_or_default(), kebab(name));
     let option = format!("option `{name}` of {plugin}");
     let another = "create a new chain with a different name";
-    // A truncated value cannot be pasted, so suggest only the flag.
+    // If the value was truncated for display, suggest the flag without the value. The user could not paste a truncated value.
     let typed = |was: &str| {
         if was.ends_with('…') {
             flag.clone()

@@ -22,7 +22,7 @@ impl Prepared {
             .collect()
     }
 
-    /// Returns the namespaces that the chain uses, each with the kinds of its current objects and of objects that may still need
+    /// Maps each of the chain's namespaces to the object kinds in that namespace. Includes the kinds of old objects that may still need
     /// pruning.
     pub fn kinds_by_namespace(&self) -> BTreeMap<ClusterNamespace<'_>, BTreeSet<String>> {
         let objects = self.revision.inventory.iter().chain(&self.previous);
@@ -64,7 +64,8 @@ impl Prepared {
         Ok(())
     }
 
-    /// Returns the records to store. Fails if only Git may change them, or if placeholders have replaced add-ons.
+    /// Returns the records to store. Fails if the chain may be changed only through Git. Also fails if an add-on's plugin is not installed,
+    /// so that a placeholder was used instead.
     pub fn records<'a>(&'a self, resolved: &'a Resolved) -> Result<Commit<'a>, ChainUpdateError> {
         self.check_not_from_git()?;
         if let Some(build) = resolved.placeholders().next() {

@@ -9,9 +9,12 @@ use crate::options::{PREVIOUS_DEFAULT, properties};
 use crate::resolve::Resolved;
 use chain_model::state::Revision;
 
-/// Keeps the previous defaults of an existing chain. Sets each omitted option to its previous default, if the last revision has that
-/// value. An option that is newer than the last revision also gets its previous default, but is not added to the spec. Returns the
-/// changed request, or `None` if no option is affected.
+/// Keeps the old defaults for an existing chain after a plugin has changed them. Applies only to options that the user omits.
+///
+/// If the last revision has the old default, the option is set to that value. If the last revision lacks the option, the option also gets
+/// the old default, but is not added to the spec.
+///
+/// Returns the updated copy of `resolved`, or `None` if no option is affected.
 pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
     let stack = std::iter::once((&resolved.stack, Some(&last.spec)));
     let services = resolved
@@ -56,7 +59,8 @@ pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
         changed.choose(&place, value);
     }
     changed.spec = spec;
-    // The next revision records these values anyway, so do not add them to the chosen values.
+    // Restore `chosen`, the list of values that the host chose. The old defaults do not need to be in that list, because the next revision
+    // records them anyway.
     changed.chosen.clone_from(&resolved.chosen);
     Some(changed)
 }

@@ -71,8 +71,8 @@ fn tree(resolved: &Resolved) -> Value {
     tree
 }
 
-/// Removes the parts of a spec that are not compared. Secret options are not recorded, so they may leave an empty entry under a node's
-/// `services`. Plugin builds are checked separately.
+/// Removes the parts of a spec that must not be compared: plugin builds and empty entries. Plugin builds are checked separately. An entry
+/// under a node's `services` may be empty because secret options are not recorded.
 fn without_empty(spec: &mut Value) {
     if let Value::Object(spec) = spec {
         spec.remove(&qualified("plugins"))

@@ -1,9 +1,9 @@
-//! Lets a stack replace a subject in two steps: the new subject starts beside the old one, and the old one is removed after an
-//! operation has switched over.
+//! Lets a stack replace a subject in two steps. First, the new subject starts beside the old subject. Then an operation switches over, and
+//! the old subject is removed.
 //!
-//! The state record stores a subject's `extra` if it contains the key `digest`, and passes it back to `expand`. The stack can therefore
-//! keep returning an old subject, with `draining: true`. Once an operation stores `{"drained": true}` for that subject, its `extra` is
-//! deleted, and the stack drops the subject.
+//! If a subject's `extra` contains the key `digest`, the state record stores that `extra` and passes it back to `expand`. The stack can
+//! therefore keep returning an old subject, with `draining: true`. When an operation stores `{"drained": true}` for the old subject, the
+//! host deletes its `extra`, and the stack drops the subject.
 
 use serde_json::Value;
 
@@ -57,7 +57,8 @@ fn extra_to_record(subject: &Subject) -> Option<Value> {
     extra.get(DIGEST).is_some().then_some(extra)
 }
 
-/// Records the `extra` of the subjects that request it. If a digest has changed, the hook `after-ready` must run.
+/// Stores the `extra` of each subject in the state record, if that `extra` has a `digest`. If the digest has changed, marks the hook
+/// `after-ready` as due.
 pub(super) fn record_extras(head: &mut Head, subjects: &[Subject], resolved: &Resolved) {
     let services: Vec<ResolvedService> = resolved.all().cloned().collect();
     for subject in subjects {
@@ -81,8 +82,11 @@ pub(super) fn record_extras(head: &mut Head, subjects: &[Subject], resolved: &Re
         .for_each(forget);
 }
 
-/// Recovers the `extra` values that an older version did not store, by expanding the last revision's entries. This runs before the
-/// entries of the stack's kinds change. Otherwise, the first replacement after upgrading the tool would happen in place.
+/// Recovers the subjects' `extra` values, which older versions of this program did not store. To do so, expands the spec with the entries
+/// of the last revision.
+///
+/// This is needed when the entries of the stack's kinds change. Without the values, the first replacement after an upgrade of this program
+/// would change the subject in place, instead of starting a new subject beside it.
 pub(super) fn recover_extras(
     head: &mut Head,
     last: &Revision,

@@ -1,5 +1,5 @@
-//! Preserves the immutable keys in a kind's entries, such as an organization's MSP ID. The stack's descriptor lists these keys under
-//! `fixed`. They keep their values from the last revision, even if the file changes them.
+//! Preserves the immutable fields in the entries of a subject kind, such as an organization's MSP ID. The stack's descriptor lists these
+//! fields under `fixed`. They keep their values from the last revision, even if the chain file changes them.
 
 use chain_plugin_sdk::descriptor::Kind;
 use serde_json::{Map, Value};
@@ -8,8 +8,8 @@ use crate::resolve::Resolved;
 use chain_model::state::{Head, PublicData, Revision};
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// Returns the spec with its fixed keys reset to the last revision's values, and a note for each reset. Returns `None` if nothing
-/// differs.
+/// Resets each immutable field in the entries of the stack's kinds to its value in the last revision. Returns the updated spec and a note
+/// for each reset. Returns `None` if nothing differs.
 pub(super) fn keep_fixed_keys(
     resolved: &Resolved,
     head: &Head,
@@ -34,7 +34,8 @@ pub(super) fn keep_fixed_keys(
                 continue;
             };
             for key in fixed {
-                // A fact with the same name holds the effective value, even if no file has ever set the key.
+                // Also compare with the fact that has the same name as the field. The fact holds the effective value, even if no chain file
+                // has ever set the field.
                 let facts = public.facts.get(&format!("{}/{name}", kind.name));
                 let fact = facts.and_then(|all| all.values().find_map(|facts| facts.get(key)));
                 let said = entry.get(key);
@@ -64,7 +65,8 @@ fn name(entry: &Map<String, Value>) -> Option<&str> {
     entry.get("name")?.as_str()
 }
 
-/// Returns the entry named `called` in the last spec. The entry is empty if that spec gave only a count.
+/// Finds an entry by name (`called`) in the spec of the last revision. Returns an empty entry if that spec has only a count instead of a
+/// list.
 fn last_entry(
     kind: &Kind,
     called: &str,

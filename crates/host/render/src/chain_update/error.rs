@@ -80,7 +80,8 @@ pub enum ChainUpdateError {
         /// A suggested fix.
         hint: String,
     },
-    /// The spec changes an option that is immutable once the chain exists, or has a value that only an existing chain may keep.
+    /// The spec changes an immutable option of an existing chain. Also used if the spec introduces a value that is allowed only for chains
+    /// that already have it.
     #[error("{message}{HINT}{hint}")]
     Fixed {
         /// A description of the rejected change.

@@ -1,4 +1,4 @@
-//! Prevents a node from switching from an external key back to a stored key if no key Secret has that key.
+//! Guards the switch from an external key back to a stored key. A node may switch only if a key Secret holds that key.
 
 use chain_model::state::Head;
 use chain_model::state::external_keys::list;
@@ -8,7 +8,7 @@ use super::ChainUpdateError;
 use crate::run::replace::ACTIVATE;
 use crate::run::{Outcome, Renewal};
 
-/// Records the external keys that have no stored copy, and fails if such a key is no longer external.
+/// Records which external keys have no copy in a key Secret. Fails if the spec stops using such a key as an external key.
 pub(super) fn check(
     head: &mut Head,
     outcome: &Outcome,
@@ -30,7 +30,7 @@ pub(super) fn check(
         let is_stored = declared.zip(sealed).is_some_and(|(declared, sealed)| {
             declared.items.iter().any(|item| sealed.contains_key(item))
         });
-        // After a rotation, the stored key is the old, retired key.
+        // If this run rotates the key, treat the new key as not stored. The key Secret then holds only the old, retired key.
         let is_replaced = renew
             .get(&key.subject)
             .is_some_and(|entries| entries.contains(&format!("{ACTIVATE}{}", key.name)));

@@ -62,8 +62,8 @@ pub fn record_clusters(head: &mut Head, known: &BTreeMap<String, ClusterRecord>)
     }
 }
 
-/// Adds new subjects to the state record, restores retired subjects that are back in the spec, and retires subjects that were removed
-/// from it. Marks their hooks as due. `before-add` is due only if the chain already exists.
+/// Updates the subjects in the state record. Adds new subjects, restores retired subjects that are back in the spec, and retires subjects
+/// that the spec no longer has. Marks the hooks of these subjects as due. The hook `before-add` is due only if the chain already exists.
 pub(super) fn update_subjects(
     head: &mut Head,
     subjects: &[Subject],
@@ -77,7 +77,8 @@ pub(super) fn update_subjects(
     let exists = head.revision > 0;
     for (id, record) in &mut head.subjects {
         let retired = !wanted.contains(id.as_str());
-        // A command that was killed before it wrote its revision may have listed the subject without running any hook for it.
+        // Detect a subject that was listed but never added, because such a subject needs no `before-remove` hook. This happens if a command
+        // is killed before it writes its revision.
         let is_only_announced =
             (record.pending || record.due.contains("before-add")) && !public.facts.contains_key(id);
         if retired && !record.retired && !is_only_announced && has("before-remove", &record.kind) {
@@ -128,7 +129,7 @@ pub(super) fn update_subjects(
             });
         record.parent.clone_from(&subject.parent);
         if chain_runtime::addon::addon_of(subject).is_some() {
-            // Another version of the plugin may add or remove the pod.
+            // Update whether the subject has a pod, because another version of the plugin may add or remove the pod.
             record.pod = subject.workload.is_some();
         } else if record.is_addon() {
             record

@@ -45,8 +45,9 @@ pub(super) async fn unpruned_objects<S: Store>(
     Ok(all)
 }
 
-/// Reads the secrets of the ancestors of every subject that is new or has an item to renew. For example, a certificate authority's key
-/// is needed to sign the certificates of its nodes. Reads no key Secret if there is no such subject.
+/// Reads the secrets that plugins need to generate or renew items. For each subject that is new or has an item to renew, reads the secrets
+/// of its ancestors. For example, a certificate authority's key is needed to sign the certificates of its nodes. Reads no key Secret if
+/// there is no such subject.
 pub(super) async fn ancestor_secrets<S: Store>(
     store: &S,
     head: &Head,
@@ -96,7 +97,7 @@ pub(super) async fn find_vaults<S: Store>(
     };
     let pending = before.subjects.iter().filter(|(_, record)| record.pending);
     let work = pending.map(|(id, record)| async move {
-        // If the whole state record was lost, there may be later versions with renewed items.
+        // Search for later versions of the key Secret too. If the whole state record was lost, such versions may hold renewed items.
         let mut found = Vec::new();
         loop {
             let version = u32::try_from(record.vaults.len() + found.len())

@@ -13,8 +13,8 @@ use crate::run::{Known, Outcome, PipelineError};
 use crate::secrets::Secrets;
 use chain_model::state::Store;
 
-/// Calls `run` with `secrets`, and again whenever a third-party plugin has asked for secrets that were not loaded. The secrets
-/// of that plugin are then loaded for all subjects, because a run stops at its first error.
+/// Calls `run` with `secrets`. If a third-party plugin asks for a secret that was not loaded, loads that plugin's secrets and calls `run`
+/// again. The secrets are loaded for all subjects at once, because a run stops at its first error and so reveals only some missing secrets.
 pub(super) async fn run_with_secrets<S: Store>(
     store: &S,
     resolved: &Resolved,

@@ -24,7 +24,7 @@ use crate::settings::place;
 const FORMAT: &str = "x-chain-data-format";
 const STACK_FORMATS: &str = "x-chain-data-formats";
 
-/// A service that gets another plugin, on all nodes or on some.
+/// A service whose plugin is being replaced, on all nodes or on some nodes.
 pub(super) struct Replacement<'a> {
     service: &'a ResolvedService,
     old: String,
@@ -59,8 +59,10 @@ fn is_named(service: &ResolvedService, name: &str) -> bool {
     plugin.name == name || plugin.aliases.iter().any(|alias| alias == name)
 }
 
-/// Returns the old and the new index under `nodes` of each node that stays. Only the stack knows the name of an unnamed entry, so if
-/// names have changed, the function compares the stack's subjects. Without subjects, each node keeps its index.
+/// Returns the old and the new position in the list `nodes` for each node that stays in the chain.
+///
+/// If the names in the list have changed, matches the nodes through the stack's subjects, because only the stack knows the name of an
+/// unnamed entry. If the stack returns no subjects, each node keeps its position.
 fn remaining_nodes(
     resolved: &Resolved,
     old_nodes: &Value,
@@ -89,7 +91,8 @@ fn remaining_nodes(
     (0..old.len()).zip(0..new.len()).collect()
 }
 
-/// Finds the replacements, and refuses a plugin that has another data format. New nodes can have any plugin.
+/// Finds the services whose plugin is being replaced. Fails if a new plugin uses a different data format than the old plugin. New nodes
+/// have no data, so they can use any plugin.
 pub(super) fn check<'a>(
     resolved: &'a Resolved,
     last: Option<&Revision>,
@@ -225,7 +228,8 @@ impl<'a> Replacement<'a> {
         format!("replace the plugin of {name}: {old} -> {new}{format}")
     }
 
-    /// Describes a key that the new plugin generates because it ignores the subject's stored key.
+    /// Checks whether the new plugin ignores a subject's stored key and generates a new key instead. If so, returns a description of both
+    /// keys.
     fn replaced_key(&self, stored: &PublicData, outcome: &Outcome) -> Option<String> {
         let service = self.service;
         outcome.vaults.iter().find_map(|vault| {
@@ -248,7 +252,8 @@ impl<'a> Replacement<'a> {
         })
     }
 
-    /// Refuses new keys for data that depends on the old keys. Adds a warning if the formats are unknown.
+    /// Checks the output of the new plugin. Fails if the plugin generates new keys although the existing data depends on the old keys. Adds
+    /// a warning if the data formats are unknown.
     pub(super) fn check_outcome(
         &self,
         stored: &PublicData,

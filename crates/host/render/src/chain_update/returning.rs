@@ -8,7 +8,8 @@ use crate::Resolved;
 use crate::run::RunInputs;
 use crate::run::replace::{ACTIVATE, GENERATE, keys_of};
 
-/// Returns the inputs that also replace outdated keys, and a warning for each node that gets its old key back.
+/// Handles the keys of subjects that are added again after a removal. Returns a copy of `inputs` that also requests the replacement of
+/// outdated keys. Also returns a warning for each node that reuses its old key.
 pub(super) fn keys(
     resolved: &Resolved,
     before: Option<&Head>,

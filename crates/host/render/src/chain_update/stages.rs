@@ -233,7 +233,7 @@ impl<S: Store> Run<'_, S> {
         })
     }
 
-    /// Returns the subjects of the spec and of the other parties, and those that are still being removed.
+    /// Returns all subjects: the subjects from the spec, the subjects of other parties, and old subjects that are still draining.
     fn expand(
         &self,
         resolved: &Resolved,
@@ -426,7 +426,8 @@ impl<S: Store> Run<'_, S> {
                 || last.public != revision.public
                 || last.inventory != revision.inventory
         });
-        // Setting a value to its current default is a change too, because an upgrade then keeps that value.
+        // Also create a revision if the user explicitly sets a value to its current default. The output stays the same, but a later upgrade
+        // must keep that value.
         let pins_value = self.verb == Verb::Apply
             && !self.is_from_git
             && last
@@ -436,8 +437,8 @@ impl<S: Store> Run<'_, S> {
         if is_new {
             revision.number = head.revision.saturating_add(1);
         }
-        // Different plugin builds may change the output too. The engine detects that by comparing with the live objects, but an output
-        // folder has no live objects.
+        // For an output folder, assume that a different plugin build changes the output. With a cluster, the engine detects such changes by
+        // comparing with the live objects, but a folder has no live objects.
         if changes_output || (is_new && settings.keep_files) {
             head.require_this_host();
         }

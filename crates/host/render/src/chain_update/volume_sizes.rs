@@ -22,7 +22,7 @@ fn small_sizes(spec: &ChainSpec) -> Vec<String> {
         .collect()
 }
 
-/// Fails if `spec` has a size that is too small, and that the `stored` spec does not have.
+/// Fails if `spec` has a volume size that is too small. Allows the size if the stored spec (`stored`) already has it.
 pub(super) fn check(spec: &ChainSpec, stored: Option<&Value>) -> Result<(), ChainUpdateError> {
     for size in small_sizes(spec) {
         let stored =

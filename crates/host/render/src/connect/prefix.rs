@@ -4,7 +4,8 @@ use chain_plugin_sdk::connect::{Answer, Arguments};
 
 use crate::resolve::ResolvedService;
 
-/// The add-on's name, if an earlier add-on has the same plugin. The first add-on keeps the plain names.
+/// The prefix for an add-on's connection settings. If an earlier add-on uses the same plugin, the prefix is this add-on's name. The first
+/// add-on gets no prefix.
 pub(super) struct Prefix<'a>(Option<&'a str>);
 
 impl<'a> Prefix<'a> {
@@ -17,7 +18,7 @@ impl<'a> Prefix<'a> {
         Self(is_later.then_some(service.instance.as_str()))
     }
 
-    /// Returns the arguments with the names that the plugin knows.
+    /// Returns the hook's arguments with the prefix removed from the port names, because the plugin knows only the plain names.
     pub fn arguments(&self, all: &Arguments) -> Arguments {
         let mut own = all.clone();
         if let Some(addon) = self.0 {

@@ -61,8 +61,10 @@ fn recorded(revision: Option<&Revision>) -> BTreeMap<String, ConnectSecret> {
     entries.unwrap_or_default()
 }
 
-/// Returns the spec with the entries that are in effect, if they differ from those in `resolved`. A spec without the key keeps
-/// the entries of the last revision, so that applying an older file does not delete the credentials of running applications.
+/// Determines the effective `connectSecrets`. Returns an updated copy of `resolved`, or `None` if nothing changes.
+///
+/// If the spec omits `connectSecrets`, the entries of the last revision stay. So applying an older file does not delete the credentials of
+/// running applications.
 pub(crate) fn with_effective_entries(
     resolved: &Resolved,
     last: Option<&Revision>,

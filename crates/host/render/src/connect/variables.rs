@@ -20,7 +20,8 @@ pub const SAFE_PREFIX: &str = "CHAIN_PLUGIN_";
 pub enum Receiver {
     /// Programs on this computer. The variables that the user has not accepted get a safe prefix.
     Workstation,
-    /// A pod, through a Secret. The Secret's keys must not depend on the grants of the user who last applied the chain.
+    /// A pod, which receives the settings through a Secret. The names in the Secret's data must not depend on which permissions were
+    /// granted by the last user who applied the chain.
     Pod,
 }
 
@@ -34,7 +35,8 @@ pub fn of_template(plugin: &Plugin) -> Vec<String> {
     names.iter().filter_map(|name| permission(name)).collect()
 }
 
-/// Returns a warning for each variable without a grant. For a workstation, also gives the variable the safe prefix.
+/// Returns a warning for each environment variable that the user has not allowed the plugin to set. If the receiver is a workstation, also
+/// adds the safe prefix to the variable's name.
 pub(super) fn restrict(
     answer: &mut Answer,
     plugin: &Plugin,

@@ -12,7 +12,7 @@ use crate::resolve::ResolvedService;
 /// The keyword at the top level of `options` that maps the name of a variable to its rule.
 const KEYWORD: &str = "x-chain-variables";
 
-/// The key in a role's `resources` that lists the variables that override the plugin's variables.
+/// An internal map key in a role's `resources`. It lists the user's environment variables that override the plugin's variables.
 const REPLACING: &str = "\0replacing";
 
 /// How the user may set a variable.
@@ -23,11 +23,12 @@ pub(super) struct Rule {
     preset: bool,
     /// The option that has the effect of the variable.
     pub option: Option<String>,
-    /// The reason why the variable accepts only `values` and the value of `option`.
+    /// If set, the variable is restricted, and this text explains why. The user may then set only one of `values`, or the value of
+    /// `option`.
     reason: Option<String>,
     /// The values that always work.
     values: Vec<String>,
-    /// Whether any other value is a path that the pod must mount.
+    /// Whether the variable holds a path. A path that is not listed in `values` must be mounted in the pod.
     path: bool,
 }
 
@@ -50,7 +51,8 @@ impl Rule {
         self.reason.as_deref().filter(|_| !is_harmless)
     }
 
-    /// Returns the path in a variable, if neither the image nor a mount of the container provides it.
+    /// Returns the path in an environment variable if the container lacks that path. The path exists if the image or a volume mount
+    /// provides it.
     pub fn missing_path<'a>(&self, variable: &'a Value, container: &Value) -> Option<&'a str> {
         let value = text(variable, &["value"]);
         let path = Path::new(value);
@@ -64,7 +66,8 @@ impl Rule {
     }
 }
 
-/// Returns a service's `resources` with the presets marked inside it. The manifest layer's input types cannot get a new field for them.
+/// Returns a copy of a service's `resources` with an extra map key. That key lists the user's variables that override the plugin's
+/// variables. The list is passed inside `resources` because the input types of the `manifest` module cannot get a new field.
 pub(crate) fn mark_presets(service: &ResolvedService) -> Value {
     let mut resources = service.resources.clone();
     let variables = env::split(&service.resources).1.iter();

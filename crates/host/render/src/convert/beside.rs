@@ -18,7 +18,7 @@ use chain_runtime::contract::Blob;
 const MOST: usize = 50_000;
 /// The maximum folder depth to search.
 const DEEPEST: usize = 5;
-/// The prefix of a location `**/PARENT/NAME`, which is searched for if no other location has files.
+/// The prefix that marks a location as a search pattern, `**/PARENT/NAME`. The search runs only if no other location has files.
 const SEARCH: &str = "**/";
 
 /// Returns the listing as a file for the plugin, or `None` if the format declares no such folders. The first of `files` is the file
@@ -101,8 +101,8 @@ fn of(
     }))
 }
 
-/// Searches for the absolute path of a location `**/PARENT/NAME`. The search uses only the user's files: either a path in a file
-/// contains `NAME`, or a file is in `PARENT` or in one of its direct subfolders.
+/// Resolves the search pattern `**/PARENT/NAME` to an absolute path. Uses only two clues from the user's files. The first clue is a path
+/// with `NAME` in the text of a file. The second clue is a file that is located in `PARENT` or in a direct subfolder of `PARENT`.
 fn search(location: &str, sources: &[(&Path, &str)]) -> Option<String> {
     let (parent, name) = location.strip_prefix(SEARCH)?.split_once('/')?;
     let (mut named, mut enclosing) = (Vec::new(), Vec::new());
@@ -164,7 +164,8 @@ fn subfolders(folder: &Path, prefix: &str) -> Result<Vec<String>> {
     Ok(names)
 }
 
-/// The files in the subfolders that start with `prefix`, by their paths in `folder`; none if there is no such subfolder.
+/// Lists the files in each subfolder whose name starts with `prefix`. Returns the file sizes by path, relative to `folder`. Returns `None`
+/// if there is no such subfolder.
 fn list_folders(folder: &Path, prefix: &str) -> Result<Option<BTreeMap<String, u64>>> {
     let names = subfolders(folder, prefix)?;
     let mut files = BTreeMap::new();

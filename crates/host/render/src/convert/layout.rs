@@ -24,7 +24,8 @@ pub fn is_detected_by_name(format: &Format) -> bool {
     !format.detect.is_empty() && nested_names(format).next().is_none()
 }
 
-/// Whether `root` is an output folder of the format: the format's first companion location must exist in it.
+/// Returns whether `root` is an output folder of this format. The descriptor lists paths that accompany the format's files, and the first
+/// such path must exist in `root`.
 fn is_root((plugin, format): Reader<'_>, root: &Path) -> bool {
     let mut locations = plugin.descriptor.beside.iter();
     let first = locations.find(|location| location.format == format.name);
@@ -39,10 +40,11 @@ pub fn nested_files(reader: Reader<'_>, root: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Returns the output folder to which `path` belongs, if it is one of the format's files in a subfolder.
+/// Checks whether `path` is a file that the format expects in a subfolder, such as `config/genesis.json`. If so, returns the enclosing
+/// output folder and the file's path within it.
 pub fn locate<'a>(reader: Reader<'a>, path: &Path) -> Option<NestedFile<'a>> {
     nested_names(reader.1).find_map(|name| {
-        // The working directory may be the subfolder.
+        // Also try the absolute path. If the user runs the command inside the subfolder, the relative path lacks the subfolder's name.
         let path = if path.ends_with(name) {
             path.to_path_buf()
         } else {

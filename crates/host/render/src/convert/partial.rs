@@ -3,7 +3,7 @@
 use chain_model::spec::{ChainSpec, Services};
 use serde_json::Value;
 
-/// Returns the flag of an argument, or any other item as it is.
+/// Returns the name by which list items are compared. For `--flag=value`, this is `--flag`. For any other string, it is the whole string.
 fn name(item: &Value) -> Option<&str> {
     let text = item.as_str()?;
     let flag = text.split('=').next().filter(|_| text.starts_with('-'));

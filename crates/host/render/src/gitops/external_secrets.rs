@@ -22,7 +22,7 @@ pub(super) fn external_secret(chain: &str, secret: &Object) -> Value {
         "kind": "ExternalSecret",
         "metadata": {"name": secret.name(), "namespace": secret.namespace()},
         "spec": {
-            // Keys never change, but connection settings do.
+            // Refresh only the Secrets with connection settings. Cryptographic keys never change.
             "refreshInterval": if is_renewed { "1h" } else { "0s" },
             "secretStoreRef": {"kind": "SecretStore", "name": chain},
             "target": {

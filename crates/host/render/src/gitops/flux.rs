@@ -16,7 +16,8 @@ impl GitOpsSource<'_> {
         let dash = if cluster.is_empty() { "" } else { "-" };
         let common = format!("chain-{}{dash}{cluster}", self.chain);
         let common = step_name(self.namespace, &common);
-        // Objects outside the groups may need other nodes to become healthy, so no step waits for their health.
+        // The first Kustomization does not wait for its objects to become healthy. It has the objects outside the disruption groups, which
+        // may become healthy only after other nodes have started.
         let first = kustomization(&common, &format!("{folder}/chain"), false, &[]);
         let mut all = vec![plain(first)];
         let workloads = if self.is_running {

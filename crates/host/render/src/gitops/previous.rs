@@ -85,7 +85,7 @@ impl PreviousFolder {
         workloads.map(file).collect()
     }
 
-    /// Pairs each earlier workload that `current` still has with its current form.
+    /// Returns the old and the new version of each workload that exists both in the previous folder and in `current`.
     fn remaining_workloads<'a>(&'a self, current: &[&'a Object]) -> Vec<(&'a Object, &'a Object)> {
         let workloads = current.iter().filter(|object| is_workload(object));
         let workloads: BTreeMap<_, _> = workloads.map(|object| (object.id(), *object)).collect();
@@ -95,7 +95,8 @@ impl PreviousFolder {
             .collect()
     }
 
-    /// Whether this run restarts pods, or an earlier run did. A new release of the tool can change pods without a new revision.
+    /// Returns whether pods must restart, because of this run or an earlier run. A new release of this program can change pods without a
+    /// new revision.
     pub fn needs_rollout(&self, current: &[&Object]) -> bool {
         let pairs = self.remaining_workloads(current);
         pairs.iter().any(|(earlier, now)| {
@@ -103,7 +104,8 @@ impl PreviousFolder {
         })
     }
 
-    /// The `ConfigMaps` that `current` lacks and that pods of an earlier revision may still mount.
+    /// Returns the old `ConfigMaps` that must stay in the folder. They are missing from `current`, but pods of an earlier revision may
+    /// still mount them.
     pub fn retained(&self, current: &[&Object], revision: u32) -> Vec<Object> {
         let mut mounted: BTreeSet<(&str, Place)> = BTreeSet::new();
         for (workload, _) in self.remaining_workloads(current) {

@@ -1,4 +1,4 @@
-//! Lists the names that files have behind symbolic links to directories, so that a plugin's patterns match them.
+//! Lists the alternative paths that files have through symbolic links to directories. A plugin's patterns can then match these paths too.
 
 use super::PackError;
 use super::walk::{Entry, EntryKind, MAX_ENTRIES};
@@ -6,7 +6,8 @@ use super::walk::{Entry, EntryKind, MAX_ENTRIES};
 /// The maximum number of symbolic links to follow in one name. The limit breaks cycles.
 const MAX_LINKS: usize = 8;
 
-/// Returns the sorted `entries`, followed by the entries behind the links that lead to or are inside one of the `wanted` prefixes.
+/// Returns the sorted `entries`, followed by the entries that are reachable through symbolic links. Follows a link only if it leads to a
+/// path prefix in `wanted`, or is inside such a prefix.
 pub(super) fn with_aliases(entries: &[Entry], wanted: &[String]) -> Result<Vec<Entry>, PackError> {
     let mut found = entries.to_vec();
     let mut pending: Vec<_> = entries

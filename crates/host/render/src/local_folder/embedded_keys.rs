@@ -20,8 +20,8 @@ const MAX_NAMED: usize = 10;
 /// The number of bytes after a PEM header in which the key must start.
 const WINDOW: usize = 256;
 
-/// Checks the folders that this command read for keys. Returns warnings for the keys that the chain already stores or the user allows.
-/// Fails if a folder contains any other key.
+/// Searches for private keys in the folders that this command has read. Returns a warning if the chain already stores a key, or if the user
+/// allows the key. Fails for any other key.
 pub(crate) fn check(
     resolved: &Resolved,
     public: &PublicData,

@@ -86,7 +86,8 @@ impl Project {
         IgnoreRules::load_parts(root, of_plugin, parts.collect())
     }
 
-    /// Adds the workspace if the module cannot build without it. Returns the folder and text of its `go.work` and of each `go.mod`.
+    /// Adds the Go workspace to the project, if the module cannot build without the workspace. Returns the folder and the text of `go.work`
+    /// and of each `go.mod`.
     fn add_workspace(&mut self) -> Result<Vec<(PathBuf, String)>, PackError> {
         let Some(workspace) = enclosing(&self.module, GO_WORK) else {
             return Ok(Vec::new());
@@ -150,7 +151,8 @@ impl Project {
         Ok(())
     }
 
-    /// Returns the module at `target`, and moves the root up until the same relative path works in the archive.
+    /// Returns the folder of the Go module at the relative path `target`. If necessary, moves the project's root up, so that the same
+    /// relative path also works in the archive.
     fn follow(&mut self, base: &Path, target: &str) -> Result<PathBuf, PackError> {
         let mut visited = steps(base, target);
         while !visited.iter().all(|step| step.starts_with(&self.root)) && self.root.pop() {}
@@ -214,8 +216,10 @@ fn imported(
     Ok(found)
 }
 
-/// Returns the folders whose files belong to the program at `package`: that folder, and either its main packages, or the root of
-/// its module if that is not another program. All folders are prefixes of entry names.
+/// Returns the folders whose files belong to the Go program at `package`. Each folder is a prefix of entry names.
+///
+/// The result always includes `package`. If `package` is a main package, the result also includes the module's root, unless the root is
+/// another program. If `package` is not a main package, the result includes the main packages below it.
 pub(super) fn program_folders(
     root: &Dir,
     entries: &[Entry],

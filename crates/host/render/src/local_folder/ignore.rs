@@ -40,7 +40,7 @@ struct Rule {
     only_directories: bool,
     /// The pattern applies to the path from the root, not to the last name in it.
     anchored: bool,
-    /// The rule applies only to entries of a folder that has this file.
+    /// A file name. If set, the rule applies only in folders that contain a file with this name.
     beside: Option<String>,
 }
 
@@ -122,7 +122,7 @@ impl IgnoreRules {
         })
     }
 
-    /// Whether a line with `!` has exactly this path.
+    /// Returns whether an ignore file includes this exact path again, with a line `!PATH`.
     pub(super) fn includes_by_path(&self, path: &str) -> bool {
         let mut rules = self.rules.iter();
         rules.any(|rule| {

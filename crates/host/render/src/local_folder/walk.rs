@@ -57,7 +57,7 @@ pub(super) fn walk(root: &Dir, rules: &IgnoreRules) -> Result<Vec<Entry>, PackEr
                 let kind = EntryKind::Link { target };
                 entries.push(Entry { name, kind });
             } else if metadata.is_dir() {
-                // Refuse a folder that holds the state that `--output-dir` writes, because the state contains private keys.
+                // Refuse a folder that contains chain state from `--output-dir`, because that state includes private keys.
                 if file_name == "vaults" && root.exists(format!("{prefix}head.json")) {
                     return Err(PackError::PrivateKey(name));
                 }
@@ -88,7 +88,8 @@ fn link_target(root: &Dir, name: &str) -> Option<String> {
     Some(names.collect::<Option<Vec<_>>>()?.join("/"))
 }
 
-/// Checks that the target of each link is among the sorted `entries`, or is a directory that contains one.
+/// Checks that each symbolic link points to something that is packed. The target must be one of `entries`, or a directory that contains an
+/// entry. `entries` must be sorted.
 fn check_links(entries: &[Entry]) -> Result<(), PackError> {
     let first_from = |name: &str| {
         let index = entries.partition_point(|entry| entry.name.as_str() < name);

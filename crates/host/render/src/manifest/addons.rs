@@ -98,8 +98,8 @@ pub fn label_claims(layout: &ChainLayout, subject: &Subject, claims: &mut [Objec
     }
 }
 
-/// Checks that no other container of a node has the name of a sidecar's main container, because the sidecar's operations can run
-/// commands in that container.
+/// Checks that the main container of a sidecar add-on has a unique name in each node's pod. The add-on's operations can run commands in any
+/// container with that name.
 fn check_main_containers(layout: &ChainLayout, origin: &Origin<'_>, problems: &mut Vec<Problem>) {
     for service in layout
         .services

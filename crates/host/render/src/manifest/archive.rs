@@ -125,8 +125,8 @@ pub struct Archives<'a> {
 }
 
 impl<'a> Archives<'a> {
-    /// Returns the archive of the item at `address`, and records that a pod in `place` needs it. Also returns the number of
-    /// bytes that this adds to the objects.
+    /// Returns the archive of the item at `address`. Records that the archive is needed in the given cluster and namespace (`place`). Also
+    /// returns how many bytes this call adds to the chain's objects.
     pub fn put(
         &mut self,
         chain: &str,

@@ -59,7 +59,7 @@ pub fn assemble(
     assemble_within(layout, parts, secrets, &Budget::default())
 }
 
-/// Like [`assemble()`], but charges the copies of files and the pods to the budget of the earlier stages.
+/// Like [`assemble()`], but shares a memory budget with the earlier stages of rendering. File copies and pods count toward that budget.
 pub(crate) fn assemble_within(
     layout: &ChainLayout,
     mut parts: Vec<Part>,

@@ -92,7 +92,8 @@ pub struct InitStep<'a> {
     pub path: String,
     /// The permission bits.
     pub mode: u32,
-    /// For a file, whether it is copied only once, and its source. `None` for a folder.
+    /// Set if the step copies a file, and `None` if the step creates a folder. The tuple holds whether the file is copied only once, and
+    /// the file's source.
     pub copy: Option<(bool, ContentLocation<'a>)>,
 }
 
@@ -136,7 +137,8 @@ pub fn object_of(binding: &Binding) -> Option<&str> {
     Some(binding.container.split_once('/')?.0)
 }
 
-/// Plans the pod of a subject from its parts, in container order. With `object`, plans the pods of that object instead.
+/// Plans the volumes, files and variables of a subject's pod. `parts` must be in container order. If `object` is set, plans the pods of
+/// that object, such as a Job, instead.
 pub fn plan_bindings<'a>(
     subject: &'a Subject,
     workload: &'a str,
@@ -159,7 +161,7 @@ pub fn plan_bindings<'a>(
         let all = part.part.rendered.bindings.iter();
         all.filter(|binding| object_of(binding) == object)
     };
-    // Plan the volumes first, because a file can be seeded only onto a volume.
+    // Plan the volumes first, because the init container can copy a file only onto a volume that is already planned.
     for part in parts {
         for binding in bindings_of(part) {
             let result = check_binding(part, binding).and_then(|()| match &binding.source {

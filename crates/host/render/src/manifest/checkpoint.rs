@@ -12,7 +12,7 @@ use super::parsed::ParsedPart;
 use super::problem::Problem;
 use super::seed;
 
-/// The name of the hook's shell, by which a backup recognizes the hook.
+/// The name (`$0`) of the shell that runs the `postStart` hook. A backup recognizes the hook by this name.
 const HOOK_NAME: &str = "chain-checkpoint";
 const ROOM: &str = include_str!("checkpoint/room.sh");
 const MAX_RULES: usize = 64;
@@ -131,7 +131,8 @@ pub fn script(checkpoints: &[Checkpoint<'_>]) -> String {
     compact(&parts)
 }
 
-/// Adds the hook to each container that has a checkpoint. A container that has its own hook gets no checkpoint.
+/// Adds a `postStart` hook to each container that has a checkpoint. If a container already has its own `postStart` hook, the container gets
+/// no checkpoint.
 pub fn add_hooks(checkpoints: &[Checkpoint<'_>], template: &mut Value) {
     for container in super::pod::containers(template.get_mut("spec"), "containers") {
         let own = checkpoints

@@ -74,7 +74,7 @@ impl<'a> Finisher<'a> {
         unmounted: Option<Object>,
         problems: &mut Vec<Problem>,
     ) -> Finished {
-        // Adapt the object before the patches are applied, so that a patch can set an ID.
+        // Adapt the object to OpenShift before the patches are applied, so that a patch can still set a user or group ID.
         if self.layout.openshift.contains(&object.cluster) {
             openshift::adapt(&mut object);
         }
@@ -83,7 +83,7 @@ impl<'a> Finisher<'a> {
         source_ranges::around_patches(self.layout, subject, &mut object, |value| {
             self.patches.apply(id, value, problems);
         });
-        // Do this after the patches, because they may set the limits of any container.
+        // Set the limits of init containers after the patches are applied, because a patch may set the limits of any container.
         if self.layout.init_limits {
             init_limits::inherit(&mut object.value);
         }
@@ -110,7 +110,8 @@ impl<'a> Finisher<'a> {
             ("apps", "Deployment", Some(_)) if self.origin.from_bindings.contains(id) => {
                 self.record_replicas(id, &mut object.value);
             }
-            // If the pod had the stack's name as its label, a Service that selects the whole stack would route to it.
+            // Give an add-on's pod its own name label. With the stack's name in that label, a Service that selects the whole stack would
+            // route to the pod.
             ("", "Pod", Some(addon)) => {
                 set(
                     &mut object.value,
@@ -144,7 +145,8 @@ impl<'a> Finisher<'a> {
         );
     }
 
-    /// Records the replicas that an add-on or a patch has set, so that `start` and `status` know them without the plugin.
+    /// Stores the replica count of a Deployment in an annotation, if an add-on or a patch has set more than one replica. `start` and
+    /// `status` can then read the count without calling the plugin.
     fn record_replicas(&self, id: &ObjectId, deployment: &mut Value) {
         let replicas = get(deployment, &["spec", "replicas"]).and_then(Value::as_u64);
         if let Some(replicas) = replicas.filter(|replicas| *replicas > 1) {

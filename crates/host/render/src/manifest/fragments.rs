@@ -155,8 +155,8 @@ impl<'a> FragmentsByObject<'a> {
             let value = combine(&id.kind, &display_name, layers, problems);
             if let Some(host) = index.get(&id).and_then(|at| host_objects.get_mut(*at)) {
                 merge_into_host_object(host, value, first, addon.is_some(), problems);
-                // Only a plugin with a container in the pod may use the pod's ServiceAccount. Adding an annotation to the account is
-                // not enough.
+                // Only a plugin with a container in the pod may use the pod's ServiceAccount. A plugin does not gain that access by adding
+                // an annotation to the ServiceAccount.
                 let pods = origin
                     .containers
                     .iter()
@@ -217,8 +217,8 @@ fn missing_identity(body: &Value) -> Option<&'static str> {
     None
 }
 
-/// Returns the default namespace of an object. This is the subject's namespace or, in another cluster, the chain's only namespace
-/// there.
+/// Returns the default namespace of an object. In the subject's own cluster, this is the subject's namespace. In another cluster, the chain
+/// must have exactly one namespace, which is then the default.
 fn namespace(layout: &ChainLayout, subject: &Subject, cluster: &str) -> Result<String, String> {
     if cluster == subject.cluster {
         return Ok(subject.namespace.clone());

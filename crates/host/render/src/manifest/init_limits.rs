@@ -5,8 +5,8 @@ use serde_json::Value;
 use chain_model::object::{get, is_sidecar, list, map_mut};
 use chain_model::spec::names::quantity;
 
-/// Sets each missing limit of the init containers to the largest limit of the pod's containers, if all of them have one. Init
-/// containers run first, so the pod's share of a quota does not grow.
+/// Fills in the missing resource limits of init containers. Uses the largest limit among the pod's regular containers, but only if every
+/// regular container has a limit. Init containers run before the regular containers, so the pod does not use more of a quota.
 pub(super) fn inherit(workload: &mut Value) {
     let Some(spec) = workload.pointer_mut("/spec/template/spec") else {
         return;

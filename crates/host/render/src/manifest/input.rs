@@ -89,8 +89,8 @@ pub struct Service {
     pub owner: Owner,
     /// The main container, which receives the user's [`RoleSettings`] for this role.
     pub container: Option<String>,
-    /// The volumes that the descriptor declares. On a shared PVC, the first disk volume of all services is stored at the root of the
-    /// subject's folder.
+    /// The volumes that the descriptor declares. On a shared PVC, one volume is stored at the root of the subject's folder. That volume is
+    /// the first disk volume that any service declares.
     pub volumes: Vec<VolumeDecl>,
     /// The default resources of the main container, or null.
     pub resources: Value,

@@ -188,7 +188,8 @@ impl<'a> Scanner<'a> {
         scanner
     }
 
-    /// Indexes the next secret in one encoding by its first bytes.
+    /// Adds one encoding of a secret to the index, keyed by the first encoded bytes. The secret is the one that the caller appends to
+    /// `secrets` next.
     fn add(&mut self, encoding: SecretEncoding, beginning: &[u8]) {
         let text = match encoding {
             SecretEncoding::Raw => beginning.to_vec(),

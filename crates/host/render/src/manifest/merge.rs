@@ -124,8 +124,8 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// Checks that the entries of keyed lists have keys and are unique, in a value that is added without merging. The check is skipped
-    /// when merging across plugins, because each plugin's fragments have already passed it.
+    /// Checks a value that is added without merging: each entry of a keyed list must have a unique key. The check is skipped when merging
+    /// across plugins, because each plugin's fragments have already passed it.
     fn check_fields(&mut self, value: &mut Value) {
         for (key, field) in value.as_object_mut().into_iter().flatten() {
             self.check_field(key, field);
@@ -239,8 +239,8 @@ impl<'a> Merge<'a> {
     }
 }
 
-/// Converts errors into problems, and finds the plugin that set the first value. `earlier` holds the previous plugins' values as JSON
-/// text, which is smaller than a tree and rarely needs parsing.
+/// Converts merge errors into problems. For each conflict, finds the plugin that set the first value. `earlier` holds the values of the
+/// previous plugins as JSON text, because text is smaller than a tree and rarely needs parsing.
 fn report(merge: Merge<'_>, earlier: &[(&str, String)], problems: &mut Vec<Problem>) {
     let Merge {
         kind,

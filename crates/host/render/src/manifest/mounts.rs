@@ -94,7 +94,8 @@ pub fn write_plan<'a>(
     }
     for (_, content) in plan.init_steps.iter().filter_map(|s| s.copy.as_ref()) {
         if let Some((at, key)) = locate(content, context.store) {
-            // The script sets the requested mode on the copy, so the source only needs to be readable by the pod's group.
+            // Make the source file readable by the pod's group. That is enough, because the init script sets the requested mode on the
+            // copy.
             pod.add_item(
                 at,
                 key,
@@ -166,7 +167,7 @@ pub fn write_plan<'a>(
             VolumeSource::Object(_, _, object) | VolumeSource::Vault(object) => {
                 ("secretKeyRef", object)
             }
-            // The first pass refuses such a binding.
+            // This case does not occur. Planning has already refused any variable whose value comes from an archive.
             VolumeSource::Unpacked(_) => continue,
         };
         variables.entry(variable.container).or_default().push(

@@ -7,10 +7,12 @@ use super::allow_list;
 
 /// The port of OpenShift's DNS pods. A network policy matches this port, not port 53 of their Service.
 const DNS_POD_PORT: u16 = 5353;
-/// Pods with these permissions need a security context constraint that assigns no IDs, so they keep their IDs.
+/// Pods with these permissions keep their user and group IDs. On OpenShift, they need a security context constraint that does not assign
+/// IDs.
 const UNRESTRICTED: [&str; 3] = ["root", "privileged", "hostPath"];
 
-/// Removes the IDs that OpenShift assigns from a workload, or lets a network policy reach OpenShift's DNS pods.
+/// Adapts an object to OpenShift. In a workload, removes the user and group IDs, because OpenShift assigns them. In a network policy,
+/// allows traffic to OpenShift's DNS pods.
 pub fn adapt(object: &mut Object) {
     if object.kind() == "NetworkPolicy" {
         entries(&mut object.value, "/spec/egress").for_each(allow_dns_pods);

@@ -76,7 +76,8 @@ impl<'a> ParsedPart<'a> {
         parsed
     }
 
-    /// Returns whether the part renders a container, which is named `OBJECT/CONTAINER` outside the subject's pod.
+    /// Returns whether the plugin has rendered a container with this name. For a container outside the subject's pod, `name` has the form
+    /// `OBJECT/CONTAINER`.
     pub fn has_container(&self, name: &str) -> bool {
         let Some((object, name)) = name.split_once('/') else {
             return self.containers.iter().any(|own| own == name);
@@ -94,7 +95,7 @@ impl<'a> ParsedPart<'a> {
             .any(|container| text(container, &["name"]) == name)
     }
 
-    /// Returns whether the user has given the object that `source` names to this plugin.
+    /// Returns whether the user has allowed this plugin to use an existing Secret or `ConfigMap`. `source` is the reference to that object.
     fn is_given(&self, field: &str, source: &Value) -> bool {
         let (kind, key) = match field {
             "secret" => ("Secret", "secretName"),

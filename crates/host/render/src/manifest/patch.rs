@@ -20,7 +20,7 @@ use chain_model::state::ObjectId;
 /// The valid patches, each with its index in the user's list.
 pub struct Patches<'a> {
     usable: Vec<(usize, &'a Patch)>,
-    /// Whether any pod has a container that a patch names, by the patch's index and the container's name.
+    /// Tracks the containers that patches name, keyed by patch index and container name. The value is true if any pod has that container.
     containers: Mutex<BTreeMap<(usize, String), bool>>,
 }
 
@@ -87,7 +87,7 @@ impl<'a> Patches<'a> {
             invalid = valid_pod::error(object).map(|why| (cause, why));
         }
         problems.extend(invalid.map(|((index, patch), why)| problem(index, patch, why)));
-        // Drop patched containers that have no image. The patch meant them for other pods.
+        // Drop each container that a patch has added without an image. Such a patch entry is meant for an existing container in other pods.
         for pointer in container_lists() {
             if let Some(Value::Array(containers)) = object.pointer_mut(&pointer) {
                 containers.retain(|container| {
@@ -139,7 +139,8 @@ fn container_lists() -> impl Iterator<Item = String> {
         .flat_map(|pod| [format!("{pod}/containers"), format!("{pod}/initContainers")])
 }
 
-/// The containers of a workload, or those that a patch adds or changes.
+/// Returns the container names in a workload. If the argument is a patch, returns the names of the containers that the patch adds or
+/// changes.
 fn container_names(workload: &Value) -> Vec<String> {
     let containers = container_lists()
         .filter_map(|pointer| workload.pointer(&pointer)?.as_array())
@@ -205,8 +206,8 @@ fn problem(index: usize, patch: &Patch, why: String) -> Problem {
     Problem::Patch { index, target, why }
 }
 
-/// Moves the patch's `containers` entries that name a native sidecar of the workload to `initContainers`. A stored patch then
-/// keeps working when a plugin turns a container into a sidecar.
+/// Redirects a patch to native sidecars. If an entry under the patch's `containers` names a sidecar of the workload, moves that entry to
+/// `initContainers`. A stored patch then keeps working when a plugin turns a container into a sidecar.
 fn redirect_to_sidecars(workload: &Value, mut patch: Value) -> Value {
     let names_sidecar = |entry: &mut Value| {
         list(workload, &["spec", "template", "spec", "initContainers"])

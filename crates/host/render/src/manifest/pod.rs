@@ -15,7 +15,8 @@ use super::problem::Problem;
 use chain_model::object::{Object, fill_missing, list, map_mut, override_with, push, set, text};
 use chain_model::spec::env;
 
-/// The annotation that marks a pod for which the user has set the main container's resources. These override the service's resources.
+/// An annotation that marks a pod in which the user has set the main container's resources. The pod's own resources override the resources
+/// of the service.
 const OWN_RESOURCES: &str = "chain.dev/own-resources";
 
 /// The inputs for building a pod template.

@@ -36,8 +36,8 @@ pub(crate) fn over_limit(resources: &Value) -> impl Iterator<Item = (&String, &V
     })
 }
 
-/// Fixes each of a container's requests that exceeds its limit. If the user's `resources` sets only the request or only the limit, the
-/// other value is set to match.
+/// Resolves conflicts in which a container's request exceeds its limit. `resources` holds the user's settings. If the user set only the
+/// limit, lowers the request. If the user set only the request, raises the limit.
 pub fn cap(container: &mut Value, resources: &Value) {
     for (given, other) in [("limits", "requests"), ("requests", "limits")] {
         for (name, value) in amounts(resources, given) {

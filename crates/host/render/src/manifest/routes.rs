@@ -270,7 +270,8 @@ impl Path<'_> {
         if self.host.is_empty() {
             return Err(RouteError::HostRequired);
         }
-        // A Route selects a port of the endpoints, which has the name of the Service's port and the number of the pod's port.
+        // Prefer the name of the Service's port, and then its target port. An OpenShift Route selects a port of the Service's endpoints.
+        // That port has the same name as the Service's port, but the same number as the pod's port.
         let target = ["name", "targetPort", "port"]
             .into_iter()
             .find_map(|key| self.port.get(key));

@@ -90,7 +90,8 @@ pub fn check(object: &Value, extent: Extent) -> Option<Vec<SchemaError>> {
         TABLE.check_fields(definition, object, "", extent, &mut found);
         return Some(found);
     }
-    // If the group has the kind only in another version, current Kubernetes does not serve this version.
+    // If the table has this kind only in another version of the same API group, report the `apiVersion` as an error. Current Kubernetes
+    // does not serve the requested version.
     let (group, _) = split_api_version(api_version);
     let served = TABLE.kinds.keys().find_map(|known| {
         let (served, known_kind) = known.rsplit_once('/')?;

@@ -12,7 +12,7 @@ use super::parsed::parse_workload;
 
 /// The script, run by `sh`.
 pub const SCRIPT: &str = include_str!("seed.sh");
-/// The script that first checks the folders on a shared PVC.
+/// A variant of the init script that first checks the folders on a shared PVC.
 pub const CHECKING_SCRIPT: &str = concat!(include_str!("seed_check.sh"), include_str!("seed.sh"));
 /// The name of the init container.
 pub const CONTAINER: &str = "chain-init";
@@ -21,7 +21,7 @@ pub const SCRIPT_PATH: &str = "/chain/seed.sh";
 /// The mount path of the manifest.
 pub const MANIFEST_PATH: &str = "/chain/manifest";
 
-/// The address, among the configured files of a layout, of a script that replaces [`SCRIPT`] for one subject.
+/// Returns the address of a subject's own init script, which replaces [`SCRIPT`]. The layout stores that script among its configured files.
 pub(crate) fn script_address(subject: &str) -> ItemAddress {
     ItemAddress::new(subject, "chain", "chain", "seed.sh")
 }

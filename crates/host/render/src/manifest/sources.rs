@@ -11,7 +11,7 @@ use super::problem::Problem;
 use chain_model::state::ClusterNamespace;
 use chain_runtime::contract::{Content, Ref};
 
-/// Subject, role, instance and name: an [`ItemAddress`](chain_model::state::ItemAddress) by reference.
+/// A borrowed form of [`ItemAddress`](chain_model::state::ItemAddress): subject, role, instance and name.
 pub type AddressKey<'a> = (&'a str, &'a str, &'a str, &'a str);
 
 /// The content of an item.
@@ -74,8 +74,8 @@ pub struct Sources<'a> {
 }
 
 impl<'a> Sources<'a> {
-    /// Indexes rendered files, kept items and configured files, in that order of precedence if names are equal. Reports a problem if a
-    /// plugin renders the same name twice.
+    /// Indexes all rendered files, kept items and configured files. If names are equal, a rendered file overrides a kept item, and a kept
+    /// item overrides a configured file. Reports a problem if a plugin renders the same name twice.
     pub fn new(
         layout: &'a ChainLayout,
         subjects: &'a HashMap<&'a str, &'a Subject>,
@@ -167,8 +167,9 @@ impl<'a> Sources<'a> {
         }
     }
 
-    /// Resolves a reference for the plugin `taker` in the pod of subject `at`. Returns one item or, for a name that ends in `/`, all
-    /// items under that name with their relative paths. Fails if the item is missing or access is denied.
+    /// Resolves a reference (`of`) that a plugin (`taker`) wants to mount in the pod of a subject (`at`). Normally returns one item. If the
+    /// referenced name ends in `/`, returns all items under that name, with their relative paths. Fails if the item is missing or access is
+    /// denied.
     pub fn resolve(
         &'a self,
         of: &'a Ref,
@@ -182,7 +183,8 @@ impl<'a> Sources<'a> {
         };
         let key: AddressKey<'a> = (&*of.subject, &*of.role, instance, &*of.name);
         if let Some((key, entry)) = self.entries.get_key_value(&key) {
-            // An exact match comes first, because a folder's name may end in a slash like a tree's.
+            // Prefer an exact match. A trailing slash usually selects all items under a name, but the name of an empty folder may also end
+            // in a slash.
             let item = self.resolve_entry(*key, entry, taker, at)?;
             return Ok(vec![("", item)]);
         }
@@ -261,7 +263,7 @@ impl<'a> Sources<'a> {
         Ok(item)
     }
 
-    /// Checks that the plugin `taker` may bind an item in the pod of subject `at`.
+    /// Checks that a plugin (`taker`) may mount an item in the pod of a subject (`at`).
     fn check_access(&self, item: &Item<'_>, taker: &Owner, at: &Subject) -> Result<(), String> {
         if !item.is_secret() {
             return Ok(());
@@ -308,7 +310,7 @@ impl<'a> Sources<'a> {
         })
     }
 
-    /// Returns whether `subject` is `at` or one of its ancestors.
+    /// Returns whether `subject` is the ID of the pod's subject (`at`), or the ID of one of its ancestors.
     fn is_self_or_ancestor(&self, subject: &str, at: &Subject) -> bool {
         let mut at = at;
         // The limit exceeds the depth of any real tree, and guards against a cycle of parents.

@@ -18,7 +18,8 @@ use super::labels::{CHAIN, MIN_DOMAINS, SPREAD_ACROSS, ZONE};
 const HOST: &str = "kubernetes.io/hostname";
 const CONSTRAINTS: &str = "topologySpreadConstraints";
 
-/// Adds the label of the pod's spread group. Adds the scheduling rules, unless the pod has its own constraints.
+/// Labels a pod with its spread group. Also adds scheduling rules that spread the group, unless the pod has its own topology spread
+/// constraints.
 pub(super) fn apply(
     template: &mut Value,
     layout: &ChainLayout,
@@ -64,8 +65,8 @@ pub(super) fn apply(
     ] {
         let is_required = is_strict && !has_claim;
         if is_required {
-            // Tainted Kubernetes nodes must not count as empty domains. `minDomains` then prevents a drain from putting two pods of a
-            // group together.
+            // Honor taints, so that tainted Kubernetes nodes do not count as empty topology domains. Also set `minDomains`, so that a drain
+            // cannot move two pods of a group into the same domain.
             let constraint = json!({
                 "labelSelector": selector, "maxSkew": 1, "minDomains": MIN_DOMAINS, "nodeTaintsPolicy": "Honor",
                 "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule",

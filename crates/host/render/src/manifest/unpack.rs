@@ -1,8 +1,9 @@
 //! The init container `chain-unpack`, which verifies [archives](super::archive) and unpacks them into an `emptyDir`.
 //!
-//! Only pods with archives have it. Its script takes three arguments per archive: the file mode or `folder`, the directory with the
-//! parts, and the target. The target gets its name last, so the script is idempotent. The script is part of the pod template, where
-//! Kubernetes would expand `$(NAME)` and `$$`, so it uses neither.
+//! Only pods with archives have this container. Its script takes three arguments per archive: the file mode or `folder`, the directory with
+//! the parts, and the target path. The script renames the result to the target path as its last step, so it is idempotent.
+//!
+//! The script must not contain `$(NAME)` or `$$`, because it is part of the pod template, where Kubernetes would expand them.
 
 use std::collections::BTreeSet;
 

@@ -58,7 +58,8 @@ pub fn volume_field(from: &VolumeSource<'_>) -> &'static str {
     }
 }
 
-/// Builds the `configMap`, `secret` or `emptyDir` field of a volume. A projected source uses a different key for the Secret's name.
+/// Builds the `configMap`, `secret` or `emptyDir` field of a volume. `volume` is false for a source in a projected volume, which names its
+/// Secret with `name` instead of `secretName`.
 pub fn source_json(from: &VolumeSource<'_>, items: &Items, volume: bool) -> Value {
     let object = match from {
         VolumeSource::Object(_, _, object) | VolumeSource::Vault(object) => object,

@@ -26,7 +26,7 @@ fn declared(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
     properties(schema).filter(|(_, property)| property.get(KEYWORD).is_some())
 }
 
-/// Returns the part of a field name that is compared, so that `private_key` matches `privateKey`.
+/// Normalizes a field name for comparison, so that `private_key` matches `privateKey`.
 fn letters(name: &str) -> impl Iterator<Item = u8> {
     let kept = name.bytes().filter(|byte| !b"\"_- ".contains(byte));
     kept.map(|byte| byte.to_ascii_lowercase())
@@ -46,7 +46,7 @@ fn strip(property: &Value, text: &str) -> Option<String> {
         if let Some(value) = after.trim_start().strip_prefix(':')
             && private.any(|field| letters(field).eq(letters(name)))
         {
-            // Drop the rest after an invalid value, because the end of the secret is then unknown.
+            // If the private field's value is invalid JSON, drop all remaining text, because the end of the secret is unknown.
             rest = next_value::<IgnoredAny>(value).map_or("", |(_, tail)| tail);
             match rest.trim_start().strip_prefix(',') {
                 Some(tail) => rest = tail.trim_start(),
@@ -61,7 +61,8 @@ fn strip(property: &Value, text: &str) -> Option<String> {
     (kept.len() < text.len()).then_some(kept)
 }
 
-/// Like [`strip`], for the value of an option. The result keeps a line break, because a value without one would be read as a path.
+/// Like [`strip`], for the value of an option. Ensures that the result contains a line break, because a value without a line break would be
+/// read as a path.
 fn strip_option(property: &Value, text: &str) -> Option<String> {
     strip(property, text).map(with_line_break)
 }
@@ -117,7 +118,8 @@ pub fn remove_from_spec(schema: &Value, spec: &mut ChainSpec) -> bool {
     is_changed
 }
 
-/// Returns configured results without private fields, for an exchange between parties. Earlier releases stored these fields.
+/// Removes private fields from the files that `configure` produced, before the files are exchanged with other parties. Earlier releases
+/// stored the files with these fields.
 pub fn remove_from_configured(
     resolved: &Resolved,
     mut configured: BTreeMap<String, BTreeMap<String, ConfiguredResult>>,
@@ -134,9 +136,11 @@ pub fn remove_from_configured(
     configured
 }
 
-/// Returns the request without private fields, or `None` if it is unchanged, and the warnings by plugin.
+/// Removes the private fields from all file options. Returns an updated copy of `resolved` (`None` if nothing changed), and warnings with
+/// their plugin names.
 ///
-/// A file that `last` has with private fields stays as it is stored: the option may be immutable, and pods must not restart.
+/// If the last revision already stores a file with private fields, that file stays unchanged. The option may be immutable, and pods must
+/// not restart.
 pub(crate) fn remove(
     resolved: &Resolved,
     last: Option<&Revision>,
@@ -183,7 +187,7 @@ pub(crate) fn remove(
     (changed, warnings)
 }
 
-/// Replaces the text of an option wherever it is `old`.
+/// Changes the option `name` from the text `old` to the text `new`, in all services and in the spec.
 fn replace(resolved: &mut Resolved, name: &str, property: &Value, old: &str, new: &str) {
     let has_old = |map: &Map<String, Value>| map.get(name).and_then(Value::as_str) == Some(old);
     let services = resolved.services.iter_mut().chain([&mut resolved.stack]);

@@ -14,8 +14,8 @@ use crate::run_state::address_of;
 /// A public file above this size is stored once. The folders of the nodes that mount it get hard links.
 const MAX_COPIED_BYTES: usize = 1 << 20;
 
-/// Returns the rendered files of each subject. A node also gets references to the public files of other subjects that its pod
-/// mounts, so that its folder has everything that its services read.
+/// Returns the rendered files of each subject. A node's pod may also mount public files of other subjects. The node's list includes
+/// references to those files, so that the node's folder has everything that its services read.
 pub fn rendered_files(outcome: &Outcome) -> Vec<(String, Vec<File>)> {
     let mut public: HashMap<(&str, &str, &str, &str), &File> = HashMap::new();
     for part in &outcome.parts {

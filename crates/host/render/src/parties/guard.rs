@@ -8,8 +8,8 @@ use chain_runtime::contract::Subject;
 use super::{CHAIN, foreign_id};
 use crate::chain_update::ChainUpdateError;
 
-/// Compares the chain's subjects `before` and `after` a bundle is added. Fails if the bundle removes a subject of this party, adds
-/// a pod to this party, or describes a subject that is not its sender's.
+/// Compares the chain's subjects before and after a bundle is added. Fails if the bundle removes a subject of this party, or adds a pod to
+/// this party. Also fails if the bundle describes a subject that does not belong to the sender.
 pub fn check(
     bundle: &Bundle,
     before: &[Subject],
@@ -49,7 +49,7 @@ pub fn check(
         .iter()
         .map(|subject| subject.id.as_str())
         .filter(|id| !seen.insert(*id));
-    // An ID that consists only of a kind may repeat, because each party may have its own such subject.
+    // Allow a duplicate ID if the ID is only a kind, without a name. Each party may have its own subject with such an ID.
     let replaced = repeated.filter(|id| sent.contains(*id) && (id.contains('/') || *id == CHAIN));
     refuse(
         "replace",
@@ -71,7 +71,8 @@ mod tests {
     use super::*;
     use crate::expand::recorded_subject;
 
-    /// Returns the error, if any, for a bundle that has the subject `sent` and would leave this party with the subjects `after`.
+    /// Checks a test bundle, and returns the error message or "". `sent` is the ID of the bundle's only subject. `after` lists this party's
+    /// subject IDs after the bundle is added.
     fn refusal(sent: &str, after: &[&str]) -> String {
         let own = |id: &&str| Subject {
             workload: Some("statefulset/a".to_owned()),

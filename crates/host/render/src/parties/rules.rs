@@ -19,10 +19,12 @@ use crate::resolve::Resolved;
 /// The keyword in an option's schema that makes the option a shared rule.
 pub const KEYWORD: &str = "x-chain-shared";
 
-/// The keyword in a stack's schema that lists the keys of entries that must be equal for all parties.
+/// The keyword in a stack's schema that lists shared fields for the entries of each subject kind. These fields must be equal for all
+/// parties.
 const ENTRIES_KEYWORD: &str = "x-chain-shared-keys";
 
-/// The key of the rules among the facts of a bundle's first subject. Earlier releases refuse new fields, but accept any fact.
+/// The name of the fact that carries the shared rules, on a bundle's first subject. The rules are stored as a fact because earlier releases
+/// refuse new fields in a bundle, but accept any fact.
 const FACT: &str = "chain.dev/rules";
 
 /// Returns the chain's rules by their JSON pointers below `spec`. A rule without a value is null.
@@ -47,7 +49,8 @@ fn is_shared(schema: &Value) -> bool {
     schema.get(KEYWORD) == Some(&Value::Bool(true)) && is_plain(schema)
 }
 
-/// Returns false if a value can contain a secret, or name a file or a Kubernetes object. Only the user sets such values.
+/// Returns whether a schema describes only plain values. Returns false if a value can contain a secret, or can name a file or a Kubernetes
+/// object. Only the user may set such values.
 fn is_plain(schema: &Value) -> bool {
     match schema {
         Value::Object(keywords) => {
@@ -109,7 +112,8 @@ pub fn adopt(
     Ok(adopted)
 }
 
-/// Completes the entries of the stack's kinds from the subjects of `party` that have the same kind and name.
+/// Fills in the shared fields of the spec's entries with another party's values. For each entry, copies from the party's subject that has
+/// the same kind and name.
 fn adopt_entries(spec: &mut ChainSpec, party: &Party, stack: &Descriptor) -> Vec<String> {
     let (mut adopted, mut copied) = (Vec::new(), Vec::new());
     for kind in &stack.kinds {
@@ -146,7 +150,8 @@ fn adopt_entries(spec: &mut ChainSpec, party: &Party, stack: &Descriptor) -> Vec
     adopted
 }
 
-/// Returns the `extra` of the only subject with the entry's name. If the entry names a parent, such as a channel, that must match.
+/// Finds the other party's subject that has the same kind and name as `entry`, and returns its `extra`. If `entry` names a parent, such as
+/// a channel, the parent must match too. Returns `None` unless exactly one subject matches.
 fn counterpart<'a>(party: &'a Party, kind: &str, entry: &Map<String, Value>) -> Option<&'a Value> {
     let name = entry.get("name")?;
     let mut found = party.subjects.iter().filter(|subject| {

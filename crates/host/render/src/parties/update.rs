@@ -17,7 +17,8 @@ use crate::run::Outcome;
 /// The longest name of a party, which is part of the names of its subjects.
 pub const MAX_NAME: usize = 30;
 
-/// The key of a bundle's time among the facts of its first subject. Earlier releases refuse new fields, but accept any fact.
+/// The name of the fact that carries a bundle's timestamp, on the bundle's first subject. The timestamp is stored as a fact because earlier
+/// releases refuse new fields in a bundle, but accept any fact.
 const TIME: &str = "chain.dev/time";
 
 /// The code of a plugin's warning about subjects that cannot coexist. Its path lists their IDs.
@@ -34,7 +35,7 @@ fn time(party: &Party) -> Option<u64> {
     party.subjects.first()?.facts.get(TIME)?.as_u64()
 }
 
-/// A change of the parties, after the comparison.
+/// A party's join or departure, after it has been compared with the chain's stored parties.
 #[derive(Default)]
 pub(crate) struct Update {
     /// The change, with the name by which the chain knows the party.
@@ -45,7 +46,8 @@ pub(crate) struct Update {
 }
 
 impl Update {
-    /// Fails if the bundle is older than the last one of its sender, or if a new party has an invalid name.
+    /// Compares a party's join or departure with the stored parties. Fails if the bundle is older than the sender's previous bundle, or if
+    /// a new party has an invalid name.
     pub fn new(
         change: Option<&PartyChange>,
         public: &PublicData,
@@ -67,7 +69,8 @@ impl Update {
         Ok(update)
     }
 
-    /// Removes the nodes that belong to this party or to a third party. The file of another tool often lists the whole network.
+    /// Removes nodes from the bundle if they belong to this party or to a third party. A bundle that was converted from another tool's file
+    /// often lists the whole network.
     fn skip_known_nodes(
         &mut self,
         bundle: &mut Bundle,
@@ -204,7 +207,8 @@ fn identity(node: &ForeignSubject) -> Vec<(&String, &Value)> {
         .collect()
 }
 
-/// Whether two bundles have a node with the same address and keys. Files of other tools have no ID of their sender.
+/// Returns whether two bundles have a node with the same address and the same public keys. This identifies the sender of another tool's
+/// file, because such a file has no sender ID.
 fn shares_node(one: &Party, other: &Party) -> bool {
     nodes(one).values().any(|node| {
         let mut others = other.subjects.iter();
@@ -222,7 +226,8 @@ fn node_id(facts: &BTreeMap<String, Value>) -> Option<&str> {
         .find_map(|facts| facts.get("nodeId")?.as_str())
 }
 
-/// Whether another tool's file shares no key and no address with a party.
+/// Returns whether `sent` was converted from another tool's file and has nothing in common with the stored party (`known`): no node ID and
+/// no address.
 fn is_stranger(known: &Party, sent: &Party) -> bool {
     let is_known = |node: &ForeignSubject| {
         let mut others = known.subjects.iter();
@@ -265,8 +270,8 @@ fn describe(party: &str, known: Option<&Party>, sent: &Party) -> Vec<String> {
     prefixed.collect()
 }
 
-/// Fails if a plugin reports a conflict with a subject that is not `known`. Existing subjects only get the warning, so that their
-/// chain stays operable.
+/// Fails if a plugin reports a conflict that involves a new subject. `known` holds the IDs of the existing subjects. A conflict among
+/// existing subjects stays a warning, so that the chain remains operable.
 pub(crate) fn check_conflicts(
     outcome: &Outcome,
     known: &BTreeSet<String>,

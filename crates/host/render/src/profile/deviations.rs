@@ -35,7 +35,7 @@ pub enum Fix {
     Manual(String),
 }
 
-/// Returns the settings of the `stored` spec that do not meet the rules, including those that a node overrides.
+/// Returns the settings in the stored spec (`stored`) that do not meet the profile's rules. Also checks the settings of individual nodes.
 pub fn check(
     rules: &[Rule],
     stored: &Value,
@@ -61,7 +61,8 @@ pub fn check(
                     continue;
                 };
                 actual = least.into();
-                // The flag sets the count for every parent, so the suggested value must not shrink the largest group.
+                // Suggest at least the size of the largest existing group. The suggested flag sets the same count under every parent
+                // subject, so a lower value would shrink that group.
                 if rule.compare == Comparison::AtLeast && quantity(&target) < Some(f64::from(most))
                 {
                     target = most.to_string();
@@ -94,7 +95,8 @@ pub fn check(
     deviations
 }
 
-/// Returns the sizes of the smallest and the largest group. Only a total includes the subjects of other parties.
+/// Counts the subjects of a kind, and returns the smallest and the largest count. With `per_parent`, counts only this party's subjects,
+/// separately for each parent. Without `per_parent`, returns the total of all parties twice.
 fn count(subjects: &[Subject], kind: &str, per_parent: bool) -> Option<(u32, u32)> {
     let mut groups = BTreeMap::<_, u32>::new();
     for subject in subjects

@@ -12,14 +12,15 @@ use super::{Comparison, Rule};
 use crate::options::{PREVIOUS_DEFAULT, is_secret, rename};
 use crate::resolve::{Resolved, STACK_ROLE, host_keys};
 
-/// The maximum number of segments in a path whose missing parents are created.
+/// The maximum path depth for setting a value and creating its missing parent maps.
 const MAX_DEPTH: usize = 16;
 
 pub(crate) struct SpecTree {
     spec: Value,
     /// The stack, and the plugin of each role that has one instance.
     plugins: BTreeMap<String, SharedPlugin>,
-    /// Whether the spec is a stored one. A stored spec lacks only the options that are newer than the chain.
+    /// Whether the spec comes from a stored revision. A stored spec lists all options, except options that were introduced after the chain
+    /// was created.
     is_stored: bool,
 }
 
@@ -163,7 +164,8 @@ impl SpecTree {
         }
     }
 
-    /// Replaces each `*` with the indexes of a list. A single entry may replace the list.
+    /// Expands a path pattern into paths, by replacing each `*` with every index of the list at that position. If the spec has a single map
+    /// instead of a list, the `*` segment is dropped.
     pub fn expand(&self, pattern: &str) -> Vec<String> {
         let Some((parent, rest)) = pattern.split_once("/*") else {
             return vec![pattern.to_owned()];

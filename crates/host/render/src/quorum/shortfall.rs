@@ -71,8 +71,8 @@ pub fn shortfall<'a>(
     })
 }
 
-/// Returns the maximum number of nodes to add at once, if the change exceeds it. New nodes count as voters before they run, so adding
-/// too many would halt the chain.
+/// If the change adds too many nodes at once, returns the maximum safe number. New nodes count as voters before they run, so adding too
+/// many would halt the chain.
 pub fn max_new_nodes(
     quorum: &Group,
     changes: &NodeChanges,

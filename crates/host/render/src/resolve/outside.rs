@@ -44,7 +44,7 @@ pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved,
             check(plugin, pin, holder, &accepted)?;
         }
     }
-    // A pin chooses a version, so the chain may be downgraded to it.
+    // Accept the pinned versions. Pinning a build selects its version explicitly, so a downgrade to that version is allowed.
     let pinned = resolved
         .spec
         .plugins
@@ -54,8 +54,8 @@ pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved,
         pinned.filter_map(|used| Some(format!("{}@{}", used.name, used.version.as_ref()?)));
     resolved.accepted_plugins.extend(versions);
     if file_pins.is_none() {
-        // The pins come from a revision of this chain, as in a rollback, so their builds are trusted. This does not accept their images
-        // or data formats, which requires the plain plugin name.
+        // Trust the pinned builds, because the pins come from a revision of this chain, as in a rollback. This does not accept new images
+        // or data formats. For those, the user must accept the plugin by its plain name.
         let builds = pins.iter().map(|pin| stored_build(&pin.name));
         resolved.accepted_plugins.extend(builds);
     }
@@ -67,7 +67,7 @@ fn stored_build(name: &str) -> String {
     format!("{name} (stored)")
 }
 
-/// The three things that `--accept-plugin NAME` allows.
+/// One method for each of the three things that `--accept-plugin NAME` allows: another build, new default images, and converted data.
 impl Resolved {
     /// Returns the accepted plugin names and builds, including `name` if a revision of the chain pins that plugin.
     fn trusted_builds(&self, name: &str) -> BTreeSet<String> {
@@ -88,10 +88,11 @@ impl Resolved {
     }
 }
 
-/// Checks that the plugin builds match the chain's last revision. Revisions of the first release list no builds, so for them the
-/// function checks only plugins that have the name of a built-in plugin.
+/// Checks that the plugin builds match the chain's last revision. Fails if a build differs from the recorded build, and the user has not
+/// accepted the new build.
 ///
-/// Fails if a plugin's build differs from the recorded build, and the user has not accepted it.
+/// Revisions from the first release of this program list no builds. For such a revision, checks only the plugins that have the name of a
+/// built-in plugin.
 pub fn check_record(resolved: &Resolved, last: &Revision) -> Result<(), PluginError> {
     let (listed, all) = (listed_builds(last), builds_of(last));
     for plugin in plugins(resolved) {
@@ -117,7 +118,8 @@ pub fn check_record(resolved: &Resolved, last: &Revision) -> Result<(), PluginEr
     Ok(())
 }
 
-/// Refuses a plugin that is not the `recorded` build. `holder` names the source of the record, for the message.
+/// Refuses a plugin that differs from the recorded build, unless the user has accepted it. `holder` tells the user where the build was
+/// recorded.
 fn check(
     plugin: &Plugin,
     recorded: &OutsidePlugin,
@@ -178,7 +180,8 @@ pub fn plugins(resolved: &Resolved) -> impl Iterator<Item = &SharedPlugin> {
     services.map(|service| &service.plugin)
 }
 
-/// Returns the third-party plugins as the chain's file lists them. Keeps the source and signer from `given` if the build is the same.
+/// Returns the entries of the chain file's `plugins` list: one for each third-party plugin in use. If `given` already lists the same build,
+/// keeps the source and the signer of that entry.
 pub(super) fn in_use<'a>(
     services: impl Iterator<Item = &'a ResolvedService>,
     given: &[OutsidePlugin],

@@ -120,7 +120,8 @@ impl SpecFolders {
         Ok(())
     }
 
-    /// Replaces one path. `is_listed` is true for a folder under [`GO`], and for a file under [`BINARY`].
+    /// Replaces one local path in the spec with its content. For a folder, `is_listed` means that the stack lists the key under [`GO`]. For
+    /// a file, it means that the stack lists the key under [`BINARY`].
     fn replace(
         &mut self,
         loaded: &LoadedSpec,

@@ -79,7 +79,8 @@ impl Resolver<'_> {
                     &given,
                     (spec, release_name),
                 )?;
-                // Nodes with their own options do not read and store a large file again.
+                // Let nodes inherit the shortened copy of each large file. Otherwise, every node with its own options would read and store
+                // the whole file again.
                 given.options.extend(resolved.options.abridged.clone());
                 services.push(resolved);
                 self.chain_wide

@@ -121,7 +121,8 @@ pub(super) fn instances(
         .collect()
 }
 
-/// Earlier releases stored the path of a node's own plugin. Returns the recorded build that the path must have meant.
+/// Returns the recorded plugin build that corresponds to a stored file path. Earlier releases stored such a path when a node had its own
+/// plugin.
 fn recorded_for_path(
     spec: &chain_model::spec::ChainSpec,
     catalog: &Catalog,

@@ -17,7 +17,8 @@ struct Rule {
     when: Map<String, Value>,
 }
 
-/// Returns the plugin of the first rule for `role` that matches a file of `services`.
+/// Selects the plugin for `role` based on the file options of `services`. Each file option can have rules, and the first rule that matches
+/// the file's content names the plugin.
 pub(super) fn plugin(services: &[ResolvedService], role: &str) -> Option<String> {
     services.iter().find_map(|service| {
         let options = &service.options;

@@ -207,7 +207,8 @@ impl ExplicitValues<'_> {
             self.refuse_value(&pointer, size, || {
                 // An earlier check has already rejected invalid quantities.
                 let bytes = quantity(size)?;
-                // A file may repeat the size of an existing chain, so `volume_sizes` checks files later.
+                // Refuse a size without a unit here only if it comes from a flag. A chain file may repeat the size of an existing chain, so
+                // `volume_sizes` checks sizes from files later.
                 let lacks_unit = self.0.flags.contains_key(&pointer) && is_too_small(size);
                 (bytes < 1.0 || lacks_unit).then(|| {
                     "expected a volume size, such as 10Gi; a number without a unit means bytes"

@@ -34,7 +34,8 @@ impl Run<'_> {
         self.call_with(service, subject, phase, options)
     }
 
-    /// A `provision` call for a session that already has the service's options. Options with `x-chain-cached` are empty.
+    /// Builds a `provision` call for a session that has already received the service's options. Secret options with `x-chain-cached` are
+    /// sent as empty strings.
     pub(super) fn repeated_provision(&self, service: &ResolvedService, subject: &Subject) -> Call {
         let mut options = service.options.to_value(false, subject.kind == "chain");
         let schema = &service.plugin.descriptor.options;

@@ -41,8 +41,8 @@ pub(super) fn new_vaults(uid: &str, known: &Known, new_items: NewItems) -> Vec<V
         .collect()
 }
 
-/// Warns about secret options that had no effect. Plugins read them only for new keys. An option with `x-chain-compared` is left to
-/// its plugin, which knows whether the value names the current key.
+/// Warns about secret options that had no effect, because plugins read such options only when they generate new keys. Skips options with
+/// `x-chain-compared`: the plugin itself checks whether such a value matches the current key.
 pub(super) fn unused_secret_options<'a>(
     resolved: &Resolved,
     subjects: &[Subject],
@@ -85,7 +85,8 @@ pub(super) fn unused_secret_options<'a>(
             node.and_then(|_| resolved.all().find(|other| other.key() == service.key()));
         for (option, property) in properties(&service.plugin.descriptor.options) {
             let value = service.options.secret.get(option);
-            // Do not warn about a folder with keys. It stays in the chain file while its nodes are added one at a time.
+            // Do not warn about an option that names a folder with private keys. The option stays in the chain file while the user adds the
+            // folder's nodes one at a time.
             if value.is_none()
                 || is_key_folder(property)
                 || property.get("x-chain-compared") == Some(&true.into())

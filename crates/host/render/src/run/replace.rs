@@ -23,7 +23,8 @@ pub fn is_replacement(entry: &str) -> bool {
     entry.starts_with(GENERATE) || entry.starts_with(ACTIVATE)
 }
 
-/// Returns the keys that a subject has, by name. If several plugins declare a key, the strictest declaration applies.
+/// Returns the replaceable cryptographic keys of a subject, by name. If several plugins declare the same key, the strictest declaration
+/// applies.
 pub fn keys_of<'a>(
     services: impl IntoIterator<Item = &'a ResolvedService>,
     public: &PublicData,
@@ -58,7 +59,8 @@ fn successor(item: &ItemAddress) -> ItemAddress {
 }
 
 impl Run<'_> {
-    /// Returns the existing items of the keys that the run names after `prefix`.
+    /// Returns the existing items that belong to the requested cryptographic keys. A key is requested if the run's renewal list has an
+    /// entry that consists of `prefix` and the key's name.
     fn requested(
         &self,
         prefix: &str,
@@ -75,7 +77,8 @@ impl Run<'_> {
             .collect()
     }
 
-    /// Returns the secrets of the keys that have a renewed item. A root CA needs its own key for a renewal.
+    /// Returns the stored secrets that a renewal needs. For each item in `renewed`, returns all items of the same cryptographic key. For
+    /// example, a root CA needs its own private key to renew its certificate.
     pub(super) fn renewal_secrets(
         &self,
         service: &ResolvedService,
@@ -148,7 +151,7 @@ impl Run<'_> {
                 chain_plugin_sdk::descriptor::Phase::Provision,
             );
             call.renew = hidden.iter().map(|item| item.name.clone()).collect();
-            // The options of the next key enter the spec only when that key is activated.
+            // Read the options of the next key from the state record. The spec gets these options only when that key is activated.
             let next = self
                 .known
                 .head

@@ -10,7 +10,7 @@ use chain_model::spec::redact::has_url_password;
 use chain_runtime::PluginError;
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// Returns a warning for each value with such a password, with the name of its plugin.
+/// Returns a warning for each URL that contains a password in a non-secret option. Each warning comes with the name of its plugin.
 ///
 /// Fails if the chain is new and the plugin has a secret option for the password. An existing chain gets only the warning, because its
 /// nodes read secret options only when they are created.

@@ -12,8 +12,11 @@ use super::entries::{self, Entry};
 use crate::options::{PREVIOUS_DEFAULT, is_fixed};
 use crate::resolve::split_key;
 
-/// Gives a replacement plugin its own defaults, wherever `spec` names a different plugin than `stored`. An option that both plugins
-/// have is kept if it is immutable or the user has changed it. Returns a warning for each removed setting that was not a default.
+/// Removes the settings of replaced plugins from `spec`, so that each new plugin starts with its own defaults. A plugin is replaced if
+/// `spec` and `stored` name different plugins for a service.
+///
+/// An option that both plugins have is kept if it is immutable or the user has changed it. Returns a warning for each removed setting that
+/// was not a default.
 pub fn reset_replaced(
     spec: &mut ChainSpec,
     mut stored: ChainSpec,
@@ -83,7 +86,8 @@ fn reset(
     let (name, mut warnings) = (split_key(&entry.key).1.to_owned(), Vec::new());
     entry.remove_if(|path, value| {
         let old_schema = option_schema(old, path).unwrap_or_default();
-        // Also check the default without a release, because older specs store that main image in every release.
+        // Compare with both the release's default and the generic default. Older specs store the generic default of the main image,
+        // regardless of their release.
         let is_default = [release, ""]
             .iter()
             .any(|release| default_of(old, path, image_prefix, release).as_ref() == Some(value))

@@ -182,14 +182,16 @@ impl Bundle {
         };
         let results = self.entries.iter().map(|entry| {
             if entry.kind_version != KindVersion::HashedRekordV002 {
-                // Rekor 1 signs the time itself. The crate would reject an additional timestamp from an unknown authority.
+                // Verify without an RFC 3161 timestamp, because Rekor 1 signs the time itself. `sigstore-verify` would reject an additional
+                // timestamp from an unknown authority.
                 return verify_with(entry, None);
             }
             let attempts = self
                 .timestamps
                 .iter()
                 .map(|token| verify_with(entry, Some(token)));
-            // Prefer success, then the error of an attempt whose timestamp was valid.
+            // Pick the most useful result. Prefer a successful attempt. If all attempts failed, prefer the error from an attempt that had a
+            // valid timestamp.
             let best = attempts.min_by_key(|result| {
                 let is_untrusted = matches!(result, Err(SigstoreError::UntrustedTimestamp { .. }));
                 (result.is_err(), is_untrusted)

@@ -176,7 +176,8 @@ fn convert(json: &[u8]) -> Result<trust_root::TrustedRoot, String> {
 /// Converts an authority, or returns `None` if it was never valid.
 fn convert_authority(authority: &Authority) -> Result<Option<Value>, String> {
     let chain = &authority.cert_chain;
-    // The crate does not check when a trust anchor expires, and treats every certificate of a certificate authority as an anchor.
+    // Limit the authority's validity to the period in which all its certificates are valid. `sigstore-verify` treats each of these
+    // certificates as a trust anchor, and does not check when an anchor expires.
     let mut certificates = chain.certificates.iter();
     let validity = certificates.try_fold(authority.valid_for, |validity, certificate| {
         validity.limited_to(&certificate.raw_bytes)
@@ -194,10 +195,10 @@ fn convert_timestamp_authority(listed: &Value) -> Option<Value> {
     Some(authority)
 }
 
-/// Converts the logs that have a usable key. If an ID is repeated, its first entry counts.
+/// Converts the logs that have a usable public key. If several logs have the same ID, keeps only the first.
 ///
-/// Rekor 1 and certificate transparency identify a log by the hash of its key. The ID of a Rekor 2 log can also depend on its name,
-/// so each log is also listed under the ID that the file declares.
+/// Lists each log under two IDs: the hash of its public key, and the ID that the file declares. Rekor 1 and certificate transparency use
+/// the hash. The ID of a Rekor 2 log can also depend on the log's name.
 fn convert_logs(logs: &[Log]) -> Vec<Value> {
     let hashed = logs
         .iter()

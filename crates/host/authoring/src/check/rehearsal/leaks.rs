@@ -128,7 +128,7 @@ pub fn check(
 
 /// A secret item: its name in messages, and its bytes.
 type SecretItem<'a> = (String, &'a [u8]);
-/// A public item: the key of the service that keeps it, its description, and its bytes.
+/// A public item, as a tuple: the service key of the item's owner, the item's description, and the item's bytes.
 type PublicItem<'a> = (String, String, &'a [u8]);
 
 fn kept_items(outcome: &Outcome) -> (Vec<SecretItem<'_>>, Vec<PublicItem<'_>>) {

@@ -28,7 +28,7 @@ pub struct SeenParts {
 /// Checks each rendered part before merging, while errors can still be attributed to a plugin.
 pub fn check_parts(subject: &CheckedPlugin<'_>, outcome: &Outcome, check: &mut Check) -> SeenParts {
     let mut seen = SeenParts::default();
-    // Every node has the same error, so report it only once.
+    // Track the reported errors, so that an error that repeats for every node is reported only once.
     let mut told = BTreeSet::new();
     for part in &outcome.parts {
         let Some(service) = outcome.services.get(part.service) else {
@@ -86,7 +86,7 @@ pub fn check_merged(seen: &SeenParts, objects: &[Finished], check: &mut Check) {
             }
         }
         let errors = schema::check(&object.value, Extent::Whole).unwrap_or_default();
-        // Unknown fields were already reported for the parts, unless a permission allows them.
+        // Skip unknown fields. The check before the merge has already reported each unknown field that no permission allows.
         let is_unknown = |error: &SchemaError| matches!(error, SchemaError::Unknown { .. });
         for error in errors.into_iter().filter(|error| !is_unknown(error)) {
             let name = object.display();
@@ -103,8 +103,8 @@ pub fn check_merged(seen: &SeenParts, objects: &[Finished], check: &mut Check) {
     }
 }
 
-/// Finds the port names in probes and lifecycle hooks that their container does not declare. The API server accepts them, but the
-/// probe can never succeed. Returns each name with a message.
+/// Finds probes and lifecycle hooks that refer to an undeclared port name. The API server accepts such a name, but the probe can never
+/// succeed. Returns each port name with a message.
 fn undeclared_probe_ports(object: &Object) -> Vec<(&str, String)> {
     let pod = pod_spec_pointer(object.kind()).and_then(|pointer| object.value.pointer(pointer));
     let containers = pod.into_iter().flat_map(|pod| {
@@ -138,7 +138,8 @@ fn undeclared_probe_ports(object: &Object) -> Vec<(&str, String)> {
     found
 }
 
-/// Returns whether the plugin has a `field:` permission for an unknown field, as it does for fields that are newer than this host.
+/// Returns whether `error` is about an unknown field, and the plugin has the permission `field:NAME` for that field. Plugins request this
+/// permission for Kubernetes fields that are newer than this host.
 fn is_asked(error: &SchemaError, permissions: &[String]) -> bool {
     let SchemaError::Unknown { field, .. } = error else {
         return false;

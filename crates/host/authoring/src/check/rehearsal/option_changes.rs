@@ -70,7 +70,7 @@ async fn run(
     Box::pin(prepare(store, resolved, Verb::Apply, &settings)).await
 }
 
-/// Returns the options of a plugin whose change has no effect and no message.
+/// Changes each option of a plugin, and returns the options for which the change had no effect and printed no message.
 async fn silent_options(
     plugin: &SharedPlugin,
     catalog: &Catalog,

@@ -1,7 +1,7 @@
 //! Finds permissions that a plugin requests but does not use. Users would have to grant them for no reason.
 //!
-//! The chain is rendered again without the plugin's permissions, and each refusal reveals a permission in use. The descriptor lists the
-//! containers that only operations access.
+//! The check renders the chain again without the plugin's permissions. Each refusal reveals a permission that the plugin uses. Rendering
+//! does not reveal which containers operations access, so the check reads those containers from the descriptor.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,8 +47,8 @@ pub async fn used(
     Ok(refused.collect())
 }
 
-/// Warns about each effect in `notes` that needs a permission the plugin does not request. Returns the permissions that all its effects
-/// need.
+/// Checks the plugin's effects that `notes` report, such as running an undeclared image. Warns if the plugin does not request the
+/// permission for an effect. Returns the permissions that all effects need.
 pub fn check_effects(
     subject: &CheckedPlugin<'_>,
     notes: Vec<(String, Diagnostic)>,

@@ -59,7 +59,8 @@ fn secrets(vaults: &[Vault]) -> BTreeMap<Place, &[u8]> {
     all
 }
 
-/// Returns whether the chain file supplies secrets to a service, or to a role whose secrets the service reads.
+/// Returns whether a service may use secrets from the chain file. The file may supply the secrets to the service itself, or to another role
+/// that shares secrets with the service.
 fn uses_given_secrets(resolved: &Resolved, service: &str) -> bool {
     let services = || resolved.all().chain(resolved.overrides.values());
     let is_given =

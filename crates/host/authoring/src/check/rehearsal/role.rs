@@ -65,7 +65,8 @@ pub fn check(
             "{} mounts the volume `{volume}` at {path}; if your service stores nothing, declare the data format `none`",
             usual.name()
         );
-        // Only warn about a role without facts, such as a monitor, because no other plugin depends on it.
+        // If the role is optional and publishes no facts, such as a monitor, report a warning instead of an error. No other plugin depends
+        // on such a role.
         let is_optional = role.role.default.is_empty() && role.role.facts.is_empty();
         let severity = if is_optional {
             FindingSeverity::Warning
@@ -94,7 +95,7 @@ pub fn check(
         .filter(|(_, value)| may_be_identity(value))
         .map(|((_, fact), _)| fact)
         .collect();
-    // Only warn if the author supplied the chain, because that chain can import keys or a genesis block.
+    // If the author supplied the chain file, report a warning instead of an error. That file can import keys or a genesis block.
     let severity = if subject.chain.is_some() {
         FindingSeverity::Warning
     } else {

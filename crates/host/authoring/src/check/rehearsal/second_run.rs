@@ -20,7 +20,8 @@ use chain_render::resolve::service_key;
 use chain_render::run::{CallOrder, Outcome, RunInputs};
 use chain_runtime::Runtime;
 
-/// The seeds for the run that creates the chain and for the second run. Both differ from the seed that produced `vaults`.
+/// Two random seeds: one for the run that creates the chain, and one for the second run. Both differ from the seed of the earlier
+/// rehearsal.
 const SEEDS: [u8; 2] = [8, 9];
 
 /// Returns the settings for rehearsing a chain with stored records.

@@ -1,6 +1,7 @@
 //! Reads the directives of `go.mod` and `go.work`, and the header of a Go file. The Go toolchain reports syntax errors.
 
-/// Removes the next token from `text`. A line comment counts as a line break, and a block comment is empty.
+/// Removes the next token from `text` and returns it. A line comment is returned as a line break. A block comment is returned as an empty
+/// string.
 fn token<'a>(text: &mut &'a str) -> Option<&'a str> {
     let rest = text.trim_start_matches([' ', '\t', '\r', '\u{feff}']);
     let (token, rest) = match rest.chars().next()? {
@@ -47,8 +48,8 @@ pub(super) fn values<'a>(text: &'a str, keyword: &str) -> Vec<&'a str> {
     found.filter_map(|mut words| words.pop()).collect()
 }
 
-/// Returns the target of the `replace` directive for a requirement, which is a module path and a version. A directive for that
-/// version takes precedence. The target is one word for a folder, and two words for a module.
+/// Finds the `replace` directive for a required module, and returns the directive's target. `required` holds the module's path and version.
+/// A directive for that exact version takes precedence. The target is either a folder (one word) or a module path and version (two words).
 pub(super) fn replacement<'a>(
     replaces: &'a [Vec<&'a str>],
     required: &[&str],

@@ -1,7 +1,7 @@
-//! Limits each add-on to its own pods. The user's patches come later, and are not limited.
+//! Limits each add-on to its own pods. The user's patches are applied later, and are not limited.
 //!
-//! Every pod of an add-on gets the add-on's label, and every selector of the add-on requires that label. In the other direction, no
-//! label that an add-on chooses may change what a selector of another plugin matches.
+//! Every pod of an add-on gets the add-on's label, and every selector of the add-on requires that label. Also, the labels that an add-on
+//! chooses must not change which pods the selectors of other plugins match.
 
 use std::collections::HashMap;
 
@@ -36,7 +36,7 @@ fn labels_of(template: &Value) -> Labels {
 }
 
 impl<'a> Pod<'a> {
-    /// Describes the pod of a subject. The parts of add-ons come last.
+    /// Describes the pod of a subject. In `parts`, the output of add-ons comes after the output of all other plugins.
     pub fn of_subject(
         layout: &ChainLayout,
         object: &ObjectId,
@@ -200,7 +200,7 @@ pub fn enforce<'a>(
     }
     for object in objects.iter_mut() {
         let id = object.id();
-        // The host's own selectors name one workload.
+        // Narrow only the selectors that plugins rendered. A selector that the host created already matches only one workload.
         if let Some(addon) = origin
             .addons
             .get(&id)
@@ -244,7 +244,8 @@ fn add_labels<'a>(
         .collect()
 }
 
-/// Returns whether an object would take over the address of another subject, or the leftover PVC of a removed subject.
+/// Returns whether an add-on's object has a name that belongs to another subject. A Service would then take over that subject's address. A
+/// PVC would take over the leftover PVC of a removed subject.
 fn is_name_of_stack(layout: &ChainLayout, addon: &AddonLayout, id: &ObjectId) -> bool {
     match id.kind.as_str() {
         "Service" => {
@@ -305,8 +306,8 @@ fn narrow_selector(
             ));
         }
     }
-    // Always add the add-on's label. Kubernetes adds labels to pods, so a selector that matches no other template could still match
-    // another pod.
+    // Always add the add-on's label to the selector, even if the selector matches no other pod template. Kubernetes adds its own labels to
+    // pods, so the selector could still match another pod.
     set(&mut object.value, labels?, LABEL, json!(addon.name));
     None
 }

@@ -6,10 +6,11 @@ use serde_json::Value;
 use crate::manifest::Problem;
 use crate::manifest::allow_list::Origin;
 
-/// A host, which is empty for all hosts, and a path, which is `None` unless it is plain text.
+/// The host and the path of a route. An empty host matches all hosts. The path is `None` unless it is a literal path.
 type Address<'a> = (&'a str, Option<&'a str>);
 
-/// Refuses addresses that another plugin serves, and annotations with which an ingress controller would serve more addresses.
+/// Checks the Ingresses and routes of add-ons. Refuses an address that another plugin already serves. Also refuses annotations that would
+/// make an ingress controller serve additional addresses.
 pub(super) fn check(origin: &Origin<'_>, objects: &[Object]) -> Vec<Problem> {
     let routes = objects
         .iter()
@@ -72,7 +73,7 @@ fn addresses(route: &Object) -> Vec<Address<'_>> {
             hosts
         };
     }
-    // TLS passthrough applies to a whole host.
+    // Ignore the paths of a route with TLS passthrough, because passthrough applies to the whole host.
     let has_paths = !get(&route.value, &["metadata", "annotations"])
         .is_some_and(|all| all.to_string().contains("passthrough"));
     let is_plain = |path: &&str| {

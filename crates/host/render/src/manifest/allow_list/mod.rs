@@ -73,7 +73,8 @@ impl Origin<'_> {
     }
 }
 
-/// The earlier versions of an object, which show who added a field. A version is `None` if the next step did not change the object.
+/// Copies of an object from before the host and the patches changed it. Comparing the copies shows who added a field. A copy is `None` if
+/// the corresponding step did not change the object.
 pub struct Earlier {
     /// The object before the host mounted files into it.
     pub unmounted: Option<Object>,
@@ -137,7 +138,8 @@ impl<'a> FinalCheck<'a> {
         problems: &mut Vec<Problem>,
     ) {
         let Self { layout, origin, .. } = *self;
-        // This can match only the host's own object, because a plugin's object with the same ID is refused as a duplicate.
+        // Check whether this is an object that the host created for a schedule. A plugin's object cannot match, because an object with the
+        // same ID is refused as a duplicate.
         let is_same = |own: &&Object| own.name() == id.name && own.id() == *id;
         if let Some(original) = layout.schedules.iter().find(is_same) {
             let added = schedules::added_requirements(original, object);

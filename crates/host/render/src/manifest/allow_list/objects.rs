@@ -205,7 +205,8 @@ pub fn check_identity(
     }
 }
 
-/// Checks that selectors match only this chain's pods, and that a workload built from bindings cannot run an identity twice.
+/// Checks that selectors match only this chain's pods. For a workload that the host built (`from_bindings`), also checks that two pods
+/// cannot run with the same identity.
 pub fn check_isolation(
     layout: &ChainLayout,
     object: &Object,

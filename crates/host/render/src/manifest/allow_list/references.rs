@@ -229,7 +229,8 @@ impl<'a> AllowedReferences<'a> {
     /// Allows references to the chain's own objects and to objects that the user named.
     pub fn new(layout: &'a ChainLayout, objects: &'a [ObjectId]) -> Self {
         let settings = || layout.settings.values();
-        // These objects give access to other plugins' secrets, so a plugin must not refer to them.
+        // Exclude the connection Secrets and the objects of schedules. They give access to other plugins' secrets, so a plugin must not
+        // refer to them.
         let private = layout.connect_secrets.iter().chain(&layout.schedules);
         let private: Vec<ObjectId> = private.map(Object::id).collect();
         Self {
@@ -248,8 +249,10 @@ impl<'a> AllowedReferences<'a> {
         }
     }
 
-    /// Rejects references to objects outside the chain. A workload that the host did not build from bindings may refer only to its own
-    /// plugins' objects, so a key Secret is accessible only through a binding.
+    /// Rejects references to objects outside the chain.
+    ///
+    /// Only a workload that the host built from bindings may refer to any object of the chain. Other workloads may refer only to objects of
+    /// the plugins that rendered them. So a plugin can access a key Secret only through a binding.
     pub fn check(
         &self,
         object: &Object,
@@ -283,14 +286,16 @@ impl<'a> AllowedReferences<'a> {
                 is_new(&unpatched) && matches!(one.kind, "Secret" | "ConfigMap" | "ServiceAccount");
             let is_by_host = is_new(&unmounted) && !is_new(&unpatched);
             let is_given = |plugin: &&str| self.layout.is_given(plugin, one.kind, one.name);
-            // The fragments of a subject's pod were checked one by one.
+            // Allow several plugins here only for a subject's pod, because each plugin's fragments of that pod were already checked
+            // separately.
             let plugins = origin
                 .plugins
                 .get(id)
                 .filter(|plugins| from_bindings || plugins.len() == 1);
             let is_named =
                 is_by_user || plugins.is_some_and(|plugins| plugins.iter().any(is_given));
-            // Never allow a key Secret by name. It could belong to another chain, whose keys would then run twice.
+            // Never allow a key Secret just because the user named it. The Secret could belong to another chain, and two chains would then
+            // run with the same keys.
             if is_by_host || (is_named && !crate::shape::is_vault_name(one.name)) {
                 continue;
             }
@@ -335,7 +340,7 @@ impl<'a> AllowedReferences<'a> {
 }
 
 impl Reference<'_> {
-    /// Returns the ID of the object that this reference in `holder` means.
+    /// Returns the ID of the referenced object. `holder` is the object that contains the reference.
     fn target(&self, holder: &ObjectId) -> ObjectId {
         let group = if self.kind == "Role" {
             "rbac.authorization.k8s.io"

@@ -4,7 +4,7 @@ use chain_model::object::Object;
 
 use super::{Requirement, forbid, requirements};
 
-/// Returns what `patched` requires beyond `original`.
+/// Returns the permission requirements that patches have added: those that `patched` has and `original` does not have.
 pub(super) fn added_requirements(original: &Object, patched: &Object) -> Vec<Requirement> {
     let of = |object: &Object| {
         let mut found = Vec::new();

@@ -53,7 +53,7 @@ impl<'a> Assembler<'a> {
         }
     }
 
-    /// Mounts files into an object that one plugin has rendered alone. Returns the object as it was before.
+    /// Mounts files into an object, which only one plugin may have rendered. Returns a copy of the object from before the change.
     pub(super) fn mount_into(
         &self,
         id: &ObjectId,

@@ -7,7 +7,7 @@ use super::*;
 
 const FUTURE: &str = "99999999999\n";
 
-/// A volume whose container sees the folder `node`, with a request for a checkpoint.
+/// A test volume on which a checkpoint has been requested. The container mounts the volume's folder `node`.
 struct Volume(tempfile::TempDir);
 
 impl Volume {

@@ -6,7 +6,8 @@ use serde_json::{Map, Value};
 use super::POD_SPECS;
 use crate::manifest::requests::over_limit;
 
-/// Removes the fields of `target` that Kubernetes does not allow with the fields of `patch`. Both are under the key `parent`.
+/// Handles mutually exclusive fields, such as `exec` and `httpGet` in a probe. If `patch` sets such a field, removes the alternatives from
+/// `target`. `parent` is the name of the field that contains both maps.
 pub(super) fn remove_alternatives(
     parent: &str,
     target: &mut Map<String, Value>,
@@ -44,7 +45,7 @@ pub(super) fn error(workload: &Value) -> Option<String> {
     let containers = list(pod, &["containers"])
         .iter()
         .chain(list(pod, &["initContainers"]));
-    // Skip containers that have no image. The patch meant them for other pods.
+    // Skip containers that have no image. They come from patch entries that are meant for other pods.
     for container in containers.filter(|container| container.get("image").is_some()) {
         let name = text(container, &["name"]);
         let mut mounts = list(container, &["volumeMounts"])

@@ -52,7 +52,8 @@ fn ingress(name: &str, host: &str, service: &str) -> Value {
     )
 }
 
-/// A chain with one node. The last part is a harmless container of the plugin `x`, which may render every kind with pods.
+/// Returns a chain with one node. The last of the returned parts adds a harmless container from the plugin `x`. That plugin may render
+/// every object kind that has pods.
 fn chain_with(actor: Actor) -> (ChainLayout, Vec<Part>) {
     let mut layout = f::layout(1);
     let keys = KeptPlace::Vault {
@@ -155,7 +156,7 @@ fn template_of(object: &Object) -> Option<&Value> {
         .find(|template| template["spec"]["containers"].is_array())
 }
 
-/// Returns the workloads whose pods an object selects, or admits as peers.
+/// Returns the workloads that an object selects. For a network policy, also includes the workloads that the policy allows traffic from.
 fn selected(object: &Object, all: &[Object]) -> BTreeSet<String> {
     let spec = &object.value["spec"];
     let selectors = match object.kind() {
@@ -197,7 +198,7 @@ fn selected(object: &Object, all: &[Object]) -> BTreeSet<String> {
     found
 }
 
-/// Returns the first limit that an object of the result exceeds.
+/// Returns the first sandbox rule that a rendered object violates, if any.
 fn violation(
     actor: Actor,
     object: &Object,

@@ -97,7 +97,8 @@ fn an_identity_never_runs_twice_and_nothing_foreign_is_referred_to() {
             "{messages:?}"
         );
     }
-    // A secret store may trust an existing account, but that account's token needs a permission.
+    // A pod may use an existing service account, because a secret store may trust that account. Mounting the account's token needs a
+    // permission.
     assert!(spec(json!({"serviceAccountName": "admin"})).is_empty());
     let messages =
         spec(json!({"serviceAccountName": "admin", "automountServiceAccountToken": true}));

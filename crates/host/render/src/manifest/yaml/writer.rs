@@ -99,7 +99,7 @@ impl Document {
                 .bytes()
                 .all(|byte| is_printable(byte) || matches!(byte, b'\n' | b'\t'))
         {
-            // This covers tab-indented scripts. JSON escapes these characters in the same way as YAML.
+            // Write the string as JSON, which escapes these characters in the same way as YAML. Tab-indented scripts take this path.
             self.0
                 .push_str(&serde_json::to_string(text).unwrap_or_default());
             Ok(())

@@ -71,7 +71,8 @@ fn parse<T: DeserializeOwned + Serialize>(table: &str) -> Result<T, String> {
     }
 }
 
-/// Returns the JSON pointer of a value in `given` that parsing dropped. Serialization omits empty values.
+/// Finds an unknown key: a value that is in `given` but is missing from `parsed`. Returns its JSON pointer. Empty values do not count,
+/// because serialization omits them.
 fn unknown_key(given: &Value, parsed: &Value) -> Option<String> {
     let below = |key: String, given: &Value, parsed: Option<&Value>| match parsed {
         Some(parsed) => unknown_key(given, parsed).map(|rest| format!("/{key}{rest}")),
@@ -90,7 +91,7 @@ fn unknown_key(given: &Value, parsed: &Value) -> Option<String> {
     }
 }
 
-/// Other keys are allowed besides the columns, because `run -o json` shows them.
+/// Checks the cells of one table row. The row may also have keys that are not columns, because `run -o json` shows such keys.
 fn check_row(columns: &[String], table: &str) -> Result<(), String> {
     let row = object(table)?;
     for column in columns {

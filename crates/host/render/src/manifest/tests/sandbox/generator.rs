@@ -4,7 +4,8 @@ use super::*;
 
 pub struct Generator {
     pub state: [u8; 32],
-    /// The name of a foreign object, fixed for this seed. An escape attempt often needs the same name in two places.
+    /// The name of an object that belongs to someone else. The name is fixed for each random seed, because an escape attempt often needs
+    /// the same name in two places.
     pub target: &'static str,
 }
 
