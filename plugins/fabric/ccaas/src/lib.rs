@@ -96,7 +96,8 @@ impl Plugin for Ccaas {
         let server = self.server(at)?;
         let root = self.tls_root(at, &server)?;
         let package_id = package_id(at, &server, root.as_deref())?;
-        // The stack rebuilds the package from these facts, so they must cover all of its contents.
+        // The `fabric` stack plugin rebuilds the package from the `Package` facts below, so the facts
+        // must describe everything in the package.
         let default_timeout = Connection::plain(&server.address).dial_timeout;
         let options: Options = at.options()?;
         Ok(facts::provisioned(&Package {
@@ -162,16 +163,19 @@ impl Plugin for Ccaas {
         }
         let workload = subject.workload.as_deref().filter(|_| original.is_none());
         if let Some(name) = workload.and_then(|workload| workload.strip_prefix("deployment/")) {
-            // The new pod starts before the old pod stops, so the organization keeps endorsing. The server's replica is recreated
-            // instead. If both old pods counted for the topology spread, the scheduler could put both new pods on one Kubernetes node.
+            // Use a rolling update for the main server: the new pod starts before the old pod stops, so the organization keeps endorsing.
+            // The second server (the replica) stops its old pod first.
+            // If both old pods still ran, they would count for the topology spread, and the scheduler
+            // could put both new pods on one Kubernetes node.
             builder = builder.object(&json!({
                 "apiVersion": "apps/v1", "kind": "Deployment",
                 "metadata": {"name": name},
                 "spec": {"strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}},
             }));
         }
-        // The volume is declared in the pod instead of through a binding. For a binding, the host adds an init container that needs a
-        // shell in the first image, and chaincode images often have no shell.
+        // Declare the volume directly in the pod, instead of asking the plugin host for a volume binding.
+        // For a binding, the host adds an init container that needs a shell in the pod's first image.
+        // Chaincode images often have no shell.
         Ok(builder
             .pod(&json!({"spec": {
                 "terminationGracePeriodSeconds": 10,
@@ -248,7 +252,8 @@ impl Ccaas {
         ))
     }
 
-    /// Returns the stack's description of the server that the call is about. Fails if its name is not a valid pod label value.
+    /// Returns the description of the chaincode server that this plugin call is for.
+    /// Fails if the server's name is not a valid label value.
     fn server(&self, at: &CallContext<'_>) -> Result<Server, Diagnostics> {
         let subject = self.network.subject(&at.call.subject)?;
         let fits = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);

@@ -1,7 +1,8 @@
 //! Builds chaincode from source in an init container of its server, with the official image of its language.
 //!
-//! Ordinary chaincode calls `Start` of Fabric's shim, which dials a peer. The build replaces that function in its own copy of
-//! the shim with one that starts a server, so the user's code needs no change. Java chaincode gets another main class instead.
+//! Ordinary chaincode calls the `Start` function of Fabric's shim library, which connects to a peer.
+//! The build edits its own copy of the shim so that `Start` runs a server instead. The user's code therefore needs no change.
+//! For Java, the build uses a different main class.
 
 use chain_plugin_sdk::descriptor::Image;
 use chain_plugin_sdk::{CallContext, Change, Delivery, RenderedBuilder};
@@ -11,12 +12,12 @@ use serde_json::json;
 
 use crate::{CONTAINER, TLS_CERTIFICATE, TLS_KEY};
 
-/// The name of the init container, and of the volume on which it leaves the result.
+/// The name of the init container that builds the chaincode. The volume for the build output has the same name.
 const BUILD: &str = "build";
 const BUILD_DIR: &str = "/build";
 const SOURCE_DIR: &str = "/source";
 const SCRIPT_DIR: &str = "/scripts";
-/// The name and content of the script that runs a language's script and reports its errors.
+/// The file name and content of the wrapper script. The wrapper runs the language-specific build script and reports any errors.
 const BUILD_SCRIPT: (&str, &str) = ("build.sh", include_str!("source/build.sh"));
 
 /// How the chaincode of one language is built and started.
@@ -50,7 +51,7 @@ const NODE: Toolchain = Toolchain {
     default_image: "node:22.23.4-alpine3.24",
     script: ("node.sh", include_str!("source/node.sh")),
     start: ("start.js", include_str!("source/start.js")),
-    // Fabric starts chaincode in the same way. The shim's command line requires the address, which is never dialed.
+    // Start the chaincode with the same command as Fabric. The shim requires `--peer.address`, but never connects to that address.
     command: &[
         "npm",
         "start",
@@ -145,7 +146,7 @@ pub fn render(
     }
     let mounts = json!([{"name": BUILD, "mountPath": BUILD_DIR}]);
     builder.folder(BUILD, SOURCE_DIR, &source.digest).pod(&json!({
-        // The host shows the termination message of these containers as soon as one fails.
+        // This annotation makes the CLI print the termination message as soon as the build container or the chaincode container fails.
         "metadata": {"annotations": {"chain.dev/fail-fast": format!("{BUILD},{CONTAINER}")}},
         "spec": {
             "volumes": [{"name": BUILD, "emptyDir": {}}],
@@ -177,7 +178,8 @@ mod tests {
 
     use super::{BUILD_SCRIPT, GO, GO_PROJECT};
 
-    /// Runs the build script in `root` with `steps` as the language's script, and returns whether it succeeded.
+    /// Runs the wrapper script `build.sh` in the directory `root`, and returns whether it succeeded.
+    /// `steps` is the content of the language-specific script that the wrapper calls.
     fn build(root: &Path, steps: &str) -> bool {
         fs::create_dir_all(root.join("source")).unwrap();
         fs::write(root.join("source/main.txt"), "code").unwrap();

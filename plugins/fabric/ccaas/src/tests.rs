@@ -126,7 +126,7 @@ fn the_facts_fit_their_schemas_and_peers_are_told_the_kind() {
 #[test]
 fn a_pod_serves_its_package_and_needs_nothing_of_the_image() {
     let rendered = render(network(|_| {}), &json!({})).unwrap();
-    // A binding would add the init container, which needs a shell.
+    // The plugin must request no volume binding. A binding adds an init container that needs a shell, which the image may lack.
     assert!(rendered.bindings.is_empty() && rendered.files.is_empty() && rendered.notes.is_empty());
     let pod = pod(&rendered);
     let container = &pod["spec"]["containers"][0];

@@ -21,7 +21,8 @@ use serde_json::json;
 const CONTAINER: &str = "couchdb";
 /// The secret item that holds the admin password.
 const PASSWORD: &str = "password";
-/// The public item that holds the admin user name. Later runs can read it, so it also shows that the password exists.
+/// The name of the stored item that holds the admin user name. Unlike the password, later runs can read this item.
+/// If it exists, they know that the password was already generated.
 const USER: &str = "user";
 /// The configuration file that overrides the image's defaults.
 const CONFIG: &str = "fabric.ini";

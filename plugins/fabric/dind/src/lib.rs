@@ -32,8 +32,9 @@ const DATA_PATH: &str = "/var/lib/docker";
 const SCRIPT: &str = "supervisor.sh";
 const SCRIPT_PATH: &str = "/etc/hyperledger/docker/supervisor.sh";
 const SCRIPT_FOLDER: &str = "/etc/hyperledger/docker";
-/// The file that lists the peers whose chaincode runs in this daemon, named as in `CORE_PEER_ID` and in container names. It has its own
-/// directory, so that adding a peer does not restart the pod.
+/// The file that lists the peers that use this daemon.
+/// Each peer is listed by its `CORE_PEER_ID`, which also appears in the names of its chaincode containers.
+/// The file has its own directory, so that adding a peer does not restart the pod.
 const PEERS: &str = "peers";
 const PEERS_PATH: &str = "/etc/hyperledger/docker/peers/peers";
 
@@ -194,7 +195,7 @@ impl Plugin for Dind {
 }
 
 impl Dind {
-    /// Returns the peers whose chaincode runs in the daemon `here`: this party's peers in the same organization.
+    /// Returns the peers that use the given Docker daemon (`here`). These are this party's peers in the daemon's organization.
     fn peers<'a>(&'a self, here: &'a Subject) -> Result<Vec<&'a Subject>, Diagnostics> {
         let org = &self.network.org(here)?.id;
         let all = self.network.children(org, kind::PEER);

@@ -25,7 +25,8 @@ logs)
 *) echo "$*" >>touched ;;
 esac
 "#;
-/// A fake `sleep` that advances a clock. It runs the script `at/<time>` at that time, and stops the supervisor at the time in `end`.
+/// A fake `sleep` that advances a simulated clock. When the clock reaches a time, it runs the script `at/<time>`, if there is one.
+/// It stops the supervisor when the clock reaches the time that is stored in the file `end`.
 const SLEEP: &str = r#"
 cd "$FAKE" || exit 1
 clock=$(cat clock)

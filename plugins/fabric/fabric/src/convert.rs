@@ -1,9 +1,10 @@
 //! Converts the files of Fabric's tools to a chain: cryptogen's `crypto-config.yaml`, configtxgen's `configtx.yaml`, or both. [`fablo`]
 //! converts Fablo's file.
 //!
-//! `crypto-config.yaml` lists the nodes and users of each organization, and `configtx.yaml` describes channels. The MSP plugin imports
-//! the keys in [`key_folder`]. Each YAML key that has no effect produces a note with its file, line and reason. Unsupported settings
-//! are rejected, or replaced with a note.
+//! `crypto-config.yaml` lists the nodes and users of each organization, and `configtx.yaml` describes channels.
+//! Existing private keys are found by [`key_folder`] and imported by the MSP plugin.
+//! Each YAML key that has no effect produces a note with its file, line and reason.
+//! An unsupported setting is either rejected, or replaced by a supported one and reported in a note.
 
 mod capabilities;
 mod configtx;
@@ -131,7 +132,7 @@ fn fablo_chain(trees: &[Node], mut notes: Notes) -> Result<(Value, Diagnostics),
     Ok((json!({"metadata": {}, "spec": spec}), notes.done()))
 }
 
-/// Builds one chain from all files. Detects the format of each file from its keys.
+/// Builds one chain from all files. Detects the format of each file from its YAML keys.
 fn chain(
     trees: &[Node],
     keys: Option<&KeyFolder>,

@@ -57,8 +57,9 @@ pub fn check(about: &Chaincode, release: Option<Release>, path: &str) -> Result<
     Ok(())
 }
 
-/// Returns the index errors that Fabric's tools would report, each with its JSON pointer. Since Fabric 2.0, peers accept such a package
-/// and skip the index, so an existing chaincode only gets a warning.
+/// Returns the index errors that Fabric's tools would report, each with its JSON pointer.
+/// Since Fabric 2.0, peers accept a package with an invalid index and skip that index.
+/// For a chaincode that already exists, these errors are therefore only warnings.
 pub fn index_faults(about: &Chaincode, path: &str) -> Vec<(String, String)> {
     let of_collections = about.collections.iter().enumerate();
     let of_collections = of_collections

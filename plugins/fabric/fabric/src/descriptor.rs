@@ -21,7 +21,8 @@ use crate::input::key;
 use crate::options;
 use crate::{hooks, operations};
 
-/// The roles in container order, each with its default plugin and the number of plugins that it takes.
+/// The roles that plugins fill in this stack, in the order of their containers in a pod.
+/// Each entry has the role's name, its default plugin, and whether a plugin is required (`one`) or `optional`.
 const ROLES: [(&str, &str, &str); 8] = [
     (role::MSP, "msp_native", "one"),
     (role::CA, "", "optional"),
@@ -33,7 +34,8 @@ const ROLES: [(&str, &str, &str); 8] = [
     (role::CLI, "", "optional"),
 ];
 
-/// The schema of the stack's options, and how the host reads the values of chaincode entries.
+/// Returns the JSON schema of the stack's options.
+/// The schema also tells the host which values in chaincode entries are local paths, and that chaincode entries refer to channels.
 fn options_schema() -> Value {
     let mut schema = chaincode_files::paths().declare(
         key::CHAINCODES,
@@ -136,7 +138,7 @@ pub fn descriptor() -> Descriptor {
         permissions: [dial::CONTAINER, kind::PEER]
             .map(|container| format!("exec:{container}"))
             .into_iter()
-            // For the option `routeOldAddresses`.
+            // The option `routeOldAddresses` needs permission to create Services with `externalIPs`.
             .chain(["externalIPs".to_owned()])
             .collect(),
         formats: convert::formats(),
@@ -164,7 +166,8 @@ pub fn descriptor() -> Descriptor {
             .map(|(from, to)| (from.name().to_owned(), vec![to.name().to_owned()]))
             .into(),
         kinds: all_kinds(),
-        // Users are not listed: their names appear unchanged in certificates and Secrets.
+        // The names of these kinds of subjects must be DNS labels.
+        // Users are not listed, because user names appear unchanged in certificates and Secrets.
         labels: kinds(&[
             kind::ORG,
             kind::ORDERER,
@@ -271,7 +274,7 @@ fn all_kinds() -> Vec<Kind> {
     };
     vec![
         Kind {
-            // An orderer-only organization does not count toward the number that the user specifies.
+            // The number in `--orgs` does not include organizations that have only orderers.
             uncounted: json!({"ordering": true, (key::PEERS): 0}),
             value: "host".to_owned(),
             ..counted(

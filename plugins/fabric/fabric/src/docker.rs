@@ -1,5 +1,7 @@
-//! Checks for chaincode that runs in a Docker daemon (the `dind` plugin). In Fabric 1.4, operations install and instantiate it. Since
-//! 2.0, peers build the packages that Fabric's `peer lifecycle` installs, and this stack cannot create such packages.
+//! Validates chaincode that runs in a Docker daemon (the `dind` plugin).
+//! In Fabric 1.4, this stack's operations install and instantiate such chaincode.
+//! Since Fabric 2.0, the user must install it with `peer lifecycle`, because this stack cannot
+//! create the source packages that peers build.
 
 use chain_plugin_sdk::spec::ServiceSpec;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, error};
@@ -10,7 +12,7 @@ const HINT: &str = "use `--chaincode ccaas` for an image that runs as a server, 
  peers start; with `dind`, remove the entry from `chaincodes` and run Fabric's `peer lifecycle` in the pod of \
  `--cli fabric_cli`";
 
-/// Returns whether chaincode runs in a Docker daemon in a release where users must install it themselves.
+/// Returns whether users must install chaincode themselves. This is true if chaincode runs in a Docker daemon in Fabric 2.0 or later.
 fn is_installed_by_users(services: &[ServiceSpec], release: Release) -> bool {
     let runs_docker = |service: &ServiceSpec| {
         service.role == role::CHAINCODE

@@ -58,7 +58,8 @@ pub fn expand(
     Ok(subjects)
 }
 
-/// Refuses too many chaincode servers before any is created. Each chaincode has one or two for each member of its channel.
+/// Fails if the chain would have too many chaincode servers. Runs before any server is created.
+/// Each chaincode has one or two servers for each organization in its channel.
 fn check_server_count(
     spec: &ExpandSpec,
     orgs: &[orgs::Org],

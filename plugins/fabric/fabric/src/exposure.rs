@@ -97,8 +97,8 @@ impl Exposure {
         self.kind != ServiceType::ClusterIp || self.ingress != Ingress::None
     }
 
-    /// Warns about exposed nodes that have no external address. Channels do not list an external route to them, so other parties cannot
-    /// use it.
+    /// Warns if nodes are exposed but have no external address (`host`).
+    /// Channels then list only their in-cluster addresses, so other parties cannot reach these nodes from outside the cluster.
     pub fn unnamed(&self, network: &Network) -> Option<Diagnostic> {
         let own = network
             .topology
@@ -184,8 +184,8 @@ impl Exposure {
             let mut entry = json!({
                 "name": main, "port": endpoint.number, "targetPort": endpoint.number, "protocol": "TCP",
             });
-            // An address with the pod's own port means that the node was created before `expose` was set. Let Kubernetes choose its
-            // node port.
+            // Ignore an external port that equals the pod's own port, and let Kubernetes choose the `nodePort`.
+            // Such an address means that the orderer or peer was created before `expose` was set.
             let said = known.as_ref().map(|address| address.1);
             let said = said.filter(|number| *number != endpoint.number);
             if let (Some(number), Some(entry)) = (said, entry.as_object_mut()) {
@@ -232,7 +232,8 @@ pub fn ip_address(host: &str) -> Option<IpAddr> {
     host.trim_matches(['[', ']']).parse().ok()
 }
 
-/// Returns a Service that keeps an orderer's old IP address working while the channels still list it and the spec has a new address.
+/// Returns a Service that keeps an orderer's old IP address working.
+/// It is needed when the spec has a new address for the orderer, but the channels still list the old address.
 ///
 /// Changing an address in a channel needs a quorum, and the consenters dial each other at their old addresses until then.
 pub fn old_address(network: &Network, host: &dyn Host, node: &Subject) -> Option<Value> {

@@ -35,7 +35,8 @@ pub const CREATION: &str = "channel.tx";
 /// The item that stores the nonce of a channel's genesis block, so that rebuilding the block gives the same bytes.
 pub const NONCE: &str = "nonce";
 
-/// The stack's facts about a channel, or about the chain if it has a system channel.
+/// The data that this plugin publishes about a channel's genesis block.
+/// For a Fabric 1.4 system channel, the data belongs to the whole chain.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ChannelFacts {
@@ -414,7 +415,7 @@ impl FirstBlockBuilder<'_> {
         })
     }
 
-    /// Lints a block for settings that a node would reject, or accept and then not work with.
+    /// Checks a block for settings that would make a node reject the block, or fail after accepting it.
     fn check_block(
         &self,
         subject: &Subject,

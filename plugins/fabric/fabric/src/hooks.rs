@@ -1,5 +1,6 @@
-//! Hooks, which the host runs automatically. They bring up new subjects, wait for restarted nodes, and report status, heights, leaders
-//! and the orderers needed for quorum.
+//! The hooks, which are operations that the host runs automatically.
+//! They set up new nodes, channels and chaincodes, and wait for restarted nodes.
+//! They also report status, block heights, leaders, and the orderers that a quorum needs.
 
 pub mod backup;
 pub mod before_apply;

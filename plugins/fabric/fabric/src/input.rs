@@ -64,7 +64,8 @@ const MAX_IDENTITIES: usize = 20_000;
 pub struct IdentityCount(usize);
 
 impl IdentityCount {
-    /// Adds the identities under `key` of the organization at `path`, or `default` if it lists none. Fails if the total is too large.
+    /// Adds one organization's orderers, peers or users to the total, and fails if the total is too large.
+    /// Adds the number in `default` if `entries` is `None`. `path` and `key` locate the list in the user's file, for the error message.
     pub fn add<T>(
         &mut self,
         entries: Option<&Several<T>>,
@@ -198,8 +199,8 @@ pub struct Chaincode {
     /// The version in the chaincode definition. Defaults to `1.0`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// The version that is committed on the channel, for manifests that another tool applies. When it equals `version`, the servers of
-    /// earlier versions are removed without querying the peers.
+    /// The chaincode version that is already committed on the channel. Set it when another tool applies the rendered manifests.
+    /// When it equals `version`, the servers of earlier versions are removed without querying the peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub committed_version: Option<String>,
     /// The endorsement policy, as a signature policy. Defaults to the channel's policy.

@@ -1,7 +1,7 @@
 //! The `fabric` stack: Hyperledger Fabric 1.4, 2.5 and 3.1.
 //!
-//! Each orderer, peer and chaincode server has its own pod. By default, each organization has its own namespace, so `peer0.org1` is at
-//! once the Service, the DNS name and the name in the certificate.
+//! Each orderer, peer and chaincode server has its own pod. By default, each organization has its own namespace.
+//! The name `peer0.org1` then identifies the Service, and is also the DNS name and the name in the certificate.
 //!
 //! This plugin derives the subjects (`expand`), builds genesis blocks (`first_block`) and renders Services (`objects`). It manages a
 //! running network through `operations`, which users run, and `hooks`, which the host runs around changes.
@@ -90,7 +90,7 @@ impl Plugin for Fabric {
                 .to_string();
             let exposure = Exposure::of(&self.network.session.expose, &self.options)?;
             given.notes.extend(exposure.unnamed(&self.network));
-            // The nonce is generated once, so only a new chain gets this warning.
+            // Warn only when the chain is created. Only then does this call store a new item, the nonce of the genesis block.
             if !given.keep.is_empty() {
                 given
                     .notes

@@ -1,6 +1,7 @@
 //! Renders a Service with a stable name and address for each pod, and the optional network policy.
 //!
-//! Services do not publish pods that are not ready. An orderer that connects to a deleted pod's address blocks for 20 seconds.
+//! Services do not publish pods that are not ready.
+//! This matters because an orderer hangs for 20 seconds if it connects to the address of a deleted pod.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ use crate::policy::{public_ports, trusted_pods};
 /// The host's label on all pods of a chain. Every selector must include it.
 pub const HOST_CHAIN: &str = "chain.dev/chain";
 
-/// The pod label that holds the subject's name. The replica of a chaincode server uses the name of that server.
+/// The pod label that holds the name of the node or server. A replica of a chaincode server has the same value as the main server.
 pub const NODE: &str = "fabric/node";
 
 /// The label that admits a pod outside the chain as a client.
@@ -24,7 +25,8 @@ const CLIENT: &str = "fabric/client";
 /// The label that selects the peers behind an organization's Service. Its value is the organization's name.
 pub const PEERS_OF: &str = "fabric/peers";
 
-/// The labels of a subject's pod. Pods that can replace each other form a spread group.
+/// Returns the labels of a subject's pod.
+/// Pods that can replace each other get a common label, so that they are spread across Kubernetes nodes.
 pub fn pod_labels(
     network: &Network,
     subject: &Subject,
@@ -130,7 +132,7 @@ pub fn policy(network: &Network, org: &Subject, open: bool) -> Result<Value, Dia
     let chain = &network.topology.chain;
     let own = json!({"matchLabels": {HOST_CHAIN: chain}});
     let client = json!({"matchLabels": {CLIENT: "true"}});
-    // Any pod can give itself these labels, so they open only the ports that authenticate their callers.
+    // Open only the ports that authenticate their callers, because any pod can give itself these labels.
     let mut public = public_ports(network);
     public.extend([istio::tunnel_port(), fabric_service::linkerd::proxy_port()]);
     let labeled = json!({"ports": public, "from": [

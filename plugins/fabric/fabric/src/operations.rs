@@ -53,8 +53,9 @@ struct Operation {
 /// The secrets that an operation needs to sign as an admin.
 pub const ADMIN_KEYS: &[&str] = &[item::KEY];
 
-/// Returns the scope of the secrets that an operation reads. The scope is the whole chain, because admins are not children of channels
-/// or nodes.
+/// Returns the part of the chain whose secrets an operation may read.
+/// This is always the whole chain, because the admin users belong to organizations, not to the
+/// channel or node that the operation works on.
 pub fn secrets_of(secrets: &[&str]) -> String {
     if secrets.is_empty() {
         String::new()
@@ -215,7 +216,7 @@ impl Run {
         if self.is_legacy() {
             return legacy::deploy_one(context, on, &self.args, files).await;
         }
-        // A user who started with this command can also pass it the files that other parties send back.
+        // This command also accepts the endorsement files that other parties send back, so the user can finish with the same command.
         if !files.is_empty() {
             return self.endorse_files().await;
         }

@@ -37,8 +37,8 @@ pub fn public_ports(network: &Network) -> Vec<Value> {
 /// Returns the ingress rule for the pods that may reach every port of an organization.
 pub fn trusted_pods(network: &Network, org: &Subject) -> Result<Value, Diagnostics> {
     let chain = &network.topology.chain;
-    // Any pod can give itself the chain's label, so its namespace must match too. All orderers' namespaces are included, because
-    // orderers share their Kafka brokers.
+    // Select pods by namespace as well as by label, because any pod can give itself the chain's label.
+    // Include the namespaces of all orderers, because orderers share their Kafka brokers.
     let mut namespaces = BTreeSet::from([&network.chain()?.namespace, &org.namespace]);
     namespaces.extend(
         network
@@ -70,7 +70,8 @@ pub fn internal_ports(network: &Network, org: &Subject) -> Result<Value, Diagnos
         "kind": "NetworkPolicy",
         "metadata": {"name": format!("{chain}-{}", org.name)},
         "spec": {
-            // Exclude Docker daemons. They have a stricter policy, which this policy would widen.
+            // Exclude the Docker daemon pods.
+            // They have their own stricter `NetworkPolicy`, and this policy would allow more traffic to them.
             "podSelector": {"matchLabels": {HOST_CHAIN: chain}, "matchExpressions": [
                 {"key": NODE, "operator": "Exists"},
                 {"key": "chain.dev/kind", "operator": "NotIn", "values": [fabric_service::kind::DOCKER]},

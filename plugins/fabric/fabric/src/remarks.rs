@@ -20,7 +20,8 @@ use crate::names::{self, comma_separated};
 /// The state database that does not support indexes.
 const PLAIN_STATE: &str = "goleveldb";
 
-/// Returns notes about shared addresses, and about MSP IDs that were derived from non-ASCII names, which channels do not accept.
+/// Returns notes about two problems: nodes that share an address, and MSP IDs that had to be generated.
+/// An MSP ID is generated for an organization with a non-ASCII name, because channels accept only ASCII IDs.
 pub fn of_orgs(network: &Network) -> Result<Diagnostics, Diagnostics> {
     let mut made = Vec::new();
     for org in network.of_kind(kind::ORG).filter(|org| !org.foreign) {
@@ -44,8 +45,9 @@ pub fn of_orgs(network: &Network) -> Result<Diagnostics, Diagnostics> {
     Ok(notes)
 }
 
-/// Warns if two nodes of any party share an external address, which can reach only one of them. This is not an error, because stored
-/// chains may have such nodes, but `address-update` refuses to write the address to a channel.
+/// Warns if two nodes of any party have the same external address, because an address can reach only one node.
+/// This is not an error, because existing chains may already have such nodes.
+/// However, `address-update` refuses to write such an address to a channel.
 pub fn shared_addresses(network: &Network) -> Diagnostics {
     let mut subjects: Vec<&Subject> = network.topology.subjects.iter().collect();
     subjects.sort_by_key(|subject| !subject.foreign);
@@ -76,8 +78,8 @@ pub fn shared_addresses(network: &Network) -> Diagnostics {
     notes
 }
 
-/// Warns if so many orderers share one IP address that the remaining orderers cannot form a quorum. Changing an orderer's address needs
-/// a quorum.
+/// Warns if losing one IP address would break the quorum, because too many orderers share that address.
+/// The channel could not recover, because changing an orderer's address also needs a quorum.
 pub fn shared_ip_address(network: &Network) -> Option<Diagnostic> {
     let mut counts = BTreeMap::<_, usize>::new();
     for orderer in network.of_kind(kind::ORDERER).filter(|node| !node.foreign) {
@@ -104,8 +106,8 @@ pub fn shared_ip_address(network: &Network) -> Option<Diagnostic> {
     })
 }
 
-/// Reports the organizations of other parties that have the MSP ID of `org`, but another CA. The host refuses such a conflict if
-/// either organization is new.
+/// Reports each organization of another party that has the same MSP ID as `org` but a different CA.
+/// If either organization is new, the host refuses the change instead.
 pub fn shared_msp_id(
     network: &Network,
     host: &dyn Host,
@@ -144,7 +146,7 @@ pub fn shared_msp_id(
     Ok(notes)
 }
 
-/// The reason why a policy has no effect if [`needs_later_release`] is true for it.
+/// The explanation that the user sees when [`needs_later_release`] returns true for a policy.
 pub const LATER_RELEASE_REASON: &str = "it refers to an organization policy that exists only in Fabric 2.0 and later, and Fabric 1.4 does not use it";
 
 /// Returns whether a channel rule refers to an organization policy that does not exist in `release`.
@@ -153,8 +155,9 @@ pub fn needs_later_release(release: Release, rule: &str) -> bool {
         && parse_implicit(rule).is_ok_and(|implicit| implicit.sub_policy == "Endorsement")
 }
 
-/// Warns about policies and private data collections that name organizations outside the channel, and about indexes that no peer uses.
-/// These are not errors, because other parties may have added members that this party does not know.
+/// Warns if a policy or a private data collection names an organization that is not in the channel.
+/// This is not an error, because other parties may have added members that this party does not know.
+/// Also warns about indexes that no peer uses.
 pub fn of_channel(network: &Network, channel: &Subject) -> Result<Diagnostics, Diagnostics> {
     let about: extra::Channel = extra::of(channel)?;
     let mut members = MemberSet::new();

@@ -1,4 +1,5 @@
-//! The subjects that were removed from the spec, but that a ledger may still know. The host keeps their certificates and keys.
+//! Tracks the users, channels and chaincodes that were removed from the spec, but may still be on a ledger.
+//! The host keeps the certificates and private keys of removed users.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +8,8 @@ use fabric_service::{Network, extra, item, kind, role};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// The removed subjects. `expand` lists them in the chain's `extra`, under a key that `export` omits.
+/// The users, channels and chaincodes that were removed from the spec. `expand` stores this list in the chain's `extra` data.
+/// The `export` command does not print it.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Removed {

@@ -7,14 +7,16 @@ use fabric_service::{Network, kind};
 
 use crate::Options;
 
-/// The item that stores the type of the external database. It is public, so later runs can tell that a database is configured.
+/// The name of the stored item that holds the type of the external database.
+/// The item is not secret, so later runs can read it to tell that a database is configured.
 pub const DATABASE: &str = "database";
 /// The secret item that stores the data source of the external database, including its password.
 pub const DATASOURCE: &str = "datasource";
 /// The placeholder for the database name in the data source. Each CA server needs its own database.
 const NAME: &str = "{ca}";
 
-/// Returns the items that store the database settings, the first time that the options specify a database.
+/// Returns the database settings as items for the host to store.
+/// Returns them only in the first run in which the options specify a database.
 pub fn keep(
     options: &Options,
     at: &CallContext<'_>,

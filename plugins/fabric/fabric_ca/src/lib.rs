@@ -41,12 +41,13 @@ const SCRIPT: &str = "start.sh";
 /// The configuration of the TLS CA, and the start script of a server that has a TLS CA.
 const TLS_CONFIG: &str = "tlsca-config.yaml";
 const TLS_SCRIPT: &str = "start-tlsca.sh";
-/// The kept item that marks a server created with a second CA for TLS certificates. Older servers must opt in with `tlsCa`, because
-/// adding that CA restarts their pods.
+/// The name of a stored marker. The marker exists if the server was created with a second CA for TLS certificates.
+/// Older servers get that CA only if the user sets `tlsCa`, because adding it restarts their pods.
 const TLS_CA: &str = "tlsca";
-/// The secret kept item that holds the administrator's password.
+/// The name of the stored secret that holds the administrator's password.
 const PASSWORD: &str = item::CA_PASSWORD;
-/// The kept item that holds the administrator's name. Later runs can read it, so its presence shows that the password exists.
+/// The name of the stored item that holds the administrator's name. Unlike the password, later runs can read this item.
+/// If it exists, they know that the password was already generated.
 const ADMIN: &str = item::CA_ADMIN;
 /// The pattern of a duration in hours.
 const HOURS: &str = r"^[1-9][0-9]*(\.[0-9]+)?h$";
@@ -191,7 +192,8 @@ impl Plugin for FabricCa {
         let options: Options = at.options()?;
         let here = self.network.subject(&at.call.subject)?;
         let org = &self.network.org(here)?.id;
-        // The certificate is public, so it can be read here, and shows whether `msp` has issued one.
+        // Check whether the MSP plugin has issued a TLS certificate for this server.
+        // The certificate is not secret, so this plugin can read it.
         let certificate = reference(role::MSP, &here.id, item::TLS_CERT);
         let made = at.host.kept(&certificate).is_some();
         let mounted = |file: &str| format!("{MOUNTED_FILES}/{file}");
@@ -301,7 +303,8 @@ impl Options {
         self.name.clone().unwrap_or_else(|| here.name.clone())
     }
 
-    /// Returns whether the server has a TLS CA. The option takes precedence over how the server was created.
+    /// Returns whether the server has a TLS CA. Uses the option `tlsCa` if it is set.
+    /// The default is whether the server was created with a TLS CA.
     fn has_tls_ca(&self, born_with_it: bool) -> bool {
         self.tls_ca.unwrap_or(born_with_it)
     }

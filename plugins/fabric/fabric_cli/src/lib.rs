@@ -1,7 +1,7 @@
 //! The `fabric_cli` plugin: a pod with Fabric's command-line tools, configured as an organization's admin.
 //!
-//! The pod idles until someone opens a shell in it. It holds the private key of its parent user, so anyone who may open that shell can
-//! act as that user.
+//! The pod idles until someone opens a shell in it.
+//! The pod holds the private key of one user, so anyone who may open that shell can act as that user.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
@@ -133,7 +133,7 @@ impl Plugin for FabricCli {
 }
 
 impl FabricCli {
-    /// Returns the user whose identity the pod `here` uses.
+    /// Returns the user whose identity is mounted in the given CLI pod (`here`).
     fn user(&self, here: &Subject) -> Result<&Subject, Diagnostics> {
         let parent = self.network.parent(here)?;
         if parent.kind == kind::USER {

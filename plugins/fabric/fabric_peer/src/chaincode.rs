@@ -1,4 +1,4 @@
-//! Determines how a peer runs chaincode, from the facts of the `chaincode` role.
+//! Determines how a peer runs chaincode, from the data that the chaincode runtime plugin publishes.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Subject};
 use fabric_service::facts::{self, Builder, Runtime};
@@ -28,7 +28,7 @@ pub enum ChaincodeRuntime {
 }
 
 impl ChaincodeRuntime {
-    /// Reads the facts of the `chaincode` role for a peer of `org`.
+    /// Returns how the peers of `org` run chaincode, according to the chaincode runtime plugin.
     pub fn of(
         at: &CallContext<'_>,
         network: &Network,

@@ -12,8 +12,8 @@ const UPGRADE: &str = "{ peer node upgrade-dbs || true; }";
 /// The command that starts a peer.
 pub const START: &str = "exec peer node start";
 
-/// Returns the command to run before the peer starts. Returns `None` unless a 2.5 chain has a system channel block, which shows that it
-/// ran 1.4.
+/// Returns the command that upgrades the databases before the peer starts. Only a Fabric 2.5 chain that was upgraded from 1.4 needs it.
+/// Such a chain is recognized by its stored system channel block. Returns `None` for other chains.
 pub fn upgrade(at: &CallContext<'_>, release: Release) -> Option<&'static str> {
     let genesis = reference(role::STACK, CHAIN, item::GENESIS);
     (release == Release::V2_5 && at.host.kept(&genesis).is_some()).then_some(UPGRADE)

@@ -10,8 +10,9 @@ use crate::DATA;
 use crate::chaincode::ChaincodeRuntime;
 use crate::options::Options;
 
-/// The longest pause between a peer's attempts to reconnect to the orderers. Fabric's default is one hour, and each pause is a fifth
-/// longer than the last. After an outage, blocks would then be delayed by almost half the outage's length.
+/// The longest pause between a peer's attempts to reconnect to the orderers.
+/// Fabric's default is one hour, and each pause is 20% longer than the previous pause.
+/// With that default, a peer could reconnect late after an outage, by almost half of the outage's duration.
 const LONGEST_RECONNECT_PAUSE: &str = "5s";
 
 /// The inputs from which a peer's environment is built.
@@ -37,7 +38,7 @@ pub struct Environment<'a> {
     pub owns_all_orderers: bool,
 }
 
-/// The variables that `env` may replace.
+/// The environment variables that the user may override with the `env` option.
 pub const PRESETS: [&str; 6] = [
     "PEER_DELIVERYCLIENT_RECONNECTBACKOFFTHRESHOLD",
     "PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL",
@@ -47,8 +48,8 @@ pub const PRESETS: [&str; 6] = [
     "PEER_KEEPALIVE_MININTERVAL",
 ];
 
-/// Whether this chain configures all orderers of its channels. By default, an orderer disconnects a peer that sends more than
-/// one keepalive per minute.
+/// Whether this chain configures all orderers of its channels.
+/// Only then may peers send frequent keepalives: by default, an orderer disconnects a peer that sends more than one per minute.
 pub fn owns_all_orderers(network: &Network) -> bool {
     let is_imported =
         |channel| extra::of::<extra::Channel>(channel).is_ok_and(|about| about.block.is_some());

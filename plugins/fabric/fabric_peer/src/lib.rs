@@ -46,8 +46,8 @@ const DATA: &str = "/var/hyperledger/production";
 /// Where the configuration is mounted.
 const CONFIG_PATH: &str = "/etc/hyperledger/cfg";
 
-/// How long a peer keeps serving after it was removed from its organization's Service. This lets its clients finish their transactions,
-/// and lets gossip announce the previously restarted peer.
+/// How long a peer keeps serving after it was removed from its organization's Service. The delay lets clients finish their transactions.
+/// In a rolling restart, it also gives gossip time to announce the peer that restarted before this one.
 const STOP_DELAY_SECONDS: u32 = 5;
 
 /// The command that copies the image's `core.yaml` without the Docker endpoint. The indentation differs between releases.

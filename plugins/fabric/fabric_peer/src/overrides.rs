@@ -1,7 +1,8 @@
 //! Redirects a peer from former orderers to current ones, with Fabric's `addressOverrides`.
 //!
-//! A peer joins with block 0, and dials only the orderers of the last config block that it has committed. Overrides restart the peers,
-//! so a removed orderer gets an override only if all orderers of a past configuration were removed.
+//! A peer joins with block 0, and connects only to the orderers in the last config block that it has committed.
+//! Changing the overrides restarts the peers.
+//! So an override is added only when all orderers of some past configuration have been removed.
 
 use std::cell::RefCell;
 use std::collections::btree_map::Entry;
@@ -115,8 +116,8 @@ impl AddressOverrides {
                 all.add_replaced(at, network, channel, endpoints)?;
             }
         }
-        // Old config blocks lack any TLS CA that was replaced or renewed later. An override solves that, because it brings its own TLS
-        // roots.
+        // Add overrides for organizations that have replaced or renewed their TLS CA.
+        // Old config blocks lack the new CA, but an override brings its own TLS root certificates.
         let foreign = network
             .of_kind(kind::ORDERER)
             .filter(|orderer| orderer.foreign);
@@ -177,7 +178,8 @@ impl AddressOverrides {
         Ok(())
     }
 
-    /// Maps the orderer endpoints in an imported channel's block evenly to the chain's orderers, which have replaced those endpoints.
+    /// Redirects the orderer endpoints in an imported channel's block to the chain's own orderers, which have replaced them.
+    /// Spreads the endpoints evenly over those orderers.
     fn add_imported(
         &mut self,
         at: &CallContext<'_>,
@@ -219,7 +221,8 @@ impl AddressOverrides {
         Ok(())
     }
 
-    /// Maps an old address to the orderer whose key matches `certificate`, once that orderer's certificate covers its new host.
+    /// Redirects an old address to the orderer that has the same public key as `certificate`.
+    /// Does nothing until that orderer's certificate covers its new host name.
     fn add(
         &mut self,
         at: &CallContext<'_>,
@@ -274,7 +277,8 @@ impl AddressOverrides {
 /// A host and a port.
 type Address = (String, u16);
 
-/// Returns whether an address still belongs to an orderer. Another party in the same cluster publishes the long name of its Service.
+/// Returns whether an address still belongs to an orderer.
+/// Also matches the long form of a Service name (`HOST.svc...`), which another party in the same cluster publishes.
 fn is_current(network: &Network, (host, number): &Address) -> bool {
     let mut all = network.of_kind(kind::ORDERER).flat_map(|orderer| {
         network
@@ -317,7 +321,7 @@ mod tests {
     const BLOCK: &[u8] =
         include_bytes!("../../../../tests/fixtures/fabric/25-etcdraft-app-genesis.block");
 
-    /// Returns the overrides when that consenter belongs to another party and is published at `address`.
+    /// Returns the overrides for a network in which another party runs the consenter of the test block, and publishes it at `address`.
     fn overrides(address: &str) -> AddressOverrides {
         let mut all = fixture::topology(Release::V2_5, Size::default(), &ROLES);
         let mut subjects = all.subjects.iter_mut();

@@ -24,7 +24,8 @@ pub fn list(builder: RenderedBuilder, network: &Network, org: &str) -> RenderedB
     builder.bind(CONTAINER, &path, from, Delivery::Mounted, Change::Wait)
 }
 
-/// Adds the list with the organization's revoked administrators, if it has any. A change of this list restarts the peer.
+/// Adds the revocation list that covers the organization's revoked administrators, if there are any.
+/// A change to this list restarts the peer.
 pub fn administrators(
     builder: RenderedBuilder,
     at: &CallContext<'_>,

@@ -86,8 +86,8 @@ const INIT_LIMIT: usize = 10;
 pub struct ZooKeeperConfig {
     /// The member list.
     pub members: Vec<Member>,
-    /// Whether members were added after creation. If so, `initLimit` encodes the number of members, because the `conf` command shows
-    /// `initLimit` but not the member list.
+    /// Whether members were added after the ensemble was created. If so, the value of `initLimit` is derived from the number of members.
+    /// Other members can then tell which list a server uses, because the `conf` command shows `initLimit` but not the member list.
     pub has_grown: bool,
 }
 

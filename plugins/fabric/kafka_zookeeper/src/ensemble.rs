@@ -1,7 +1,7 @@
 //! Determines the ensemble's member list, and the data directory of an added member.
 //!
-//! A removed member stays on the other members' lists until the `zookeeper-forget` operation runs. If it were dropped while it may
-//! still be running, it could form a second majority with the members that have not restarted yet.
+//! A removed member stays in the configuration of the other members until the `zookeeper-forget` operation runs.
+//! Dropping it earlier is unsafe: if it is still running, it could form a second majority with the members that have not restarted yet.
 
 use chain_plugin_sdk::{Diagnostics, Host, Subject};
 use fabric_service::{CHAIN, Network, kind, port};
@@ -14,8 +14,8 @@ use crate::config::{Member, ZooKeeperConfig};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AddedMember {
-    /// How many times the member was added. It gets a new data directory each time, because with its old data it would vote
-    /// immediately.
+    /// How many times the member was added to the ensemble. The member gets a new data directory each time.
+    /// With its old data, it would start voting immediately instead of waiting to join.
     pub times: u32,
 }
 

@@ -158,8 +158,8 @@ impl Plugin for KafkaZooKeeper {
 }
 
 impl KafkaZooKeeper {
-    /// Warns if there are too few brokers or members to tolerate a failure. The hint shows how to add more, with `apply` if the chain
-    /// already exists.
+    /// Warns if there are too few Kafka brokers or `ZooKeeper` members to tolerate a failure. The hint shows how to add more.
+    /// For an existing chain, the hint has an `apply` command.
     fn remarks(
         &self,
         at: &CallContext<'_>,
@@ -325,8 +325,8 @@ fn file(
     )
 }
 
-/// Returns a probe that checks only whether the port is open. A member must become ready without a quorum, because its Service routes
-/// only to ready pods, and an unreachable member cannot help to form one.
+/// Returns a probe that checks only whether the port is open. A member must become ready even without a quorum.
+/// Its Service routes only to ready pods, and the members must reach each other to form a quorum.
 fn probe(port: &str, period: u32, failures: u32) -> Value {
     json!({
         "tcpSocket": {"port": port},
@@ -336,8 +336,9 @@ fn probe(port: &str, period: u32, failures: u32) -> Value {
     })
 }
 
-/// Returns the probe for an added member, which also succeeds while the member waits for its turn. The member waits for the others to
-/// restart, and the host restarts none of them while any pod in the group is not ready.
+/// Returns the probe for a member that is added to a running ensemble. The probe also succeeds while the member is waiting to join.
+/// This prevents a deadlock: the new member waits for the other members to restart, but the host
+/// restarts them only when all pods in the group are ready.
 fn turn_probe(period: u32, failures: u32) -> Value {
     let test = "[ -e /tmp/waits ] || exec 3<>/dev/tcp/127.0.0.1/2181";
     json!({

@@ -112,8 +112,8 @@ impl Plan {
     }
 }
 
-/// Plans the changes that put all replicas on the brokers in `all`, and give each topic the desired replica count. New replicas go to
-/// the running brokers (`up`) that have the fewest.
+/// Plans how to give each topic the desired number of replicas, using only the brokers in the argument `all`.
+/// The argument `up` lists the running brokers. Each new replica goes to the running broker that has the fewest replicas.
 pub fn plan(topics: &[Topic], all: &BTreeSet<u32>, up: &BTreeSet<u32>) -> Plan {
     let mut plan = Plan::default();
     let mut load: BTreeMap<u32, usize> = up.iter().map(|id| (*id, 0)).collect();

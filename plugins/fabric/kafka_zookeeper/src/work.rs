@@ -143,8 +143,8 @@ impl Operate for EnsembleOperation {
     }
 }
 
-/// Operations that only check, or that have nothing to do on most chains. If the user may not execute commands in pods, they warn
-/// instead of failing.
+/// The operations that only run checks, or that have nothing to do on most chains.
+/// If the user may not execute commands in pods, these operations warn instead of failing.
 const OPTIONAL: [&str; 4] = [SETTLE, READY, MEMBER_GATE, BROKER_GATE];
 
 async fn run(

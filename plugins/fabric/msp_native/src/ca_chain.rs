@@ -1,4 +1,5 @@
-//! An organization's CAs from the root to the issuing CA, and the checks for certificates that come from outside.
+//! An organization's CA chain, from the root CA to the issuing CA.
+//! This module also validates imported and externally signed certificates.
 
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_identity::certificate::{Certificate, IssuerError};
@@ -70,7 +71,7 @@ impl CaChain {
             .map_err(rejected(folder))
     }
 
-    /// Refuses a new certificate of `holder` that the constraints of the CAs forbid.
+    /// Fails if a new certificate violates the constraints of its CAs. `holder` names the certificate's owner in the error.
     pub fn check_issued(
         &self,
         holder: &str,
@@ -98,7 +99,8 @@ impl CaChain {
             .unwrap_or(0)
     }
 
-    /// Refuses a certificate from `file` that nodes would not accept for `holder`.
+    /// Fails if nodes would not accept a certificate as the identity of its owner (`holder`).
+    /// `file` names the certificate's source in the error.
     pub fn check(
         &self,
         file: &str,

@@ -1,7 +1,8 @@
 //! The operations `cert-request` and `cert-import`, for organizations whose CA key the chain does not have.
 //!
-//! A new node or user gets its key and a placeholder certificate. `cert-import` stores the signed certificates in the chain's
-//! state, where `provision` finds them when the host renews the items.
+//! A new node or user gets its private key and a placeholder certificate.
+//! `cert-import` stores the signed certificates in the chain's state.
+//! The host then starts a renewal, in which `provision` replaces the placeholders with the stored certificates.
 
 use std::collections::BTreeMap;
 
@@ -87,7 +88,7 @@ pub fn accepted(host: &dyn Host, subject: &Subject, usage: CertificateUse) -> Op
     accepted.remove(&item_address(subject, usage))
 }
 
-/// Whether a subject does not work until it gets another certificate. Users need no TLS certificate.
+/// Whether a node or user needs a new certificate before it can work. A user works without a TLS certificate.
 pub fn is_pending(
     subject: &Subject,
     org: &Subject,
@@ -331,7 +332,8 @@ fn accept(network: &Network, request: &Request, host: &dyn Host) -> Result<Accep
             "pass the signed certificates with `--file FILE`",
         ));
     }
-    // The rollout waits for all pods, and then signs as the administrators.
+    // Require the certificates of all waiting nodes and administrators at once.
+    // The rollout waits until all pods are ready, and then signs requests with the administrators' identities.
     let blockers = stored.iter().filter(|old| {
         old.is_pending && (old.subject.kind != kind::USER || old.subject.name.starts_with("Admin@"))
     });

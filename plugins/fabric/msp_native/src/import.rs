@@ -30,13 +30,14 @@ pub const FILES: [&str; 12] = [
     "fabric-ca/**/*key.pem",
 ];
 
-/// The import folder. A session parses it once.
+/// The folder with the existing certificates and keys to import. The plugin parses it once per session.
 pub struct KeyFolder {
     /// The text of each file, by its path in the folder.
     files: BTreeMap<String, String>,
-    /// The names of the nodes that match a folder, by organization, kind of node and path.
+    /// The names of the nodes that each subfolder could belong to.
+    /// The map key is the organization, the kind of node and the subfolder's path.
     owners: BTreeMap<[String; 3], Vec<String>>,
-    /// Whether the folder has the CA that an organization uses, by the organization's ID. This is a cache.
+    /// Caches, by organization ID, whether the import folder has the same CA as the existing organization.
     pub same_ca: RefCell<BTreeMap<String, bool>>,
 }
 
@@ -184,8 +185,8 @@ impl KeyFolder {
         Ok(usual.chain(among_peers).find(|path| self.has_folder(path)))
     }
 
-    /// Returns the newest certificate in a member's folder. Fails if the certificate or its key is missing, unless the member
-    /// has no TLS files at all.
+    /// Returns the newest certificate in the folder of a node or user, with its private key. Fails if either is missing.
+    /// Returns `None` if a TLS certificate is requested and the folder has no TLS files at all.
     pub fn identity(
         &self,
         member: &str,

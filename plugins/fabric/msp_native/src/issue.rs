@@ -35,10 +35,11 @@ impl Authority {
         Issuer::new(self.chain.issuer()?, &self.key).map_err(fault_at("ca", ""))
     }
 
-    /// Certificates are backdated, but must not start before a CA that was created a moment ago.
+    /// Adjusts the start date of a new certificate.
+    /// Certificates are backdated, but must not start before their CA, which may have just been created.
     ///
-    /// Fabric verifies an identity's CA as of the start date of the identity's certificate. So a renewed CA's identities get the same
-    /// start date as the CA.
+    /// If the CA was renewed, a signing certificate gets the same start date as the CA.
+    /// The reason is that Fabric checks whether the CA was valid on the start date of the identity's certificate.
     fn limit(&self, validity: Validity) -> Validity {
         let earliest = self.chain.not_before();
         let keeps_start = self.has_predecessor && self.usage == CertificateUse::Signing;
@@ -53,7 +54,7 @@ impl Authority {
     }
 }
 
-/// The error for a kept item that cannot be read.
+/// Returns the error for a stored certificate or key that cannot be read.
 pub fn missing_item(subject: &str, name: &str) -> Diagnostics {
     let message = format!("{subject} has no {name} that this plugin can read");
     let hint = "restore the organization's key Secret, which is missing or belongs to another host";
@@ -350,7 +351,7 @@ pub fn hosts(
     })
 }
 
-/// Adds the names of a certificate that `hosts` lacks.
+/// Adds a certificate's host names to `hosts`, skipping the names that are already in the list.
 pub fn add_names_of(certificate: &Certificate, hosts: &mut Vec<String>) {
     let addresses = certificate.ip_addresses().iter().map(ToString::to_string);
     for name in certificate.dns_names().iter().cloned().chain(addresses) {
@@ -387,7 +388,8 @@ pub fn missing_names(
     Ok(names)
 }
 
-/// Renews a certificate with the same key, because channels identify an orderer by its key. Any `hosts` replace the old host names.
+/// Renews a certificate with the same key, because channels identify an orderer by its key.
+/// If `hosts` is not empty, it replaces the certificate's old host names.
 pub fn renew_certificate(
     at: &CallContext<'_>,
     authority: &Authority,

@@ -14,7 +14,7 @@ use crate::import::{Imported, KeyFolder};
 use crate::issue::{self, Authorities, CertificateUse, ValidityDays};
 use crate::{external_ca, organization};
 
-/// A node or user in `provision`.
+/// A node or user whose certificates are being provisioned.
 pub struct Member<'a> {
     pub at: &'a CallContext<'a>,
     pub network: &'a Network,
@@ -145,7 +145,8 @@ impl Member<'_> {
             )?;
             self.keep.push(text_item(key_item, &key.to_pem(), true));
             let mut hosts = issue::hosts(self.subject, self.org, usage)?;
-            // Other nodes connect to the Service. Channels identify an orderer by its TLS key, which stays the same.
+            // Renew the imported certificate if it lacks host names, because other nodes connect through the Service name.
+            // The renewal keeps the TLS key, so channels still recognize an orderer.
             if !is_external && !hosts.iter().all(|host| certificate.covers(host)) {
                 hosts.retain(|host| !certificate.covers(host));
                 issue::add_names_of(&certificate, &mut hosts);

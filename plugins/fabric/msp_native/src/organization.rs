@@ -13,7 +13,8 @@ use crate::ca_chain::CaChain;
 use crate::import::KeyFolder;
 use crate::issue::{self, CertificateUse, ValidityDays};
 
-/// The item that only an imported organization has: a JSON list of the items that an external CA signs.
+/// The name of a stored item that exists only for imported organizations.
+/// It holds a JSON list of the certificates that an external CA must sign.
 pub const EXTERNAL: &str = "external";
 
 /// The item with a JSON list of the imported revocation lists.
@@ -74,7 +75,7 @@ pub fn has_same_ca(folder: &KeyFolder, path: &str, org: &OrgIdentity) -> Result<
     Ok(theirs.issuer()?.subject_public_key_info() == ours.issuer()?.subject_public_key_info())
 }
 
-/// Creates or imports the CAs of a new organization, and returns the facts of any organization.
+/// Returns an organization's MSP ID and CA certificates. If the organization is new, first creates or imports its CAs.
 pub fn provision(
     at: &CallContext<'_>,
     network: &Network,

@@ -1,4 +1,4 @@
-//! Provisions the successors of keys and CAs. A successor keeps the names in its certificate.
+//! Generates the replacement keys and CAs for a rotation. Each new certificate has the same names as the certificate that it replaces.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::rotate::{Key, previous, staged};
@@ -12,7 +12,7 @@ use fabric_service::{item, rotated};
 
 use crate::issue::{self, CertificateUse, ValidityDays};
 
-/// Declares the keys. The stack plans their rotation.
+/// Adds the keys that can be rotated to the plugin's descriptor. The `fabric` stack plugin plans the steps of a rotation.
 pub fn with_keys(descriptor: Descriptor) -> Descriptor {
     descriptor
         .with_key(
@@ -37,7 +37,7 @@ fn stored(at: &CallContext<'_>, name: &str) -> Option<Certificate> {
     Certificate::parse_pem(&at.kept_text(name)?).ok()
 }
 
-/// Returns the certificate whose successor this call generates.
+/// Returns the certificate that this call replaces, or `None` if the call is not part of a rotation.
 pub fn predecessor(at: &CallContext<'_>, name: &str) -> Option<Certificate> {
     at.call
         .renew
@@ -45,7 +45,7 @@ pub fn predecessor(at: &CallContext<'_>, name: &str) -> Option<Certificate> {
         .and_then(|_| stored(at, &previous(name)))
 }
 
-/// Returns the items of an organization that the call replaces or renews.
+/// Returns an organization's new CA certificates and keys, for a call that replaces or renews its CAs.
 pub fn authorities(at: &CallContext<'_>, days: ValidityDays) -> Result<Vec<Item>, Diagnostics> {
     let is_requested = |name: &str| at.call.renew.iter().any(|item| item == name);
     let mut keep = Vec::new();
@@ -72,7 +72,7 @@ pub fn authorities(at: &CallContext<'_>, days: ValidityDays) -> Result<Vec<Item>
                 .kept_text(key_item)
                 .ok_or_else(|| issue::missing_item(&at.call.subject, key_item))?;
             let key = PrivateKey::parse_pem(&key).map_err(fault_at("ca", ""))?;
-            // Fabric verifies an identity's certificate chain as of that certificate's start date.
+            // Keep the CA's start date. Fabric checks whether the CA was valid on the start date of each identity's certificate.
             validity.not_before = current.validity().not_before;
             let serial = issue::serial(at)?;
             let renewed = Issuer::new(&current, &key)

@@ -154,7 +154,7 @@ fn only_an_orderer_keeps_a_name_that_left_the_spec() {
             .unwrap()
             .keep;
         call.renew = vec![item::TLS_CERT.to_owned()];
-        // An interrupted `cert-renew` runs twice.
+        // Renew twice, as happens when the user repeats an interrupted `cert-renew`.
         for days in 1..=2 {
             call.now_ms = BORN + days * 24 * 3_600_000;
             let host = authorities_of(&org).0.kept(id, role::MSP, &kept);

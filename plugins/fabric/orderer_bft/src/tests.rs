@@ -59,7 +59,8 @@ fn the_defaults_are_those_of_configtxgen() {
     let made = made.as_object().unwrap();
     assert!(made.len() >= 14, "{made:?}");
     for (name, value) in made {
-        // The stack chooses the pool size itself: configtxgen's pool is smaller than a block in its own sample.
+        // The pool size differs on purpose.
+        // In Fabric's sample configuration, configtxgen's pool cannot hold a full block, so the stack chooses its own size.
         if name == "request_pool_size" {
             assert_eq!(facts.settings.get("requestPoolSize"), None);
             continue;
@@ -169,7 +170,8 @@ fn fewer_than_four_are_remarked_upon() {
     assert_eq!([said(1), said(3), said(4), said(7)], [1, 1, 0, 0]);
 }
 
-/// `consensus-migrate` switches a chain to this plugin, and the chain's file may set images for any release.
+/// `consensus-migrate` switches a Raft chain to this plugin.
+/// The plugin must then accept the chain's image settings, even for releases without BFT.
 #[test]
 fn orderers_that_come_from_raft_keep_their_images() {
     let images = Bft::descriptor().images;

@@ -98,7 +98,8 @@ impl Options {
     }
 }
 
-/// Warns about a single orderer, and about an even number, which tolerates no more failures than one orderer fewer.
+/// Warns if there is only one orderer, or an even number of orderers.
+/// An even number gives no extra fault tolerance: for example, four orderers tolerate only one failure, as three do.
 fn orderer_count_warning(orderers: usize) -> Option<Diagnostic> {
     let (why, hint) = match orderers {
         0 => return None,

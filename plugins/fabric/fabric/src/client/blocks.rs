@@ -30,8 +30,9 @@ pub enum BlockSelector {
     Number(u64),
 }
 
-/// Returns the identity used to read blocks. Prefers the admin of an ordering organization, because orderers in maintenance mode answer
-/// no one else. Falls back to the admin of a peer organization.
+/// Returns the identity that signs block requests.
+/// Prefers the admin of an ordering organization, because orderers in maintenance mode answer only ordering organizations.
+/// Falls back to the admin of a peer organization.
 pub fn reader_identity<'a>(
     context: &'a OperationContext,
     channel: &'a Channel,
@@ -132,7 +133,8 @@ async fn from_orderer(
         BlockSelector::Oldest => get(Seek::Oldest).await,
         BlockSelector::Newest | BlockSelector::Config => get(Seek::Newest).await,
         BlockSelector::Number(number) => {
-            // An orderer blocks on a request for a future block, so check the newest block first.
+            // Check the newest block number first.
+            // If the requested block does not exist yet, the orderer would wait for it instead of failing.
             let newest = get(Seek::Newest).await?;
             match number_of(&newest) {
                 at if at == number => Ok(newest),
@@ -143,7 +145,8 @@ async fn from_orderer(
     }
 }
 
-/// Fetches a block from the first of this party's peers that has it. A peer may be behind, so all are asked for the config block.
+/// Fetches a block from the first of this party's peers that has it.
+/// For the newest config block, asks all peers, because some may be behind.
 pub async fn from_peers(
     context: &OperationContext,
     channel: &Channel,
@@ -243,7 +246,7 @@ async fn newest_configuration(
     });
     let mut answers = Vec::new();
     if context.ordering.kind == "BFT" {
-        // A BFT orderer answers even while it is behind, which lasts up to a minute after a restart.
+        // Ask all orderers, because a BFT orderer answers even while it is behind. It can be behind for up to a minute after a restart.
         answers = join_all(requests).await;
     } else {
         for request in requests {
@@ -278,7 +281,7 @@ pub async fn stored_configuration(
     last_configuration(orderer, fetch).await
 }
 
-/// Fetches an orderer's newest block, then the configuration block that it names.
+/// Fetches an orderer's newest config block. Reads the newest block first, because its metadata has the number of that config block.
 async fn last_configuration<F: Future<Output = Result<Block, NodeError>>>(
     orderer: &Node,
     fetch: impl Fn(Seek) -> F,

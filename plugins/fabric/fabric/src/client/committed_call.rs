@@ -19,8 +19,8 @@ use crate::client::error::NodeError;
 use crate::client::journal::{Journal, REMEMBER_FOR_MS, StartedCall, hex};
 use crate::client::retry::NodeRetry;
 
-/// How long an interrupted call is resent with its original ID, in milliseconds. Peers accept a proposal for 15 minutes; after that,
-/// the call can no longer be in flight.
+/// For how long an interrupted call may be resent with its original transaction ID, in milliseconds.
+/// Peers accept a proposal for 15 minutes. After that time, the original call can no longer be in flight.
 const RESEND_FOR_MS: i64 = 600_000;
 /// The outcome of a committed call.
 #[derive(Debug)]
@@ -48,7 +48,8 @@ pub struct CallSite<'a> {
     pub signer: &'a Identity,
     /// The endorsing peers. The first peer is also queried for the outcome.
     pub endorsers: &'a [&'a Node],
-    /// The MSP IDs of all endorsing organizations, if some belong to other parties. The Gateway then calls their peers.
+    /// The MSP IDs of all endorsing organizations.
+    /// Set only if some of them belong to other parties, whose peers are called through the Gateway.
     pub gateway_orgs: &'a [String],
 }
 

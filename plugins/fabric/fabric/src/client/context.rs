@@ -76,8 +76,9 @@ pub struct Channel {
     pub name: String,
     /// The stack's description of the channel.
     pub about: extra::Channel,
-    /// The genesis block, or the channel creation transaction if the orderers create that block. An imported channel may have a later
-    /// config block.
+    /// The channel's genesis block.
+    /// If the orderers create that block themselves, this field holds the channel creation transaction instead.
+    /// For an imported channel, it may hold a later config block.
     pub first: Vec<u8>,
 }
 
@@ -133,9 +134,9 @@ pub struct OperationContext {
     pub ordering: Ordering,
     /// The `host:port` of each Kafka broker, if the orderers use Kafka.
     pub brokers: Vec<String>,
-    /// The recorded votes of each channel, by channel ID.
+    /// The stored state of each channel, by channel ID. It records, for example, which orderers are not consenters.
     pub votes: RefCell<BTreeMap<String, Votes>>,
-    /// When the operation should end, in milliseconds since 1970. It shortens the timeouts of steps.
+    /// When the operation should end, in milliseconds since 1970. Steps get shorter timeouts as this deadline approaches.
     pub deadline_ms: u64,
     /// The recorded orderer endpoints of past configurations.
     pub history: History,
@@ -148,7 +149,8 @@ pub struct OperationContext {
     started_ms: u64,
 }
 
-/// Returns the facts that a role reported about a subject, or `None` if it reported none.
+/// Returns the data (facts) that the plugin in `role` published about a node, user or organization.
+/// Returns `None` if it published nothing.
 pub fn fact<T: DeserializeOwned>(
     host: &dyn Host,
     subject: &str,
@@ -333,7 +335,7 @@ impl OperationContext {
         }
     }
 
-    /// Returns different bytes on every call, by hashing the run's seed and a counter.
+    /// Returns different bytes on every call. The bytes are a hash of this run's random seed and a counter.
     pub fn unique_bytes(&self) -> [u8; 32] {
         let number = self.counter.get();
         self.counter.set(number + 1);
@@ -373,7 +375,7 @@ impl OperationContext {
             .ok_or_else(|| refuse("chaincode", "", format!("{id} not found")))
     }
 
-    /// The [qualified name](Chaincode::qualified_name) of the chaincode that a channel knows as `name`.
+    /// Returns the [qualified name](Chaincode::qualified_name) of a chaincode, given its channel and its name on that channel.
     pub fn qualified_name<'a>(&'a self, channel: &Channel, name: &'a str) -> &'a str {
         let mut all = self.chaincodes.iter();
         let found = all.find(|chaincode| {
@@ -382,7 +384,8 @@ impl OperationContext {
         found.map_or(name, Chaincode::qualified_name)
     }
 
-    /// Returns the channel's peer organizations that this party can act for, each with its admin identity.
+    /// Returns this party's peer organizations in a channel, each with its admin identity.
+    /// Skips an organization whose admin key is not available.
     pub fn members<'a>(
         &'a self,
         channel: &'a Channel,

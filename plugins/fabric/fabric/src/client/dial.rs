@@ -53,7 +53,7 @@ fn command(host: &str, port: Option<u16>) -> Vec<String> {
     Vec::from(["sh", "-c", SCRIPT, "dial", host, &port].map(str::to_owned))
 }
 
-/// Tests an address from the pod of the orderer or peer `from`. Without a port, only resolves the host name.
+/// Tests whether an address is reachable from the pod of an orderer or peer (`from`). If `port` is `None`, only resolves the host name.
 pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>) -> Dialed {
     let step = Step {
         on: from.to_owned(),
@@ -82,7 +82,7 @@ mod tests {
 
     use super::*;
 
-    /// Runs the script locally, with the shell code `first` prepended.
+    /// Runs the connection test script on the local machine. The argument `first` is shell code that runs before the script.
     fn dialed(first: &str, host: &str, port: Option<u16>) -> Dialed {
         let mut words = command(host, port);
         words[2].insert_str(0, first);

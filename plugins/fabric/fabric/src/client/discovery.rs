@@ -18,13 +18,16 @@ use sha2::{Digest as _, Sha256};
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
 
-/// The combinations of running peers that have a chaincode and satisfy its committed endorsement policy.
+/// The combinations of peers that can endorse a chaincode.
+/// In each combination, all peers are running and have the chaincode, and together they satisfy the committed endorsement policy.
 #[derive(Debug)]
 pub struct EndorsementPlan(Vec<EndorsementDescriptor>);
 
 impl EndorsementPlan {
-    /// Returns whether the policy can be met without the `unavailable` peers. Discovery also lists peers that are behind, and peers
-    /// that stopped up to half a minute ago. `unreachable` has the addresses of other parties' peers that accept no connection.
+    /// Returns whether the policy can still be met when some peers are excluded.
+    /// The exclusion is needed because discovery also lists peers that are behind, or that stopped up to half a minute ago.
+    /// `unavailable` lists this party's excluded peers.
+    /// `unreachable` lists the addresses of other parties' peers that accept no connection.
     pub fn is_met_without(
         &self,
         network: &Network,
@@ -99,8 +102,9 @@ impl DiscoveredPeer {
 }
 
 impl OperationContext {
-    /// Returns the committed definitions of the spec's chaincodes. Other definitions are ignored, because a ledger also keeps retired
-    /// chaincodes. A chaincode of the 1.4 lifecycle has only a name.
+    /// Returns the committed definition of each chaincode in the spec.
+    /// Ignores other definitions, because a ledger also keeps chaincodes that are no longer used.
+    /// With the Fabric 1.4 lifecycle, each result contains only the chaincode's name.
     pub async fn deployed_chaincodes(
         &self,
         channel: &Channel,
@@ -139,7 +143,7 @@ impl OperationContext {
         Ok(deployed)
     }
 
-    /// Asks the discovery service of a peer for a chaincode's plan. `admin` is the administrator of the peer's organization.
+    /// Asks a peer's discovery service which peers can endorse a chaincode. `admin` is the administrator of the peer's organization.
     pub async fn endorsement_plan(
         &self,
         channel: &Channel,

@@ -1,4 +1,5 @@
-//! Access to a channel whose orderers run outside the chain. Operations reach only the chain's pods, so they go through its peers.
+//! Accesses a channel whose orderers are not managed by this chain.
+//! An operation can connect only to the chain's own pods, so it reaches those orderers through the chain's peers.
 
 use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::{Act, Exec, Response};
@@ -18,8 +19,9 @@ use crate::client::error::NodeError;
 
 const TIMEOUT_MS: u32 = 60_000;
 
-/// A script that fetches block `$1` of channel `$0`, and pipes it to the command `$2` with the option `$3`. The other arguments are the
-/// orderers to try. The TLS roots are on standard input.
+/// A script that fetches block `$1` of channel `$0` into a file, and prints that file with the command `$2`.
+/// `$3` is an extra option for `peer channel fetch`. The remaining arguments are the orderers to try.
+/// The script reads the TLS root certificates from standard input.
 const FETCH: &str = r#"d=$(mktemp -d) && cat > "$d/roots" || exit
 trap 'rm -r "$d"' EXIT
 block=$1 print=$2 option=$3
@@ -37,7 +39,7 @@ fn given_block(channel: &Channel) -> Result<ConfigBlock, NodeError> {
         .map_err(|error| NodeError::new(&channel.name, error, Verdict::GiveUp))
 }
 
-/// Returns the newest config block among this party's nodes and the spec.
+/// Returns the newest config block that is available. Compares the blocks on this party's nodes with the block given in the spec.
 pub async fn config_block(
     context: &OperationContext,
     channel: &Channel,
@@ -141,8 +143,8 @@ pub enum OrdererAnswer {
     Unknown(String),
 }
 
-/// Asks the orderer at `address` for its newest block, with the CLI in a peer's container. With `best_effort`, an orderer also
-/// delivers without a leader.
+/// Asks the orderer at `address` for its newest block, by running the `peer` CLI in a peer's container.
+/// If `best_effort` is true, the orderer returns the block even when the channel has no leader.
 pub async fn newest_header(
     context: &OperationContext,
     (channel, root): (&Channel, &ConfigGroup),
@@ -150,7 +152,7 @@ pub async fn newest_header(
     address: &str,
     best_effort: bool,
 ) -> OrdererAnswer {
-    // Refuse other forms of address, because the CLI would then ask the peer instead of the orderer.
+    // Accept only `host:port`. With any other address, the CLI would ask the peer instead of the orderer.
     if address.matches(':').count() != 1 {
         return OrdererAnswer::Unknown("Fabric's CLI does not support IPv6 addresses".to_owned());
     }
@@ -193,7 +195,9 @@ pub async fn newest_header(
     }
 }
 
-/// Returns the step that runs [`FETCH`]. It trusts the TLS roots of the channel's ordering organizations and of the bundles.
+/// Returns the step that runs the [`FETCH`] script.
+/// The script trusts the TLS root certificates of the channel's ordering organizations, and of every
+/// organization that this chain knows, including those of other parties.
 fn fetch<'a>(
     context: &OperationContext,
     root: &ConfigGroup,

@@ -62,7 +62,7 @@ impl OperationContext {
                 .await
             {
                 Ok(_) => return Ok(()),
-                // The Gateway reports an orderer's refusal with a retryable status.
+                // When an orderer refuses the transaction, the Gateway returns a status code that normally means "try again".
                 Err(error)
                     if error.message.contains("unsuccessful response from orderer")
                         && known_error(&error.message).is_none()

@@ -1,4 +1,4 @@
-//! Commands for hints, complete enough to paste.
+//! Builds the commands that hints suggest. Each command is complete, so the user can paste it.
 
 use chain_plugin_sdk::Subject;
 use fabric_service::Network;
@@ -20,13 +20,13 @@ pub fn repair(network: &Network, node: &str) -> String {
     command(network, &format!("repair {node}"))
 }
 
-/// The command that continues the addition of the orderer `NAME.ORG`.
+/// Returns the command that resumes adding an orderer. `orderer` has the form `NAME.ORG`.
 pub fn add_orderer(network: &Network, orderer: &str) -> String {
     let (name, org) = orderer.split_once('.').unwrap_or_default();
     command(network, &format!("run orderer-add org={org} name={name}"))
 }
 
-/// The hint for recovering a ledger that no orderer has anymore.
+/// The hint that explains how to recover when all orderers have lost a channel's ledger.
 pub const RESTORE: &str =
     "restore the chain from a backup; for instructions, run: kubectl chain restore --help";
 

@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 /// How long the record of an interrupted call is kept, in milliseconds.
 pub(super) const REMEMBER_FOR_MS: i64 = 86_400_000;
 
-/// The calls to a chaincode that were started and whose outcome is unknown. The journal does not reveal their contents.
+/// A record of the chaincode calls that were started but have no known outcome yet. It does not reveal the contents of the calls.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Journal {

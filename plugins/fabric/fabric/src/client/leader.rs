@@ -38,7 +38,7 @@ pub async fn wait_for_leader(
     }
 }
 
-/// Returns the reason why the channel's orderers are not ready, based on each orderer's metrics, or `None` if they are ready.
+/// Checks the metrics of each orderer in a channel. Returns the reason why the orderers are not ready, or `None` if they are ready.
 fn not_together(seen: &[Option<metrics::Channel>]) -> Option<String> {
     let silent = seen.iter().filter(|report| report.is_none()).count();
     if silent > 0 {

@@ -46,7 +46,8 @@ pub fn height(channel: &Channel) -> Option<u64> {
     })
 }
 
-/// Returns a channel with several consenters that the orderer leads, or `None` if it leads none or does not respond.
+/// Returns the name of a channel in which the orderer is the leader. Ignores channels that have only one consenter.
+/// Returns `None` if there is no such channel, or if the orderer does not respond.
 pub async fn led_channel(runner: &StepRunner, orderer: &str) -> Option<String> {
     let metrics = fetch_metrics(runner, orderer, port::ORDERER_OPS)
         .await

@@ -12,7 +12,7 @@ use crate::client::context::{Node, OperationContext, Org};
 use crate::client::error::NodeError;
 use crate::client::metrics::{fetch_metrics, height};
 
-/// How much of the end of a log is searched for the cause of a crash, in bytes.
+/// How many bytes to read from the end of a log when searching for the cause of a crash.
 const LOG_BYTES: u32 = 64 * 1024;
 /// Timeout for reading a log, in milliseconds.
 const LOG_TIMEOUT_MS: u32 = 10_000;
@@ -25,7 +25,8 @@ pub enum Availability {
     Silent,
     /// A peer crashes because its blocks differ from the orderers', or an orderer crashes because it lost its Raft log.
     Crashing,
-    /// Only the operations port answers, as while the node opens its ledgers. Holds the error of the failed request.
+    /// The node is starting, for example still opening its ledgers, and only its operations port answers.
+    /// Holds the error of the failed request.
     Starting(String),
     /// The node accepts requests.
     Serving,
@@ -38,10 +39,10 @@ pub struct Probe {
     pub availability: Availability,
     /// The metrics of the channels that the node serves.
     pub metrics: Metrics,
-    /// Whether the node listed its channels. Without that list, only the metrics are known, and they omit channels that the node is
-    /// still opening.
+    /// Whether the node answered the request to list its channels.
+    /// If it did not, the channels are known only from its metrics, which omit the channels that the node is still opening.
     pub has_listed_channels: bool,
-    /// Channels whose blocks a peer has, but whose ledger it failed to open.
+    /// The channels whose ledger a peer failed to open, although the blocks are on its volume.
     pub unloaded: BTreeSet<String>,
 }
 
@@ -92,7 +93,7 @@ impl OperationContext {
                     };
                     metrics = newer;
                 }
-                // A node keeps the metrics of a channel that it has left or failed to open.
+                // Drop stale metrics. A node still reports metrics for a channel that it has left or failed to open.
                 metrics.channels.retain(|name, ledger| {
                     if !joined.contains(name) && node.is_peer() && height(ledger) > Some(0) {
                         probe.unloaded.insert(name.clone());
@@ -108,7 +109,8 @@ impl OperationContext {
         probe
     }
 
-    /// The channels that a node serves. None for an orderer of 1.4, and for a peer whose administrator's key is not available.
+    /// Returns the channels that a node serves. Returns `None` for a Fabric 1.4 orderer, which cannot list them.
+    /// Also returns `None` for a peer if the private key of its administrator is not available.
     async fn joined_channels(
         &self,
         org: &Org,
@@ -132,7 +134,7 @@ impl OperationContext {
 
     /// Whether the log of a node ends with a crash that only a repair can fix. False if the log cannot be read.
     pub async fn has_crashed(&self, node: &Node) -> bool {
-        // The containers are named after the kinds of the nodes.
+        // The main container is named `peer` or `orderer`, depending on the kind of node.
         let (container, panic) = if node.is_peer() {
             (kind::PEER, "unexpected Previous block hash")
         } else {

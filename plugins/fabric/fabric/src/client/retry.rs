@@ -18,8 +18,8 @@ pub const PAUSES_MS: (u32, u32) = (100, 1_000);
 const REPORT_AFTER_MS: u64 = 2_000;
 
 impl OperationContext {
-    /// Repeats `attempt` until it succeeds, fails with an error that is not retryable, or times out. Progress messages are
-    /// about the subject `on`.
+    /// Repeats `attempt` until it succeeds, fails with an error that is not retryable, or times out.
+    /// The argument `on` is the ID of the node or channel that progress messages refer to.
     pub async fn retry<T>(
         &self,
         on: &str,

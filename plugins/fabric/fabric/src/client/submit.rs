@@ -33,7 +33,7 @@ pub struct EndorsedProposal {
     pub replies: Vec<Reply>,
     /// The result that all endorsers signed.
     pub endorsed: Endorsed,
-    /// The first endorser's ledger height before the submission, which is the earliest block that can contain the transaction.
+    /// The ledger height of the first endorser before the submission. The transaction cannot be in a block with a lower number.
     pub height: u64,
 }
 
@@ -334,8 +334,9 @@ impl OperationContext {
         }
     }
 
-    /// Sends an envelope to the orderers, and searches a peer's blocks for it, starting at `number`. If it was `sent` before, resends
-    /// it only if the peer does not have it. A duplicate is committed as invalid and changes nothing.
+    /// Sends a transaction to the orderers, and searches a peer's blocks for it, starting at block `number`.
+    /// If `sent` is true, an earlier attempt already sent the transaction. It is then resent only if the peer has not committed it.
+    /// A duplicate is harmless: it is committed as invalid and changes nothing.
     async fn order_and_find(
         &self,
         channel: &Channel,
@@ -363,7 +364,8 @@ impl OperationContext {
         }
     }
 
-    /// Sends an envelope to this party's orderers, or else through its peers to the orderers of other parties.
+    /// Sends an envelope to this party's orderers.
+    /// If this party has none, its peers forward the envelope to the orderers of other parties.
     pub async fn send_to_orderers(
         &self,
         channel: &Channel,

@@ -31,8 +31,8 @@ const ANSWER_TIMEOUT_MS: u32 = 30_000;
 const BLOCK_TIMEOUT_MS: u32 = 20_000;
 /// The timeout for installing or building a package, in milliseconds.
 const INSTALL_TIMEOUT_MS: u32 = 300_000;
-/// The minimum timeout of a step near the operation's deadline, in milliseconds. Steps run in batches, so a call that hangs delays all
-/// others.
+/// The minimum timeout of a step when the operation is close to its deadline, in milliseconds.
+/// The timeout is short because steps run in batches, and one call that hangs delays the whole batch.
 const LATE_TIMEOUT_MS: u32 = 3_000;
 
 fn header_pairs(more: &str, name: &str) -> Vec<(String, String)> {

@@ -48,8 +48,9 @@ pub fn move_consenter(
     Ok(Some(there))
 }
 
-/// Returns whether the other consenters reconnect to a moved consenter immediately. Raft consenters do so only if its certificate in
-/// the channel also changes. Otherwise, and always with BFT, they keep their existing connections until they restart.
+/// Returns whether the other consenters connect to a consenter's new address immediately.
+/// Raft consenters do so only if the update also changes that consenter's certificate. BFT consenters never do.
+/// Consenters that do not reconnect keep their existing connections until they restart.
 pub fn is_dialed_at_once(kind: &str, before: &Listed, consenter: &Consenter) -> bool {
     kind == RAFT && before.certificate != consenter.raft.server_tls_cert.as_bytes()
 }
@@ -127,8 +128,10 @@ fn endpoints(group: &ConfigGroup, organization: &str) -> BTreeSet<String> {
     all.unwrap_or_default().addresses.into_iter().collect()
 }
 
-/// Returns the address that channels use for a node, without querying them. For an orderer, this is the address last written, then the
-/// address in block 0, then the address in the spec. Returns `None` if the node has no address.
+/// Returns the address that channels list for a node, without querying the channels. Returns `None` if the node has no address.
+///
+/// For an orderer, uses the first of these that is available: the address that was last written to the
+/// channels, the address in block 0, and the address in the spec.
 pub fn known_address(network: &Network, host: &dyn Host, node: &Subject) -> Option<String> {
     let is_orderer = node.kind == kind::ORDERER;
     let port = if is_orderer {

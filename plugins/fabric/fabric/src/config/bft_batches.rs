@@ -64,7 +64,8 @@ pub fn options(settings: Value, said: &Options) -> Result<BftOptions, Diagnostic
         }
         interval.clone_from(&said.batch_timeout);
     }
-    // Chains created by earlier versions store the minimum pool size even though the user did not set it.
+    // Treat a pool that has the minimum size and is too small as not set by the user.
+    // Earlier versions of this plugin stored that size by default.
     let is_too_small = options.request_pool_size < u64::from(said.max_message_count);
     let was_usual = options.request_pool_size == LEAST_POOL && is_too_small;
     if !has_pool || was_usual {

@@ -26,11 +26,11 @@ const ADDRESSES: &str = "OrdererAddresses";
 struct OrdererAddress {
     organization: String,
     address: String,
-    /// The address of the orderer's Service. A channel may still list this address from before the orderer had a `host`.
+    /// The address of the orderer's Service. A channel may still list this address if the orderer got its external `host` later.
     service: String,
 }
 
-/// Returns whether any subject of `kind` was added after the initial ones, and so may be missing from a channel.
+/// Returns whether any node of this `kind` was added after the chain was created. Channels may not list such a node yet.
 fn has_later(network: &Network, kind: &str) -> bool {
     let created = || network.of_kind(kind).map(|subject| subject.born_ms);
     created().min() != created().max()
@@ -174,7 +174,7 @@ mod tests {
             expected.push("orderer3.orderer:7050".to_owned());
             assert_eq!(addresses(&group), expected);
         }
-        // Giving the orderer a `host` later changes nothing.
+        // If an orderer that is already listed gets an external `host` later, the channel's configuration does not change.
         let [mut moved] = later;
         "o.example:443".clone_into(&mut moved.address);
         let before = group.clone();

@@ -178,7 +178,7 @@ fn check_result(
     after: &ConfigGroup,
 ) -> Result<Diagnostics, Diagnostics> {
     let mut notes = new_findings(&channel.name, before, after, lint_target(context))?;
-    // Drop this finding, because an ordering organization must not have endpoints while none of its orderers votes.
+    // Drop the warning about missing endpoints. An ordering organization must have no endpoints until one of its orderers is a consenter.
     notes.retain(|note| note.code != "endpoints-missing");
     hosts::check_consenter_hosts(&channel.name, before, after)?;
     Ok(notes)
@@ -190,7 +190,7 @@ pub fn lint_target(context: &OperationContext) -> lint::Target {
     lint::Target::new(first_block::channel_release(context.network.release)).at(now)
 }
 
-/// Returns the lint findings that `after` has and `before` does not.
+/// Returns the lint findings that a change introduces: the findings for the new configuration (`after`) but not the old one (`before`).
 pub fn new_findings(
     channel: &str,
     before: &ConfigGroup,
@@ -256,7 +256,9 @@ pub fn sign(
     })
 }
 
-/// Returns the organizations in `available` that need to sign, and the organizations that are still missing afterwards.
+/// Chooses the signers of an update.
+/// Returns two sets: the organizations in `available` that need to sign, and the organizations
+/// whose signatures are still missing after that.
 fn choose_signers(
     config: &Config,
     update: &ConfigUpdate,
@@ -289,8 +291,8 @@ pub async fn submit(
         if now.config.sequence > before.config.sequence {
             return parties::record(context, channel, &now.group).await;
         }
-        // A change may have been accepted even though its response was lost. If it was rejected and the channel is still unchanged, the
-        // rejection is final.
+        // Return the send error only now, after the check above, because the orderers may have accepted
+        // the change although the response was lost. If the send failed and the channel is still unchanged, the error is final.
         if context.orderers(channel).next().is_some() || retry.elapsed_ms() >= PEER_DELAY_MS {
             sent.clone()?;
         }

@@ -66,8 +66,9 @@ impl Listed {
         format!("{}:{}", self.host, self.port)
     }
 
-    /// Returns whether this consenter belongs to one of `organizations`. It does if they list its address, or if the channel has no
-    /// other ordering organization.
+    /// Returns whether this consenter belongs to any of the given organizations.
+    /// This is true if one of the organizations lists the consenter's address as an endpoint.
+    /// It is also true if the channel has no other ordering organization.
     pub fn belongs_to<'a>(
         &self,
         group: &ConfigGroup,
@@ -169,7 +170,7 @@ pub fn add_vote(
     group: &mut ConfigGroup,
     consenter: &Consenter,
 ) -> Result<String, Diagnostics> {
-    // An orderer that is listed at an earlier address stays there until `address-update` moves it.
+    // If the orderer is already a consenter, keep its listed address, even if that address is outdated. Only `address-update` changes it.
     if let Some(entry) = listed_as(group, consenter) {
         return Ok(entry.address());
     }
@@ -273,9 +274,9 @@ pub fn is_founding_consenter(channel: &Channel, orderer: &Node) -> bool {
     is_consenter_in_block(&channel.first, |entry| entry.is(orderer))
 }
 
-/// Returns whether any consenter in the block `first` satisfies `is_wanted`.
+/// Returns whether the encoded block (`first`) lists a consenter for which `is_wanted` returns true.
 pub fn is_consenter_in_block(first: &[u8], is_wanted: impl Fn(&Listed) -> bool) -> bool {
-    // If the orderers created block 0, `first` is not a block, and only the running channel knows its consenters.
+    // If the orderers created block 0, `first` holds a creation transaction instead of a block. The consenters cannot be read from it.
     let Ok(block) = decode_config_block(first) else {
         return false;
     };

@@ -113,7 +113,7 @@ fn shown(name: &str, value: &ConfigValue) -> String {
     }
 }
 
-/// Describes a value that has certificates. Returns `None` for other values.
+/// Describes the changes to a config value that contains certificates. Returns `None` for other values.
 fn changed_facts(place: &str, name: &str, before: &[u8], after: &[u8]) -> Option<Vec<String>> {
     let (before, after) = (facts::of(name, before)?, facts::of(name, after)?);
     let removed = before

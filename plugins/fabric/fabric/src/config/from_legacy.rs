@@ -28,8 +28,9 @@ pub fn has_old_lifecycle(root: &ConfigGroup) -> bool {
         .any(|name| name.starts_with("V2_"))
 }
 
-/// Prepares a channel for the 2.0 lifecycle. `said` holds the policies from the user's file, by name. The channel was created without
-/// the endorsement policies, because Fabric 1.4 does not use them.
+/// Prepares a channel for the Fabric 2.0 chaincode lifecycle by adding the endorsement policies.
+/// The channel was created without them, because Fabric 1.4 does not use them.
+/// The argument `said` maps policy names to the rules in the user's file.
 pub fn adapt(root: &mut ConfigGroup, said: &BTreeMap<String, String>) -> Result<(), Diagnostics> {
     let model = channel_model("", root).map_err(fault_at("channel", ""))?;
     let release = Release::V2_5;

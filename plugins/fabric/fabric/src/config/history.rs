@@ -27,8 +27,8 @@ pub struct History {
     pub channels: BTreeMap<String, EndpointHistory>,
 }
 
-/// Returns the orderer endpoints of each past configuration. Skips a configuration if it includes all endpoints of an older
-/// configuration or of the stored block. Returns `None` if a block cannot be read.
+/// Returns the orderer endpoints of each past configuration of a channel, or `None` if a block cannot be read.
+/// Omits a configuration that only adds endpoints, compared with an older configuration or with the stored first block.
 async fn read(source: &Source<'_>, channel: &Channel) -> Option<Vec<BTreeSet<String>>> {
     let (mut newest_first, mut number) = (Vec::new(), source.height);
     while number > 0 {
@@ -100,8 +100,10 @@ pub async fn record(context: &OperationContext) -> Result<Diagnostics, Diagnosti
 }
 
 impl History {
-    /// Stores the history and updates the peers, if a repaired peer needs that to catch up. `is_stuck` covers an interrupted repair
-    /// that stored the history but did not update the peers.
+    /// Redirects peers from former orderer addresses to current ones, if a repaired peer cannot catch up otherwise.
+    /// To do so, stores the endpoint history and updates the peers' configuration.
+    /// If `is_stuck` is true, does not assume that the peers already use the stored history, because a
+    /// repair may have been interrupted between the two steps.
     pub async fn redirect_peers(
         &self,
         context: &OperationContext,

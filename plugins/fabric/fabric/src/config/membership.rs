@@ -87,8 +87,9 @@ impl Membership {
             .collect()
     }
 
-    /// Finds the MSP ID of a removed organization by its administrator's certificate. Returns `None` if several organizations share
-    /// the CA, or if a known party now operates the organization.
+    /// Finds the MSP ID of an organization that was removed from the spec, given its administrator's certificate.
+    /// Returns `None` if several organizations share the CA.
+    /// Also returns `None` if this party or another known party now runs the organization.
     pub fn removed_org(&self, context: &OperationContext, certificate: &str) -> Option<String> {
         match self.accepting(certificate)[..] {
             [msp_id] if context.orgs.iter().all(|org| org.msp_id != *msp_id) => {

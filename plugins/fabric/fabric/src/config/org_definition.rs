@@ -40,8 +40,9 @@ impl OrgDefinition {
         }
     }
 
-    /// Compares the definition with the channel's member of the same name or MSP ID, which [`Self::add_to`] would keep.
-    /// Fails if that member has no CA in common with this organization. Returns warnings.
+    /// Checks whether the channel already has a member with the same name or MSP ID.
+    /// [`Self::add_to`] would leave such a member unchanged. Fails if that member and this organization have no CA in common.
+    /// Returns any warnings.
     pub fn check(&self, root: &ConfigGroup, section: &str) -> Result<Vec<Diagnostic>, Diagnostics> {
         let Some(msp) = msp_of(&self.group) else {
             return Ok(Vec::new());
@@ -117,7 +118,8 @@ impl OrgDefinition {
         }
         let mut group =
             organization_from_json(&json).map_err(|error| invalid(error.to_string()))?;
-        // One file may describe both roles, but Fabric rejects the addresses of the other role.
+        // One file may describe an organization both as a peer organization and as an ordering organization.
+        // Keep only the addresses for the requested role, because Fabric rejects the others.
         group
             .values
             .remove(if ordering { "AnchorPeers" } else { "Endpoints" });

@@ -1,5 +1,5 @@
-//! Records the members of a channel that other parties run. Most quorum checks need this record, because they have no key to read the
-//! channel's configuration.
+//! Records which members of a channel are run by other parties.
+//! Most quorum checks need this record, because they run without a private key and therefore cannot read the channel's configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,7 +49,8 @@ impl Parties {
             .iter()
             .filter(|entry| is_foreign(context, channel, root, entry))
         {
-            // An orderer may serve its clients on another port than the other consenters.
+            // Look for the orderer's client endpoint by host name.
+            // Its client port may differ from the port that the other consenters connect to.
             let mut endpoints = orderer_endpoints(&channel.name, root);
             endpoints.retain(|endpoint| {
                 host_of(endpoint) == consenter.host
@@ -67,7 +68,7 @@ impl Parties {
         Self { orgs, orderers }
     }
 
-    /// Returns the stored record. If none exists, derives the parties from the bundles.
+    /// Returns the stored record of the other parties. If there is no record, derives it from the bundles that those parties exported.
     pub fn stored(network: &Network, about: &extra::Channel, votes: Option<&Votes>) -> Self {
         let record = votes.and_then(|votes| votes.parties.clone());
         record.unwrap_or_else(|| Self::of_bundles(network, about))
@@ -146,7 +147,8 @@ pub fn has_foreign_orderers(network: &Network) -> bool {
         .any(|orderer| orderer.foreign)
 }
 
-/// Whether this ordering organization is new to the channel: other parties created the channel without it, and order it.
+/// Whether this ordering organization joins the channel late.
+/// This is true if other parties run orderers, and the channel's first block does not list this organization.
 pub fn is_newcomer(context: &OperationContext, channel: &Channel, org: &Org) -> bool {
     has_foreign_orderers(&context.network)
         && decode_config_block(&channel.first).is_ok_and(|first| !orders(&first.group, org))
@@ -164,8 +166,8 @@ pub fn is_shared(context: &OperationContext, channel: &Channel) -> bool {
         || context.network.of_kind(kind::ORG).any(|org| org.foreign)
 }
 
-/// Whether the other parties of a channel are recorded in the chain's state. Unless the channel is imported, only a member can have
-/// written the record.
+/// Whether the chain's state has a record of the other parties in a channel.
+/// A record also shows that this party has been a member, because only members can write it. That does not apply to an imported channel.
 pub fn is_recorded(context: &OperationContext, channel: &Channel) -> bool {
     context
         .votes
@@ -174,7 +176,7 @@ pub fn is_recorded(context: &OperationContext, channel: &Channel) -> bool {
         .is_some_and(|votes| votes.parties.is_some())
 }
 
-/// Records the other parties in a channel's newest configuration. A channel of one party has no record.
+/// Reads the other parties from a channel's newest configuration, and stores them. Stores nothing if the channel has only one party.
 pub async fn record(
     context: &OperationContext,
     channel: &Channel,

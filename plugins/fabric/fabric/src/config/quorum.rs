@@ -67,7 +67,8 @@ impl RemovalCheck {
         })
     }
 
-    /// Fails if an update could take away the channel's quorum: the configuration `before` may have a quorum, and `after` may not.
+    /// Fails if a config update could break the channel's quorum.
+    /// Compares the current configuration (`before`) with the updated one (`after`).
     pub fn check(
         &self,
         context: &OperationContext,
@@ -147,7 +148,8 @@ impl Absent {
 
     fn shortage(&self, needed: Needed, before: &[Listed], after: &[Listed]) -> Option<String> {
         let (size, absent) = (after.len(), self.remaining(before, after));
-        // The config's consenter entries have no names. Number them, and assign each absent consenter to one entry.
+        // The consenter entries in the configuration have no names.
+        // So identify the entries by number, and give each unavailable consenter one of the numbers.
         let mut states = self.remaining(before, before);
         states.sort_by_key(|consenter| !absent.contains(consenter));
         let leaving_absent = states.len().saturating_sub(absent.len());
@@ -210,7 +212,7 @@ mod tests {
             address: format!("{host}:7050"),
             ..Remote::default()
         };
-        // Consenter a leaves, and x is a follower.
+        // Each letter stands for an orderer. Orderer `a` is the consenter that is removed, and orderer `x` is a follower.
         for (own_down, unknown, expected) in [
             ("", "", None),
             ("ax", "", None),

@@ -25,11 +25,13 @@ pub struct RevokedIdentities {
     /// The names of the revoked identities, by certificate serial number.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub names: BTreeMap<String, String>,
-    /// The revocation list as of the last revocation of an administrator. Peers restart with this list, because they do not use a
-    /// channel's list for requests such as chaincode installation.
+    /// A copy of the revocation list, taken when an administrator was last revoked.
+    /// Peers are restarted with this copy in their local MSP.
+    /// They need it because they do not check requests such as chaincode installation against a channel's revocation list.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub local_list: String,
-    /// The new TLS CA in PEM format, once `rotate` has asked other parties to restart their nodes for it.
+    /// The new TLS CA certificate in PEM format.
+    /// Set when `rotate` asks the other parties to restart their nodes so that they trust this CA.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub announced_tls_ca: String,
     /// The stage of an unfinished recovery from an expired CA.
@@ -78,14 +80,14 @@ impl RevokedIdentities {
     }
 }
 
-/// The stored state of a user or node. A subject has one record, so an operation must preserve the fields that it does not set.
+/// The stored state of a user or node. All operations share this one record, so each must preserve the fields that it does not change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct IdentityState {
     /// The serial numbers of the certificates that renewals have replaced. They stay valid until they expire.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub replaced: BTreeSet<String>,
-    /// The `host:port` of an orderer in all channels. Empty before the first `address-update`.
+    /// The `host:port` that all channels list for an orderer. Empty until `address-update` has run once.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub known_as: String,
 }

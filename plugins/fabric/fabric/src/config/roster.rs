@@ -11,8 +11,9 @@ use fabric_service::{Network, extra, kind, port, role};
 use crate::first_block::FirstBlockBuilder;
 use crate::options::Options;
 
-/// An organization's definitions as a peer organization and as an ordering organization. Either may be an error, because another
-/// party's addresses may be unknown. The error is returned only when that definition is used.
+/// An organization's two channel definitions: as a peer organization and as an ordering organization.
+/// Building either definition can fail, because another party's addresses may be unknown.
+/// The error is stored, and is returned only when a caller needs that definition.
 #[derive(Debug)]
 struct OrgParts {
     peers: Result<Organization, Diagnostics>,
@@ -73,7 +74,8 @@ impl Roster {
                 Ok(Consenter {
                     address: format!("{host}:{port}"),
                     bft: BftConsenter {
-                        // Block 0 derives IDs the same way. Ordinals are never reused.
+                        // The genesis block computes consenter IDs in the same way.
+                        // IDs stay unique, because an orderer's ordinal is never reused.
                         id: orderer.ordinal.saturating_add(1),
                         host: host.clone(),
                         port,

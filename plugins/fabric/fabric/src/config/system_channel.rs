@@ -20,8 +20,8 @@ pub fn system_channel(context: &OperationContext) -> Result<Channel, Diagnostics
     })
 }
 
-/// Returns the name of the system channel in release 2.5, where orderers leave it. An orderer reports stale metrics for that channel
-/// until it restarts.
+/// Returns the name of the former system channel if the chain runs Fabric 2.5.
+/// Orderers leave the system channel in that release, but each orderer reports stale metrics for it until the orderer restarts.
 pub fn ended_system_channel(network: &Network) -> Result<Option<String>, Diagnostics> {
     let name = Options::of(&network.session.options)?.system_channel;
     let is_listed = network

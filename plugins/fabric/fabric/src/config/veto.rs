@@ -1,4 +1,5 @@
-//! Finds organizations with a veto: without their keys, the other members could never again change the channel or commit a definition.
+//! Finds organizations that have a veto.
+//! Without the signature of such an organization, the other members can never change the channel or commit a chaincode definition.
 
 use chain_plugin_sdk::{Diagnostic, warning};
 use fabric_channel::policy::{MemberSet, members, resolve, satisfiable};
@@ -10,7 +11,8 @@ use crate::client::context::{Channel, OperationContext, Org};
 use crate::client::hint;
 use crate::hooks::health::survey::ChannelState;
 
-/// Returns the first application policy in `policies` that the members satisfy now, but could not satisfy without `leaving`.
+/// Finds a policy that depends on the organizations that are about to leave (`leaving`).
+/// Returns the first of `policies` that the members satisfy now, but could not satisfy without those organizations.
 fn needing<'a>(root: &ConfigGroup, leaving: &MemberSet, policies: &[&'a str]) -> Option<&'a str> {
     let all = members(root.groups.get(APPLICATION)?);
     let others: MemberSet = all.difference(leaving).cloned().collect();
@@ -50,7 +52,7 @@ pub fn version(root: &ConfigGroup) -> u64 {
         .map_or(0, |group| group.version)
 }
 
-/// Returns whether an update removes the last of this party's nodes that may read the channel.
+/// Returns whether an update removes this party from the channel, so that none of its nodes may read the channel afterwards.
 pub fn leaves(
     context: &OperationContext,
     channel: &Channel,
@@ -66,14 +68,16 @@ pub fn leaves(
     is_member(before) && !is_member(after) && context.orderers(channel).next().is_none()
 }
 
-/// Returns a `vetoes` entry for the `quorum` hook, if other parties need this party's keys in a channel. If the channel's configuration
-/// is unavailable, assumes the default policies and the recorded members.
+/// Checks whether the other parties need this party's signatures in a channel.
+/// If so, returns an entry for the `vetoes` list of the `quorum` hook.
+/// If the channel's configuration is unavailable, assumes the default policies and the recorded members.
 pub fn of_party(
     context: &OperationContext,
     channel: &Channel,
     state: Option<&ChannelState<'_>>,
 ) -> Option<Value> {
-    // Orderers do not deliver the block that removes an organization to that organization's peers.
+    // If an orderer denies access, this party was already removed.
+    // Its peers cannot show that, because they never receive the block that removes their organization.
     if state.is_some_and(|state| {
         state
             .others

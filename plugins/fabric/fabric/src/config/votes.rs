@@ -1,7 +1,8 @@
 //! Records which orderers of the spec are not consenters of a channel.
 //!
-//! The hook `quorum` has no key to read a channel's configuration, and BFT orderers update their consenter count only at startup. So
-//! operations that change the consenters record the result.
+//! The `quorum` hook needs this record. It has no private key, so it cannot read a channel's configuration.
+//! It cannot use the metrics of BFT orderers either, because they update their consenter count only at startup.
+//! Every operation that changes the consenters therefore records the result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,10 +21,11 @@ use crate::files::receipts::Unwritten;
 pub struct Votes {
     /// Ids of the orderers that were removed from the consenters, or whose addition waits for signatures.
     pub non_voters: BTreeSet<String>,
-    /// IDs of the organizations that `bring-up` has yet to add. Their peers receive no blocks, so a restart must not wait for any.
+    /// The IDs of the organizations that `bring-up` has not added to the channel yet.
+    /// Their peers receive no blocks, so the health check after a restart must not wait for blocks.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub joining: BTreeSet<String>,
-    /// IDs of the orderers whose latest change is an `orderer-remove`.
+    /// The IDs of the orderers that `orderer-remove` has started to remove, and that were not added again since.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub leaving: BTreeSet<String>,
     /// The steps that this party is waiting for other parties to perform.
@@ -32,13 +34,14 @@ pub struct Votes {
     /// The lifecycle transactions whose receipts have not been written yet.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub receipts: Vec<Unwritten>,
-    /// The version that the next deployment may commit through the Gateway, by chaincode ID.
+    /// Maps a chaincode ID to a chaincode version. The next deployment of that version may commit its definition through the Gateway.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub gateway_commits: BTreeMap<String, String>,
-    /// The other parties in the newest configuration that an operation has read.
+    /// The other parties in the channel, as of the last time that an operation read the channel's configuration.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parties: Option<Parties>,
-    /// The last version of the application group in which this party was a member. Set once this party has submitted its own removal.
+    /// Set once this party has submitted its own removal from the channel.
+    /// Holds the version of the `Application` config group just before that removal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_after: Option<u64>,
 }
@@ -58,7 +61,8 @@ pub fn is_leaving(context: &OperationContext, channel: &Channel, orderer: &str) 
         .is_some_and(|votes| votes.leaving.contains(orderer))
 }
 
-/// Records whether an orderer that is not being removed is a consenter of a channel. Writes nothing if the record is up to date.
+/// Records whether an orderer is a consenter of a channel. Call it only for an orderer that is not being removed.
+/// Writes nothing if the record is up to date.
 pub async fn record(
     context: &OperationContext,
     channel: &Channel,

@@ -1,4 +1,5 @@
-//! Records what this party's changes need from other parties, for `status`. The ledger shows when a wait has ended.
+//! Records the actions that this party is waiting for other parties to take, so that `status` can show them.
+//! The ledger shows when an action is done.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +28,7 @@ const UPDATE_LIFETIME_MS: u64 = 14 * 24 * 3_600_000;
 /// What one channel is waiting for. If a command is repeated, its new entry replaces the earlier one.
 pub type Waits = BTreeMap<String, Entry>;
 
-/// A stored wait.
+/// A stored record of one action that this party is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     wait: Wait,
@@ -38,13 +39,13 @@ pub struct Entry {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Until {
-    /// Until this party's organizations are members.
+    /// The wait ends when this party's organizations are members of the channel.
     Member,
-    /// Until no policy is pinned.
+    /// The wait ends when all policies count the new members, which means that no policy is pinned to the earlier members.
     Admitted,
-    /// Until the spec's definition of the chaincode with this ID is committed.
+    /// The wait ends when the chaincode with this ID is committed with the definition in the spec.
     Committed(String),
-    /// Until this base64-encoded update is applied or outdated, or until the given time.
+    /// The wait ends when this base64-encoded config update is applied or becomes outdated. It ends at the given time at the latest.
     Updated(String, u64),
 }
 
@@ -109,7 +110,8 @@ pub async fn prune(context: &OperationContext, channel: &Channel) -> Result<(), 
     votes::update(context, channel, |state| state.waits = waits).await
 }
 
-/// Returns what all channels are waiting for. If the context has keys, queries the nodes to omit the waits that are over.
+/// Returns the actions of other parties that this party is waiting for, in all channels.
+/// If the administrators' private keys are available, queries the nodes and omits the actions that are already done.
 pub async fn list(context: &OperationContext) -> Vec<Wait> {
     let mut waits = Vec::new();
     for channel in &context.channels {

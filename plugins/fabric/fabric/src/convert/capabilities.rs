@@ -46,7 +46,8 @@ pub enum Group {
     Application,
 }
 
-/// Adds a note for required capabilities that this stack does not set on channels of `release`.
+/// Compares the capabilities that the file requires with the capabilities that this plugin enables for `release`.
+/// Adds a note for required capabilities that will not be enabled.
 pub fn compare(
     at: &Place<'_>,
     group: Group,

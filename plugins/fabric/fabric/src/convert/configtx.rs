@@ -62,7 +62,7 @@ pub struct TxChannel<'a> {
 pub struct Configtx<'a> {
     /// The release, if the file determines it.
     pub release: Option<Release>,
-    /// The organizations that a profile uses or that cryptogen's file also defines.
+    /// The organizations that are converted. Each is either used by a profile, or also defined in `crypto-config.yaml`.
     pub orgs: Vec<TxOrg<'a>>,
     /// The consensus type and its settings.
     pub ordering: Option<Ordering<'a>>,
@@ -441,8 +441,9 @@ impl<'a> Reader<'a, '_> {
         })
     }
 
-    /// Returns the index of the same organization in cryptogen's file. Matches by MSP path in cryptogen's tree first, then by name,
-    /// then by folder name. If two organizations match, prefers the one with the wanted kind of nodes.
+    /// Returns the index of the same organization in `crypto-config.yaml`. Matches by MSP path if the path has cryptogen's layout.
+    /// If it does not, matches by name, and then by folder name.
+    /// If two organizations match, `ordering` decides whether the ordering organization or the peer organization is preferred.
     fn matching_crypto_org(
         &self,
         names: &[Option<&str>],
@@ -475,8 +476,9 @@ impl<'a> Reader<'a, '_> {
         })
     }
 
-    /// Keeps two organizations separate even if they share an MSP path. The second is matched to its [`counterpart`] in cryptogen's
-    /// file, or left unmatched.
+    /// Handles two organizations that share an MSP path, and therefore match the same entry in `crypto-config.yaml`.
+    /// The first organization keeps the match.
+    /// The second is matched to the entry's [`counterpart`] if that is free, or is left unmatched.
     fn separate_shared_msps(&mut self) {
         let mut taken = std::collections::BTreeSet::new();
         let said: Vec<Option<usize>> = self.made.orgs.iter().map(|org| org.crypto).collect();
@@ -519,7 +521,8 @@ impl<'a> Reader<'a, '_> {
     }
 }
 
-/// Finds the organization in cryptogen's file that has the other kind of nodes and the same domain or, failing that, the same name.
+/// Given an ordering organization in `crypto-config.yaml`, finds the related peer organization, and vice versa.
+/// Looks for the same domain first, and then for the same name.
 pub fn counterpart(crypto: &[CryptoOrg<'_>], at: usize) -> Option<usize> {
     let org = crypto.get(at)?;
     let find = |same: &dyn Fn(&CryptoOrg<'_>) -> bool| {
@@ -543,7 +546,7 @@ fn of_tree(path: &str) -> Option<(&str, bool)> {
     Some((domain, ordering))
 }
 
-/// Returns the stack options that the file sets.
+/// Returns the options of the `fabric` stack that correspond to settings in `configtx.yaml`.
 pub fn options(read: &Configtx<'_>) -> serde_json::Map<String, serde_json::Value> {
     let mut options = read
         .ordering

@@ -59,7 +59,7 @@ pub fn read(root: &Place<'_>, notes: &mut Notes) -> Result<Value, Diagnostics> {
     }))
 }
 
-/// The string under a key that Fablo's schema requires.
+/// Returns the string value of a YAML key. Fails if the key is missing, because Fablo's schema requires it.
 fn required<'a>(
     at: &Place<'a>,
     key: &str,
@@ -69,7 +69,7 @@ fn required<'a>(
     text.ok_or_else(|| notes.refuse(at, &format!("`{key}` is required"), ""))
 }
 
-/// The string under a key, which must be one of `allowed`.
+/// Returns the string value of a YAML key. Fails if the value is not in `allowed`.
 fn choice<'a>(
     at: &Place<'a>,
     key: &str,
@@ -85,7 +85,7 @@ fn choice<'a>(
     }
 }
 
-/// Warns about a boolean key if it has the value that cannot be converted.
+/// Warns if the boolean setting `key` equals `value`, which the converter does not support.
 fn unsupported(
     at: &Place<'_>,
     (key, value): (&str, bool),
@@ -177,7 +177,8 @@ fn services(
         None => None,
     };
     let images = notes.map(section, "fabricImages")?;
-    // An older Fabric does not support the release's channel capabilities.
+    // If Fablo's Fabric version is older than the chosen release, use the release's image tag instead.
+    // The older version does not support the release's channel capabilities.
     let is_in_release = global
         .version
         .starts_with(&format!("{}.", global.release.name()));
@@ -191,7 +192,7 @@ fn services(
         Consensus::Bft => "orderer_bft",
     };
     let mut services = Map::new();
-    // Fablo names these images like the roles.
+    // In Fablo's file, the keys of these images equal this stack's role names: `ca`, `orderer` and `peer`.
     for (name, plugin, tag) in [
         (role::CA, "fabric_ca", CA_TAG),
         (role::ORDERER, orderer, node_tag),
@@ -222,7 +223,7 @@ fn services(
     Ok(services)
 }
 
-/// An image reference with `tag`, unless it has a tag or a digest.
+/// Appends `tag` to an image reference, unless the reference already has a tag or a digest.
 fn tagged(image: &str, tag: &str) -> String {
     if image
         .rsplit('/')

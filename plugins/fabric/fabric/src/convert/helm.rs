@@ -7,7 +7,8 @@ use fabric_service::fault::refuse_with;
 /// The name of the format.
 pub const NAME: &str = "fabric-helm-values";
 
-/// The format, with keys of the charts hlf-peer, hlf-ord and hlf-ca, of Bevel's charts, and of PIVT.
+/// Returns the description of this format.
+/// It lists the YAML keys that identify the values files of hlf-peer, hlf-ord, hlf-ca, Bevel and PIVT.
 pub fn format() -> Format {
     let keys = [
         "/peer/mspID",

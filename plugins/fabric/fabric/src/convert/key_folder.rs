@@ -1,5 +1,6 @@
-//! Finds the key folder that belongs to the converted files. It is next to the files, in a parent folder, or at their `MSPDir`. The
-//! converter sees only the names of its files.
+//! Finds the folder with the network's existing certificates and private keys.
+//! The folder is next to the converted files, in a parent folder, or at the path in `MSPDir`.
+//! The converter sees only the file names in that folder, not their contents.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +43,7 @@ pub struct KeyFolder {
 }
 
 impl KeyFolder {
-    /// Returns the folder that has files. Fails if both have some.
+    /// Returns the folder that contains existing certificates and keys. Fails if both `crypto-config/` and `organizations/` contain some.
     pub fn find(listings: Vec<LocationListing>) -> Result<Option<Self>, Diagnostics> {
         let mut found: Option<Self> = None;
         for listing in listings {

@@ -39,7 +39,8 @@ pub fn of_msp(id: &str) -> String {
     label(if short.is_empty() { id } else { short }, "org")
 }
 
-/// Returns the first free name in `wanted`, or the last name with a numeric suffix. Adds the result to `taken`.
+/// Picks a unique name and adds it to `taken`. Uses the first candidate in `wanted` that is not taken.
+/// If all are taken, appends a number to the last candidate.
 pub fn distinct(taken: &mut BTreeSet<String>, wanted: &[String]) -> String {
     let free = wanted.iter().find(|name| !taken.contains(*name)).cloned();
     let name = free.unwrap_or_else(|| {

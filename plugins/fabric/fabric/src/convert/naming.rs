@@ -1,7 +1,8 @@
 //! Chooses each organization's name under `orgs`, which must be valid in Kubernetes, and its MSP ID.
 //!
-//! An MSP ID from a file is kept. A generated ID is derived from the organization alone, so that it does not depend on the rest of the
-//! files. The user gets a note if the ID is not the obvious one.
+//! If the files give an MSP ID, it is used unchanged.
+//! A generated MSP ID depends only on the organization itself, not on the rest of the files.
+//! The user gets a note if the generated ID differs from what the organization's name suggests.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,7 @@ use crate::names;
 pub struct Naming {
     names: BTreeSet<String>,
     ids: BTreeSet<String>,
-    /// The names of the peer organizations. An ordering organization with the same name gets a different MSP ID.
+    /// The names of the peer organizations. If an ordering organization has one of these names, it must get a different MSP ID.
     peers: BTreeSet<String>,
 }
 
@@ -90,7 +91,8 @@ impl Naming {
         Named { name, id }
     }
 
-    /// Returns the MSP ID from the file if it is valid. Otherwise returns the default ID, or another free ID.
+    /// Chooses an organization's MSP ID. Uses the ID from `configtx.yaml` if that ID is valid.
+    /// The next choice is the default ID (`usual`). If the default is taken, generates an unused ID from `name`.
     fn id(&mut self, tx: Option<&TxOrg<'_>>, usual: &str, name: &str, notes: &mut Notes) -> String {
         let unfit = tx.and_then(|org| names::not_an_msp_id(org.id));
         if let (Some(org), None) = (tx, &unfit) {

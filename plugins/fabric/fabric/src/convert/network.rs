@@ -86,8 +86,8 @@ pub fn orgs(
     }
 }
 
-/// Finds pairs of organizations in cryptogen's file that `configtx.yaml` treats as one. Maps the index of the peer organization to the
-/// index of the ordering organization.
+/// Finds organizations that `crypto-config.yaml` lists twice, once for peers and once for orderers, but
+/// that are a single organization in `configtx.yaml`. Returns a map from the index of the peer entry to the index of the orderer entry.
 fn split_organizations(crypto: &[CryptoOrg<'_>], tx: &Configtx<'_>) -> BTreeMap<usize, usize> {
     let used = || tx.orgs.iter().filter(|org| org.orders || org.has_peers);
     let both = used().filter(|org| org.orders && org.has_peers);
@@ -110,7 +110,8 @@ struct Builder<'a> {
 }
 
 impl<'a> Builder<'a> {
-    /// Adds an organization from cryptogen's file. `orderers` is its ordering part, if the file lists that part separately.
+    /// Adds an organization from `crypto-config.yaml`.
+    /// If the file lists the organization's orderers in a separate entry, `orderers` refers to that entry.
     fn add_crypto_org(
         &mut self,
         org: &CryptoOrg<'_>,
@@ -422,8 +423,8 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// Keeps only one orderer for solo: the orderer at the address in the file, or else the first. Fabric's sample files list more
-    /// orderers for their other profiles.
+    /// Removes all orderers but one if the consensus type is solo. Fabric's sample files list more orderers for their other profiles.
+    /// Keeps the orderer whose address is in `configtx.yaml`. If no address matches, keeps the first orderer.
     fn keep_one_solo_orderer(&mut self, notes: &mut Notes) {
         let Some(ordering) = &self.tx.ordering else {
             return;

@@ -1,7 +1,7 @@
 //! Collects notes for the user about the converted files, such as which key has no effect, on which line, and why.
 //!
-//! Each key is marked when it is read, and every unmarked key produces a note at the end. Marks refer to positions in the text, so a
-//! YAML anchor that one profile uses counts as read everywhere.
+//! The converter marks each YAML key when it reads the key. At the end, every unmarked key produces a note.
+//! A mark refers to a position in the text. So if one profile uses a YAML anchor, the anchored value counts as read in all profiles.
 
 use std::collections::BTreeSet;
 
@@ -72,7 +72,7 @@ impl Notes {
         }
     }
 
-    /// Reads a key as a number from 0 to `most`.
+    /// Reads a YAML key as a number. The argument `most` is the maximum allowed value.
     pub fn number<'a>(
         &mut self,
         at: &Place<'a>,

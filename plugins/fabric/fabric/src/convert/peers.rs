@@ -15,7 +15,8 @@ const PEERS: u32 = 2;
 /// The default number of users besides Admin.
 pub const USERS: u64 = 1;
 
-/// Removes an orderer from the nodes under `PeerOrgs`, where Fablo lists it. The orderer keeps the host names of the removed entry.
+/// Removes an orderer from the list of peers, because Fablo lists orderers under `PeerOrgs`.
+/// Copies the host names of the removed entry to the orderer.
 pub fn take_from_peers(orderer: &mut Node, peers: &mut Vec<Member>) {
     let position = orderer.known.first().and_then(|name| {
         peers
@@ -81,8 +82,9 @@ pub fn anchors(tx: &Configtx<'_>, orgs: &mut [Org<'_>], notes: &mut Notes) {
     }
 }
 
-/// Infers an organization's peers from its anchor peers: `peer0` up to the highest-numbered anchor. Returns `None` if that anchor is
-/// `peer0`.
+/// Infers an organization's peers from the names of its anchor peers.
+/// For example, the anchor peer `peer2` implies `peer0`, `peer1` and `peer2`.
+/// Returns `None` if the anchor peer with the highest number is `peer0`.
 fn peers_up_to_last_anchor(
     anchors: &[(&str, Option<u64>, Place<'_>)],
     namespace: &str,

@@ -15,7 +15,7 @@ pub struct Place<'a> {
     /// The position of the value's key, or of the value itself if it is a list item. A value from an alias or a merge key has the
     /// position of its definition, so all of its uses share one position.
     pub mark: Mark,
-    /// Whether the value is a list item. This distinguishes a mapping in a list from its first key, which has the same position.
+    /// Whether the value is a list item. A mapping in a list has the same position as its first key, and this field tells the two apart.
     item: bool,
     /// The JSON pointer to where the value is used.
     pub pointer: String,

@@ -9,7 +9,7 @@ use fabric_channel::policy;
 use super::notes::Notes;
 use super::place::Place;
 
-/// Returns the name, rule and location of each policy under `at` that differs from `usual`.
+/// Returns the name, rule and location of each policy in a YAML section (`at`) that differs from the default policies (`usual`).
 pub fn unusual<'a>(
     at: &Place<'a>,
     usual: &Policies,
@@ -54,7 +54,7 @@ pub fn unusual<'a>(
     Ok(found)
 }
 
-/// Adds a note for each policy under `at` that has no effect.
+/// Adds a note for each policy in a YAML section (`at`) that the conversion ignores.
 pub fn compare(at: &Place<'_>, usual: &Policies, notes: &mut Notes) -> Result<(), Diagnostics> {
     for (name, _, place) in unusual(at, usual, notes)? {
         let reason = match usual.get(name) {

@@ -56,8 +56,8 @@ pub fn paths() -> KindPaths {
     }
 }
 
-/// Adds the content of the entry's files to `chaincode`. Keys of the entry take precedence over files in the source folder.
-/// `path` is the entry's place in the user's file.
+/// Reads the files that a chaincode entry refers to, and adds their content to `chaincode`.
+/// Settings in the entry take precedence over files in the source folder. `path` is the entry's location in the user's file.
 pub fn read(
     entry: &input::Chaincode,
     chaincode: &mut Chaincode,
@@ -78,7 +78,8 @@ pub fn read(
     }
 }
 
-/// The prefix of the files in the folder that the user named. The host may have packed the Go modules around that folder.
+/// Returns the path of the user's source folder within the packed files.
+/// The path is not always empty, because the host may also pack the Go modules that enclose the source folder.
 fn named_prefix(folder: &Folder) -> &str {
     let layout = folder.files.get(GO_LAYOUT);
     layout
@@ -86,7 +87,8 @@ fn named_prefix(folder: &Folder) -> &str {
         .unwrap_or_default()
 }
 
-/// Adds the indexes of the named folder, and of the main package below it. A main package without indexes uses its module's indexes.
+/// Adds the `CouchDB` indexes from the source folder, and from the Go main package inside that folder.
+/// If the main package has no indexes, uses the indexes of its Go module.
 fn read_source_indexes(
     folder: &Folder,
     chaincode: &mut Chaincode,
@@ -119,8 +121,9 @@ fn read_source_indexes(
     Ok(())
 }
 
-/// Returns the keys of the entry that an amendment cannot reconstruct from the chaincode. Folders are reduced to their digests, by
-/// which the host identifies them.
+/// Returns the entry's settings for files, collections and indexes.
+/// An operation that rewrites the spec needs them, because it cannot derive them from the expanded chaincode.
+/// Each folder is replaced by its digest, which the host uses to find the folder.
 fn file_keys(entry: &input::Chaincode) -> input::Chaincode {
     let reference = |folder: &Folder| Folder {
         digest: folder.digest.clone(),

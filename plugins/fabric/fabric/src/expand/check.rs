@@ -9,9 +9,9 @@ use fabric_service::{Network, kind};
 use super::orgs::Org;
 use crate::exposure::main_port;
 
-/// Rejects a new organization in the namespace of an existing organization that is no longer listed, because their pods and volumes
-/// would have the same names. It is most likely the same organization: earlier releases derived different names for organizations with
-/// non-ASCII names.
+/// Rejects a new organization if it reuses the namespace of an existing organization that the spec no longer lists.
+/// Their pods and volumes would have the same names.
+/// The two are most likely the same organization, because earlier releases converted non-ASCII organization names differently.
 pub fn namespaces(orgs: &[Org], existing: &[Subject], chain: &str) -> Result<(), Diagnostics> {
     let there = |name: &str| {
         existing

@@ -46,7 +46,8 @@ impl<'a> NewSubjects<'a> {
         !self.existing.contains_key(id)
     }
 
-    /// Returns the `extra` that the host has recorded for an existing subject, or default values if the host recorded nothing.
+    /// Returns the stack-specific data (`extra`) that is stored for an existing subject.
+    /// Returns default values if the subject has no stored data.
     pub fn recorded<T: DeserializeOwned>(&self, id: &str) -> Option<T> {
         serde_json::from_str(&self.existing.get(id)?.extra).ok()
     }
@@ -110,7 +111,8 @@ impl<'a> NewSubjects<'a> {
         service: &str,
         outside: Option<&Outside>,
     ) -> Subject {
-        // A chaincode server has no identity and no volume, and its image often lacks the shell that a volume guard needs.
+        // Run a chaincode server as a Deployment, because it has no identity and no volume.
+        // Its image also often lacks a shell, which the host's volume check would need.
         let controller = if subject.kind == kind::SERVER {
             "deployment"
         } else {
@@ -141,7 +143,7 @@ pub fn ports<'a>(
     services: &'a [ServiceSpec],
     of_kind: &str,
 ) -> impl Iterator<Item = &'a Port> + use<'a> {
-    // A role that runs several kinds of pods prefixes each port name with the kind.
+    // Some plugins run several kinds of pods, such as Kafka and ZooKeeper. Such a plugin starts each port name with the kind of the pod.
     let (role, prefix) = match of_kind {
         kind::ORDERER => (role::ORDERER, None),
         kind::PEER => (role::PEER, None),

@@ -47,8 +47,8 @@ impl Org {
         format!("{}/{}", kind::ORG, self.entry.name)
     }
 
-    /// Whether each of the organization's chaincode servers has a replica. An organization with one peer is not redundant anyway, so it
-    /// gets none.
+    /// Whether each of the organization's chaincode servers gets a second pod (a replica).
+    /// An organization with only one peer gets no replicas, because the peer is a single point of failure anyway.
     pub fn has_replicas(&self) -> bool {
         self.peers.len() > 1
     }
@@ -105,14 +105,14 @@ pub fn read(
     let entries = listed.unwrap_or_else(|| (0..ORGS).map(numbered).collect());
     let mut identities = IdentityCount::default();
     let mut orgs = Vec::with_capacity(entries.len().saturating_add(1));
-    // A chain that only joins existing channels uses their orderers.
+    // If the chain only joins existing channels, it uses the orderers of those channels and needs none of its own.
     let channels =
         input::list(spec, key::CHANNELS, |_| input::Channel::default())?.unwrap_or_default();
     let only_joins = !channels.is_empty()
         && channels.iter().all(|channel| channel.block.is_some())
         && !existing.iter().any(|subject| subject.kind == kind::ORDERER);
-    // Keep this party's running orderers even if another party's bundle provides ordering. Removed subjects have no parent, so they do
-    // not match.
+    // If this party already runs the default ordering organization, keep it, even if another party also provides orderers.
+    // Orderers that were removed have no parent, so the check below ignores them.
     let implicit = Some(format!("{}/{}", kind::ORG, options.orderer_org));
     let is_running = existing
         .iter()
@@ -459,7 +459,8 @@ fn pod(
         let message = format!("host {host:?} of {full}: {why}");
         return Err(refuse("host", "/orgs", message));
     }
-    // A pod can mount only its ancestors' items. With the admin as its parent, the CLI pod gets no other user's key.
+    // Make the admin user the parent of the CLI pod.
+    // A pod can mount only the keys of its ancestors, so this pod gets no other user's key.
     let parent = match of_kind {
         kind::CLI => format!("{}/Admin@{}", kind::USER, org.entry.name),
         _ => org.id(),
@@ -509,7 +510,8 @@ fn pod(
     ))
 }
 
-/// Returns a node's external address. An existing node keeps its pod's port if `expose` cannot determine a port.
+/// Returns a node's external address.
+/// If no external port can be derived from the `expose` settings, an existing node uses its pod's port.
 fn address(
     new_subjects: &NewSubjects<'_>,
     options: &Options,

@@ -1,9 +1,11 @@
 //! The chaincode servers of an organization: one for the package in the spec, and one for each earlier package that peers may
 //! still call.
 //!
-//! A server answers only for its own package id. If a peer dials the address of its committed package and reaches a server of
-//! another package, the call hangs for five minutes and blocks all commits of that peer. A new package therefore gets a Service
-//! that no running server uses: `basic`, then `basic--b`, `basic--c`. A name is reused after its server was removed.
+//! A server answers only for its own package ID.
+//! If a peer calls one package but reaches the server of another package, the call hangs for five minutes.
+//! During that time, the peer commits no blocks.
+//! A new package therefore gets a Service name that no running server uses: `basic`, then `basic--b`, then `basic--c`.
+//! A name can be reused after its server is removed.
 
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_service::fault::refuse_with;
@@ -26,7 +28,7 @@ pub struct Servers<'a> {
     pub channel: Option<&'a str>,
     /// The default port of a server.
     pub port: u16,
-    /// Whether servers of earlier packages stay until an operation has drained them.
+    /// Whether the servers of earlier packages keep running until an operation confirms that peers no longer call them.
     pub keeps_earlier: bool,
     /// The chaincode's place in the user's file.
     pub path: &'a str,
@@ -52,8 +54,8 @@ fn subject_name(label: &str, org: &Org) -> String {
     format!("{label}.{}", org.entry.name)
 }
 
-/// Returns the first server name for a chaincode whose name is used on several channels, such as `basic--on-trade`. If that is not a
-/// DNS label of at most `limit` characters, it is shortened and ends with a hash.
+/// Returns the base name of a chaincode's servers if several channels use the same chaincode name. An example is `basic--on-trade`.
+/// If the result is not a DNS label of at most `limit` characters, it is shortened and ends with a hash.
 fn slot_on_channel(name: &str, channel: &str, limit: usize) -> String {
     const HASH_DIGITS: usize = 6;
     let full = format!("{name}--on-{channel}");
@@ -68,7 +70,7 @@ fn slot_on_channel(name: &str, channel: &str, limit: usize) -> String {
 }
 
 impl Servers<'_> {
-    /// Returns an organization's server for the current package, followed by the servers that are draining.
+    /// Returns an organization's server for the current package, followed by the servers of earlier packages that peers may still call.
     pub fn of_org(
         &self,
         new_subjects: &mut NewSubjects<'_>,
@@ -133,7 +135,8 @@ impl Servers<'_> {
         let mut subjects = self.subjects(new_subjects, org, &slot, server)?;
         for (slot, mut server) in earlier.into_iter().filter(|_| self.keeps_earlier) {
             server.draining = true;
-            // The host lets a pod read only the Secrets that the current spec refers to.
+            // If the old server uses a Secret that the spec no longer names, give it the new secret variables.
+            // The host lets a pod read only the Secrets that the current spec names.
             let is_named = |old: &extra::SecretKey| {
                 chaincode
                     .secret_env
@@ -221,7 +224,7 @@ impl Servers<'_> {
         );
         let mut replica = new_subjects.pod(replica, &org.workload(chain, &slot), &service, None);
         replica.endpoints.clone_from(&subject.endpoints);
-        // The replica copies the settings of its parent, so the host need not record them.
+        // Clear the digest, so that the host does not store the replica's settings. They are always copied from the main server.
         server.digest.clear();
         Ok(vec![subject, with_extra(replica, &server)])
     }

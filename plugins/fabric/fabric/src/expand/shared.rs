@@ -164,7 +164,8 @@ pub fn chaincodes(
         let path = format!("/{}/{index}", key::CHAINCODES);
         let mut about = about(entry, channels, &path)?;
         chaincode_files::read(entry, &mut about, &path)?;
-        // In 1.4 an upgrade needs the code as a file, so no hook can do it.
+        // Store the digest that lets a hook upgrade a changed chaincode.
+        // Skip it in Fabric 1.4, where a hook cannot upgrade, because the upgrade needs a file with the code from the user.
         if !release.is_some_and(Release::system_channel) {
             about.digest = approval_digest(&about, serves.is_some());
         }
@@ -254,7 +255,8 @@ fn check_code(
     path: &str,
 ) -> Result<(), Diagnostics> {
     let (name, image) = (&chaincode.name, &chaincode.image);
-    // Earlier releases accepted a path, and such a chain must stay readable.
+    // Do not reject an image value that is already stored.
+    // Earlier releases accepted a path as the image, and such chains must still load.
     let is_stored = recorded.is_some_and(|old| old.digest.is_empty() || old.image == *image);
     if !is_stored && image.starts_with(['.', '/']) {
         let message = format!("chaincode {name}: image {image:?} is a path");
@@ -276,7 +278,8 @@ fn check_code(
     Ok(())
 }
 
-/// A hash of what organizations approve: the definition and the package. The package of a server does not name its image.
+/// Returns a hash of everything that organizations approve: the definition and the package.
+/// For chaincode that runs as a server, the image is not part of the package.
 fn approval_digest(chaincode: &extra::Chaincode, has_servers: bool) -> String {
     let code = match &chaincode.source {
         Some(source) => Some(&source.digest),

@@ -96,8 +96,8 @@ impl TransactionKind {
             .collect()
     }
 
-    /// Returns the prefix for the transaction's file names. A repeated commit or approval has the same prefix, but each call has its
-    /// own.
+    /// Returns the prefix for the transaction's file names. Repeating a commit or an approval gives the same prefix.
+    /// Each chaincode call gets a unique prefix.
     pub fn file_stem(&self, tx_id: &str) -> String {
         match self {
             Self::Commit(definition) => {

@@ -42,7 +42,7 @@ impl Rule {
         }
     }
 
-    /// Returns whether endorsements from the organizations in `by` satisfy the rule.
+    /// Returns whether the rule is satisfied if the given organizations (`by`) endorse.
     pub fn is_met(&self, root: &ConfigGroup, by: &MemberSet) -> bool {
         match self {
             Self::Channel(policy) => satisfiable(root, policy, by),
@@ -52,7 +52,9 @@ impl Rule {
         }
     }
 
-    /// Returns a minimal subset of `others` that must endorse in addition to `by`, or `None` if even all of `others` are not enough.
+    /// Returns a minimal set of organizations that must still endorse.
+    /// The argument `by` lists the organizations that have endorsed, and `others` lists the candidates.
+    /// Returns `None` if all candidates together are not enough.
     pub fn missing(
         &self,
         root: &ConfigGroup,
@@ -73,7 +75,8 @@ impl Rule {
     }
 }
 
-/// Returns the organizations in `available` whose endorsements reduce the number needed from `others`.
+/// Chooses which of this party's organizations (`available`) should endorse.
+/// An organization is chosen only if its endorsement reduces the number of endorsements needed from other parties (`others`).
 pub fn choose_endorsers(
     rule: &Rule,
     root: &ConfigGroup,

@@ -1,4 +1,5 @@
-//! Writes transactions that this party cannot submit alone to files, for the parties that must endorse them or that have an orderer.
+//! Writes a transaction to a file when this party cannot submit it alone.
+//! The user sends the file to a party that must endorse the transaction, or to a party that has an orderer.
 
 use chain_plugin_sdk::quorum::Wait;
 use chain_plugin_sdk::{Blob, Diagnostics, Report, warning};
@@ -26,7 +27,8 @@ pub fn limits_proposal_age(release: Release) -> bool {
     release >= Release::V3_1
 }
 
-/// A transaction that is waiting for other parties, with instructions and the file to send them.
+/// A transaction that is waiting for other parties.
+/// Holds instructions for the user, and the file that the user must send to those parties.
 #[derive(Debug, Clone)]
 pub struct Pending {
     text: String,
@@ -112,7 +114,8 @@ impl Pending {
         }
     }
 
-    /// Creates the request for a party with an orderer to submit a transaction that `by` endorsed.
+    /// Creates a request that asks a party with an orderer to submit a transaction.
+    /// The argument `by` lists the organizations that endorsed it.
     fn for_orderer(
         channel: &Channel,
         proposed: &Proposed,

@@ -84,7 +84,8 @@ pub fn msp_of(identity: &[u8]) -> String {
     identity.map(|decoded| decoded.mspid).unwrap_or_default()
 }
 
-/// Rebuilds a response from the parts that its endorser signed. Anyone could have changed the rest of the file.
+/// Rebuilds an endorser's response, using only the fields that the endorser signed.
+/// Anyone could have changed the other fields in the file.
 fn signed_reply(answer: ProposalResponse) -> Reply {
     let action = ProposalResponsePayload::decode(answer.payload.as_slice())
         .and_then(|payload| ChaincodeAction::decode(payload.extension.as_slice()));

@@ -1,7 +1,8 @@
 //! Provides compatibility with scripts that carry files from a party without orderers to a party with orderers.
 //!
-//! A party without orderers now submits through its Gateway. Each command that wrote a file in version 0.2.0 writes a receipt with the
-//! same name instead. The receipt holds the committed transaction, which every version of `channel-submit` accepts.
+//! In version 0.2.0, a party without orderers wrote each transaction to a file. Now it submits the transaction through its Gateway.
+//! So that old scripts keep working, each command still writes a file with the same name, called a receipt.
+//! The receipt holds the committed transaction, and every version of `channel-submit` accepts it.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -19,7 +20,7 @@ use crate::files::invocation::TransactionKind;
 use crate::files::proposed::{Proposed, msp_of};
 use crate::operations::chaincodes::endorse::peer_query;
 
-/// The prefix of a file that only scripts need.
+/// The file name prefix that marks an output file as optional. Only scripts need such files.
 pub const OPTIONAL: &str = "optional/";
 
 /// The files that are added to the report of an operation.
@@ -35,7 +36,8 @@ pub enum Kind {
     Commit,
 }
 
-/// A lifecycle transaction without a receipt. A hook may submit the transaction, but only a later command can write files.
+/// A chaincode lifecycle transaction whose receipt file is not written yet.
+/// A hook can submit a transaction but cannot write files, so a later command writes the receipt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unwritten {
     kind: Kind,
@@ -148,7 +150,8 @@ pub fn unwritten(
         .collect()
 }
 
-/// Adds the recorded receipts of the first kind that has any. Like version 0.2.0, a command writes the files of only one step.
+/// Adds receipt files for transactions that were recorded earlier. Handles only the first entry of `kinds` that has such transactions.
+/// This matches version 0.2.0, in which a command wrote the files of only one lifecycle step.
 pub async fn add_recorded(
     context: &OperationContext,
     channel: &Channel,

@@ -14,8 +14,8 @@ use crate::names::comma_separated;
 /// An update with its signatures, in the format of `peer channel update`.
 #[derive(Debug)]
 pub struct UpdateFile {
-    /// A unique file name, with the sequence number of the resulting configuration and a digest of the file. It ends with `.tx`, so
-    /// that a script's `*.pb` matches only the alias.
+    /// A unique file name. It contains the sequence number of the resulting configuration and a digest of the file.
+    /// It ends with `.tx`, so that the pattern `*.pb` in a script matches only the second copy of the file (`alias`).
     pub name: String,
     /// A constant name for scripts.
     pub alias: String,
@@ -64,7 +64,7 @@ pub fn command(verb: &str, channel: &str, file: &str) -> String {
     format!("kubectl chain run channel-{verb} {channel} --file {file} -n NAMESPACE")
 }
 
-/// Describes the next step, and which party must take it, for an update that this party cannot submit.
+/// Describes the next step for an update that this party cannot submit, and names the party that must take that step.
 pub fn next_step(channel: &str, file: &str, missing: Option<&MemberSet>) -> String {
     let Some(missing) = missing else {
         return "no set of signatures can authorize this update: one of its modification policies can never be satisfied".to_owned();

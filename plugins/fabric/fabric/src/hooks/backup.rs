@@ -11,8 +11,9 @@ use crate::report::report;
 /// The name of the hook.
 pub const NAME: &str = "backup-order";
 
-/// Peers are copied before orderers, because a restored peer can fetch missing blocks, but cannot drop blocks that the orderers lack.
-/// Orderers store no private data, so the private data of the fetched blocks is lost regardless of the order.
+/// Returns the backup rules.
+/// Peers are copied before orderers: a restored peer can fetch missing blocks, but it cannot drop blocks that the orderers lack.
+/// Orderers store no private data, so the private data of the fetched blocks is lost in either order.
 pub fn rules(topology: &Topology) -> Report {
     let order = [kind::PEER, kind::ORDERER, kind::KAFKA, kind::ZOOKEEPER];
     let mut answer = Answer {
@@ -41,7 +42,7 @@ pub fn rules(topology: &Topology) -> Report {
         warning("backup", "", message)
     });
     let settings: Value = serde_json::from_str(&topology.extra).unwrap_or_default();
-    // Only built-in plugins share copies, because a third-party node may keep its identity on its volume.
+    // Let nodes share one backup copy only if they run a built-in plugin. A third-party plugin may store a node's identity on its volume.
     let uses = |plugin: &str| {
         let services = settings.get("services").and_then(Value::as_array);
         let mut services = services.into_iter().flatten();
@@ -57,7 +58,8 @@ pub fn rules(topology: &Topology) -> Report {
             Vec::new()
         },
         restore_from_newest: Vec::from_iter(uses("orderer_bft").then(|| bft_orderers(topology))),
-        // A node can rebuild each of these volumes from a newer snapshot of the next volume in the list.
+        // The order in which volumes are snapshotted.
+        // A node can rebuild each volume from the next volume in this list, whose snapshot is newer.
         snapshot_order: ["couchdb", "ledger", "raft", "bft"]
             .map(str::to_owned)
             .to_vec(),
@@ -84,8 +86,9 @@ fn bft_orderers(topology: &Topology) -> Replicas {
     }
 }
 
-/// Returns the groups of nodes that can share one copy. The peers of an organization store the same private data and chaincode
-/// packages, and no identity. A peer that joined from a ledger snapshot lacks the earlier blocks.
+/// Returns the groups of nodes that can be restored from a single backup copy.
+/// The peers of an organization can share a copy: they store the same private data and chaincode
+/// packages, and their volumes hold no identity. However, a peer that joined from a ledger snapshot lacks the earlier blocks.
 ///
 /// Each orderer needs its own copy. Its Raft log must match its ledger, and without the logs no leader can be elected.
 fn replicas(topology: &Topology) -> Vec<Replicas> {

@@ -1,4 +1,6 @@
-//! The hook `before-apply`: applies a change's removals to the ledger, or refuses the change.
+//! The hook `before-apply`.
+//! When a spec change removes something, such as an organization or a chaincode, this hook applies
+//! the removal to the ledger or refuses the change.
 //!
 //! The hook runs while the old nodes and keys are still part of the chain. It compares the new spec with the ledger, so the same
 //! command completes an interrupted run. `bring-up` handles additions.
@@ -86,7 +88,8 @@ impl SpecChange {
         for channel in &self.context.channels {
             let planned = self.planned(&channel.id, &channel.about);
             if let Some(planned) = &planned {
-                // Consider only existing organizations. A new organization has new peers, so `after-ready` runs for it anyway.
+                // Record only existing organizations that join the channel.
+                // A new organization also has new peers, which trigger the `after-ready` hook anyway.
                 let orgs = self.context.orgs.iter().map(|org| org.id.clone());
                 let joining: Vec<String> = orgs
                     .filter(|org| planned.orgs.contains(org) && !channel.about.orgs.contains(org))
@@ -117,7 +120,7 @@ impl SpecChange {
             id.split_once('/')
                 .is_some_and(|(kind, _)| kinds.contains(&kind))
         };
-        // Earlier releases recorded no history.
+        // Check whether the history of orderer endpoints must be recorded now. Earlier releases of this plugin did not record it.
         let needs_history = self.arguments.upgrading
             || self
                 .arguments
@@ -140,8 +143,9 @@ impl SpecChange {
         })
     }
 
-    /// Reads the channels' members again when a party's bundle is removed, and warns if that party stays a member. It may have
-    /// submitted its own removal, which no operation here has seen. The record stays if no node responds.
+    /// When the user removes another party's bundle, warns if that party is still a channel member.
+    /// Reads the members from the ledger again, because the party may have removed itself since the last operation.
+    /// If no node responds, the stored member list stays unchanged.
     async fn check_remaining_parties(&self) -> Result<(), Diagnostics> {
         let context = &self.context;
         let orgs = context.network.of_kind(kind::ORG);
@@ -204,7 +208,7 @@ impl SpecChange {
             .push(warning("ledger", "", message).hint(hint));
     }
 
-    /// Refuses the change until the user has run `command`. A change that may be the fix for a broken chain only gets a warning.
+    /// Refuses the change, and tells the user to run `command` first. Only warns if the change may be needed to recover a broken chain.
     fn require(&self, message: String, command: &str) -> Result<(), Diagnostics> {
         if !self.arguments.recovering && !self.arguments.allow_quorum_loss {
             return Err(refuse_with(
@@ -241,7 +245,8 @@ impl SpecChange {
             }) {
                 let message = format!("{name} stays revoked, because a revocation is permanent");
                 let hint = "add a user with another name";
-                // If the user were added again during a CA rotation, the new certificate would not be on any revocation list.
+                // Refuse to add a revoked user again during a CA rotation.
+                // The user would get a new certificate that is not on any revocation list.
                 let is_rotated = |ca: &&str| pem(host, &org.id, &staged(ca)).is_ok();
                 let returns = context
                     .network

@@ -98,7 +98,8 @@ struct Connection<'a> {
 }
 
 impl Connection<'_> {
-    /// Adds the files of an organization and of those `users` that belong to it. Returns the variables for its first user.
+    /// Adds the files of an organization. Also adds the files of each entry of `users` that belongs to this organization.
+    /// Returns the environment variables for the organization's first user.
     fn add_org(&mut self, org: &Subject, users: &[&Subject]) -> Result<Vec<Variable>, Diagnostics> {
         let folder = OrgFolder::of(org, self.host)?;
         self.files.add_authorities(&folder);
@@ -192,7 +193,9 @@ impl Connection<'_> {
     }
 }
 
-/// Names the first chaincode in the organization's channels, and its channel. Without a chaincode, names the first channel.
+/// Returns the variables with the names of a channel and a chaincode.
+/// Uses the first chaincode in the organization's channels, and that chaincode's channel.
+/// If there is no chaincode, returns only the name of the first channel.
 fn channel_variables(network: &Network, org: &Subject) -> Result<Vec<Variable>, Diagnostics> {
     let mut channels = Vec::new();
     for channel in network.of_kind(kind::CHANNEL) {

@@ -1,4 +1,4 @@
-//! The hooks that wait until a restarted orderer or peer takes part in its channels again. Its pod is ready long before that.
+//! The hooks that wait until a restarted orderer or peer takes part in its channels again. The node's pod reports ready much earlier.
 //!
 //! The hooks read metrics and check that the node answers gRPC calls. They read no private keys, and ignore channels that are not in
 //! the spec.
@@ -48,8 +48,9 @@ const EXPIRY_CHECK_EVERY_MS: u64 = 5_000;
 /// How long a peer that has all blocks waits for gossip, in milliseconds. Peers retry a lost connection every 25 seconds, and
 /// update the metric at least every 5 seconds.
 const GOSSIP_WAIT_MS: u64 = 35_000;
-/// How long peers get to reconnect to a restarted BFT orderer, in milliseconds. A Gateway must reach a quorum of the orderers, and
-/// no metric shows its connections. After an outage of up to 20 seconds, gRPC's backoff ends within this time.
+/// How long to wait for peers to reconnect to a restarted BFT orderer, in milliseconds.
+/// A peer's Gateway must reach a quorum of the orderers. The wait is fixed, because no metric shows the Gateway's connections.
+/// After an outage of up to 20 seconds, gRPC reconnects within this time.
 const BFT_RECONNECT_MS: u32 = 15_000;
 
 /// Another node of this party, which the restarted node is compared with.
@@ -113,7 +114,8 @@ impl Gate {
             port::PEER
         };
         let address = network.address(&subject, port);
-        // Block 0 may list the node by either address. After a move, only its TLS key matches.
+        // Block 0 may list the node by its internal or its external address.
+        // If the address has changed since then, only the TLS key matches.
         let known = network.published(&subject, port);
         let addresses: Vec<String> = address
             .iter()
@@ -211,7 +213,8 @@ impl Gate {
         let (mut expired, mut next_expiry_check) = (BTreeSet::new(), runner.now_ms());
         loop {
             let mut snapshot = self.take_snapshot(&runner, &mut silent).await;
-            // If a peer took long to reach the target heights, it may be far behind the current heights. Take new targets.
+            // If a peer took a long time to reach the target block heights, the channels may have grown a lot meanwhile.
+            // Use the current heights as new targets.
             if self.subject.kind == kind::PEER
                 && runner.now_ms().saturating_sub(targets_ms) > MAX_LAG_MS
                 && snapshot
@@ -295,8 +298,9 @@ impl Gate {
         }
     }
 
-    /// Reads the metrics of all nodes. While the restarted node does not answer gRPC calls, returns `None` and stores the reason in
-    /// `silent`. A node serves metrics before it has opened its channels, but answers calls only afterwards.
+    /// Reads the metrics of all nodes.
+    /// If the restarted node does not answer gRPC calls yet, returns `None` and stores the reason in the argument `silent`.
+    /// The gRPC check is needed because a node already serves metrics before it has opened its channels.
     async fn take_snapshot(
         &self,
         runner: &StepRunner,
@@ -365,8 +369,8 @@ impl Gate {
             .collect()
     }
 
-    /// Returns the reason why a restarted peer has not yet rejoined the other peers through gossip. Until it has, Gateways do not use
-    /// it for endorsements, and the organization's next peer must not stop.
+    /// Returns the reason why a restarted peer has not yet rejoined the other peers through gossip.
+    /// Until it rejoins, Gateways do not use it for endorsements. The organization's next peer must therefore not be stopped yet.
     fn missing_gossip(&self, snapshot: &Snapshot) -> Option<NotReady> {
         if self.subject.kind != kind::PEER {
             return None;
@@ -374,7 +378,8 @@ impl Gate {
         self.channels.iter().find_map(|NodeChannel { name, .. }| {
             let mine = snapshot.mine.channels.get(name)?;
             let peers = self.reachable(snapshot, name, false);
-            // Peers that could not find each other before the restart will not do so now.
+            // Expect only as many discovered peers as the best-connected other peer has.
+            // Peers that could not find each other before the restart will not find each other now.
             let best = peers.iter().filter_map(|peer| peer.peers_known).max()?;
             let expected = best.min(u64::try_from(peers.len()).ok()?);
             let known = peers.iter().chain([&mine]);
@@ -396,7 +401,8 @@ impl Gate {
                 continue;
             };
             let orderers = self.reachable(snapshot, &channel.name, true);
-            // A migration from Raft to BFT has no leader until a quorum runs BFT, so let the next orderer restart.
+            // Do not wait for a leader during a migration from Raft to BFT.
+            // There is no leader until a quorum of orderers runs BFT, so the next orderer must be allowed to restart.
             let is_raft = |orderer: &&Channel| orderer.raft_active_nodes.is_some();
             if mine.bft_leader.is_some() && orderers.iter().any(is_raft) {
                 continue;
@@ -443,8 +449,9 @@ impl Gate {
     }
 }
 
-/// Returns the reason why an orderer does not take part in a channel's consensus. Returns `None` if it takes part, is not a consenter,
-/// or lacks the metrics to tell (peers and Fabric 1.4 orderers).
+/// Returns the reason why an orderer does not take part in a channel's consensus.
+/// Returns `None` if it takes part, or if it is not a consenter.
+/// Also returns `None` for peers and Fabric 1.4 orderers, which do not report the needed metrics.
 fn missing_participation(
     channel: &NodeChannel,
     mine: &Channel,
@@ -463,7 +470,8 @@ fn missing_participation(
     if let Some(state) = mine.status.filter(|status| *status != State::Active) {
         return Some(format!("its status in channel {name} is {state:?}").to_lowercase());
     }
-    // A Fabric 1.4 leader does not send the active node count to its followers, and it restarts last.
+    // Skip the check of the active node count while the leader still runs Fabric 1.4.
+    // Such a leader does not send the count to its followers, and it is the last orderer to restart.
     let is_old_leader = |other: &&Channel| {
         other.is_leader == Some(true)
             && other.raft_active_nodes.is_none()

@@ -108,7 +108,7 @@ fn alerts(network: &Network) -> Vec<Alert> {
     ]
 }
 
-/// The alert for the first CA that expires. No schedule renews a CA.
+/// Returns the alert for the CA certificate that expires first. Scheduled renewals never include CAs.
 fn authority(end: i64, org: &str) -> Alert {
     Alert {
         name: "CaCertificateEnds".to_owned(),
@@ -117,7 +117,8 @@ fn authority(end: i64, org: &str) -> Alert {
     }
 }
 
-/// The alert for the first node certificate that expires. After a schedule has renewed it, that schedule's own alerts take over.
+/// Returns the alert for the node certificate that expires first.
+/// The alert stops after a scheduled renewal has run, because the renewal schedule has its own alerts.
 fn certificate(end: i64, node: &str) -> Alert {
     Alert {
         name: "CertificateEnds".to_owned(),

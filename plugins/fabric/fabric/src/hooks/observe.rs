@@ -1,7 +1,8 @@
 //! The `observe` hook, which reports each node's channel heights, the leaders, and the connections between nodes.
 //!
-//! The hook reads metrics and needs no key. Metrics count connections but do not identify them. If a node's count covers all other
-//! nodes of its channel, it is connected to each of them. With a lower count, its connections are unknown.
+//! The hook reads only metrics, so it needs no private key. The metrics show how many connections a node has, but not to which nodes.
+//! If that number equals the number of other nodes in the channel, the node is connected to all of them.
+//! If the number is lower, the node's connections are unknown.
 //!
 //! No metric names the orderer from which a peer pulls blocks, and the peer can switch at any time. A peer that keeps up
 //! with a channel is therefore linked to every consenter of that channel.
@@ -171,7 +172,7 @@ fn peers(
     found.into_iter().map(str::to_owned).collect()
 }
 
-/// Whether an orderer is a consenter of a channel and a peer keeps up with its blocks.
+/// Whether an orderer may be delivering blocks to a peer. This is true if the orderer is a consenter and the peer is not far behind it.
 fn delivers(orderer: &Channel, peer: &Channel) -> bool {
     let heights = height(orderer).zip(height(peer));
     matches!(orderer.relation, None | Some(Relation::Consenter))

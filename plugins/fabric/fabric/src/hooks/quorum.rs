@@ -1,7 +1,9 @@
 //! The `quorum` hook, which reports the consenters of each channel and how many of them must run.
 //!
-//! The hook reads the metrics of the running orderers. If there are none, each orderer counts as a consenter of the channels that its
-//! organization orders, unless an operation has recorded otherwise. Other parties' nodes come from the survey.
+//! The hook reads the metrics of the running orderers.
+//! If no orderer runs, the hook relies on the spec: an orderer is a consenter of every channel in
+//! which its organization is an ordering organization. Exceptions that operations have recorded take precedence.
+//! The nodes of other parties are observed in the same way as in the `health` hook.
 
 mod members;
 mod own_orderers;
@@ -35,7 +37,8 @@ use crate::report::report;
 /// The name of the hook.
 pub const NAME: &str = "orderer-quorum";
 
-/// How many times the orderers are queried while their metrics still count a consenter that has just left.
+/// The maximum number of times that the orderers' metrics are read.
+/// They are read again if they still count a consenter that has just left.
 const ATTEMPTS: u32 = 3;
 /// The pause between two queries of the orderers' metrics, in milliseconds.
 const PAUSE: u32 = 500;
@@ -48,7 +51,7 @@ struct Orderer {
     ready: bool,
     /// Whether the orderer is being removed, which means that the new spec has no pod for it.
     removed: bool,
-    /// The names of the channels in the spec that the orderer's organization orders.
+    /// The names of the channels in which this orderer's organization is an ordering organization, according to the spec.
     channels: BTreeSet<String>,
 }
 
@@ -57,13 +60,13 @@ struct Orderer {
 pub struct Consenters {
     /// The quorum rule, or `None` if the consensus type has no consenters.
     needed: Option<Needed>,
-    /// This party's orderers that stay, then those that are being removed.
+    /// This party's orderers. The orderers that are being removed come last.
     orderers: Vec<Orderer>,
     /// The names of the channels in the spec.
     channels: Vec<String>,
     /// Names of the channels that other tools manage too.
     external: BTreeSet<String>,
-    /// The recorded votes, by the name of the channel.
+    /// The stored state of each channel, by channel name. It records which orderers are not consenters.
     votes: BTreeMap<String, Votes>,
     hint: String,
     requirements: Vec<Requirement>,
@@ -147,7 +150,8 @@ impl Consenters {
                 )
             },
             views,
-            // A planned chain may lack facts. Its other parties are then unknown.
+            // Ignore errors here.
+            // If the chain is only planned, its certificates may not exist yet, and the other parties are then treated as unknown.
             context: is_shared
                 .then(|| OperationContext::gather(network, what, host, signs).ok())
                 .flatten(),
@@ -259,8 +263,9 @@ impl Consenters {
         (text, quorums, own)
     }
 
-    /// Returns each channel's name, its consenters, and the consenters that cannot vote although the host sees no stopped node. Also
-    /// returns whether the consenters include an orderer that is being removed.
+    /// Returns one entry per channel: the channel's name, its consenters, and the consenters that cannot vote.
+    /// The last list has only the cases that the host cannot detect from stopped pods.
+    /// The returned flag is true if an orderer that is being removed still counts as a consenter.
     fn consenters(
         &self,
         seen: &BTreeMap<&str, Metrics>,
@@ -304,7 +309,8 @@ impl Consenters {
             let room = size.map_or(usize::MAX, |size| size.saturating_sub(voters.len()));
             voters.extend(foreign.iter().take(room).map(|orderer| orderer.id.clone()));
             match size {
-                // Prefer the reported size, because the record misses changes that were submitted as files.
+                // Prefer the cluster size that the orderers report.
+                // The stored state does not include changes that were submitted from files.
                 Some(size) => {
                     others.extend(unlikely);
                     others.truncate(size.saturating_sub(voters.len()));

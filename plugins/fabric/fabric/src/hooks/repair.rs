@@ -1,6 +1,7 @@
 //! The hook `repair` for orderers and peers.
 //!
-//! Each run starts with the survey of the hook `health`, so an interrupted repair continues from the state that it left.
+//! Each run first inspects the nodes in the same way as the `health` hook.
+//! An interrupted repair therefore continues from its current state.
 
 mod node;
 mod orderer;
@@ -37,7 +38,7 @@ const LEDGER_VOLUME: &str = "ledger";
 struct Arguments {
     #[serde(flatten)]
     common: repair::Arguments,
-    /// The IDs of the nodes that lost a volume and are not repaired yet. Starting them brings no data back.
+    /// The IDs of the nodes that lost a volume and are not repaired yet. Starting these nodes would not restore any data.
     #[serde(default)]
     lost_nodes: Vec<String>,
 }

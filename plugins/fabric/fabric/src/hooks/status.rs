@@ -45,7 +45,8 @@ pub struct Status {
     now: i64,
     /// The address that channels list for the node.
     address: Option<String>,
-    /// Notes about the organization's identities without a pod, and about an address that changed in the spec.
+    /// Additional notes.
+    /// They cover the organization's identities that have no pod, such as users, and any address that was changed in the spec.
     others: Diagnostics,
     /// The former system channel, whose stale metrics are ignored.
     ended: Option<String>,
@@ -235,7 +236,8 @@ fn lag(name: &str, peer: &Channel, orderers: &[Metrics]) -> String {
     }
 }
 
-/// Why an orderer does not run a channel of which it is a consenter. The hook `health` checks the channel as a whole.
+/// Returns the reason why an orderer does not serve a channel, although it is a consenter there.
+/// Problems of the whole channel are left to the `health` hook.
 fn ordering_fault(name: &str, channel: &Channel) -> Option<String> {
     let state = channel.status?;
     let is_down = matches!(state, State::Inactive | State::Failed);
@@ -295,7 +297,8 @@ mod tests {
         }
     }
 
-    /// Runs the hook and returns its table and notes. Each step gets its subject's entry in `metrics`, or an error if the entry is missing.
+    /// Runs the hook against fake nodes, and returns its table and notes. Each node answers with its entry in `metrics`.
+    /// A node without an entry returns an error.
     fn table(
         operation: &str,
         subject: &str,

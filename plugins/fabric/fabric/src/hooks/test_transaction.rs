@@ -32,10 +32,10 @@ pub const NAME: &str = "test";
 
 const GET_METADATA: &[u8] = b"org.hyperledger.fabric:GetMetadata";
 const PAUSE_MS: u32 = 1_000;
-/// After this time, a transaction that is in no block counts as lost, as happens when the leader stops.
+/// A transaction counts as lost if it is not in a block after this time. A transaction can be lost when the leader stops.
 const LOST_AFTER_MS: u64 = 20_000;
-/// The maximum number of attempts in which endorsers may return different results. `_lifecycle` lists several chaincodes in random
-/// order.
+/// How many attempts may fail because the endorsers return different results.
+/// Results can differ because `_lifecycle` lists chaincodes in random order.
 const MAX_MISMATCHES: usize = 100;
 
 /// Why a channel committed no transaction.
@@ -222,7 +222,7 @@ async fn attempt(
 struct ChannelTest<'a> {
     context: &'a OperationContext,
     state: &'a ChannelState<'a>,
-    /// The peer to which the client connects, and the client.
+    /// The peer that the test connects to, and the identity that signs the test's requests.
     gateway: (&'a Node, &'a Identity),
 }
 
@@ -261,8 +261,8 @@ impl ChannelTest<'_> {
         if plan.is_met_without(&context.network, &unavailable, &[]) {
             return Ok(lifecycle::definitions(&channel.name));
         }
-        // Applications do not need this policy, so the channel may still work. If all peers are running, they only need time to
-        // discover each other.
+        // Applications do not need the `LifecycleEndorsement` policy, so the channel may still work for them.
+        // If all peers are running, the policy fails only until they have discovered each other.
         let cause = "too few peers are available for its LifecycleEndorsement policy".to_owned();
         let needs_own_peers = state.members_without_peers().is_empty() && state.has_anchor_peers();
         Err(
@@ -279,7 +279,8 @@ impl ChannelTest<'_> {
         peers.map(|peer| peer.node).collect()
     }
 
-    /// Fails unless the peers that reach a chaincode satisfy its policy. Returns a read-only call, if the chaincode has one.
+    /// Checks which peers can reach a chaincode, and fails if those peers do not satisfy its endorsement policy.
+    /// Returns a read-only call for the test, if the chaincode supports one.
     async fn check_chaincode(&self, name: &str) -> Result<Option<Call>, Failure> {
         let Self {
             context,
@@ -332,7 +333,7 @@ impl ChannelTest<'_> {
             gateway: (peer, signer),
         } = *self;
         if call.chaincode == "qscc" {
-            // The 1.4 lifecycle accepts any one endorsement for a system chaincode.
+            // One endorser is enough here. With the Fabric 1.4 lifecycle, a system chaincode accepts an endorsement from any single peer.
             let endorsed = context
                 .endorse(state.channel, call, signer, &[peer], "", &context.stamp())
                 .await?;
@@ -423,7 +424,7 @@ impl ChannelTest<'_> {
         )))
     }
 
-    /// Returns the number of the block in which the transaction is valid. The search starts at block `number`.
+    /// Searches the blocks for the transaction, starting at block `number`. Returns the number of the block that committed it as valid.
     async fn find(&self, transaction: &str, mut number: u64) -> Result<u64, Failure> {
         let Self {
             context,

@@ -14,7 +14,7 @@ use serde_json::json;
 pub struct Variables {
     /// Values by name.
     pub plain: BTreeMap<String, String>,
-    /// The places of secret values, by name.
+    /// The variables whose values come from Kubernetes Secrets. Maps each variable name to a Secret and a key in that Secret.
     pub secret: BTreeMap<String, SecretKey>,
 }
 

@@ -1,7 +1,8 @@
 //! Operations that add a channel or an identity to the spec.
 //!
-//! An amendment works like `apply`: the host creates the new subjects, waits until they are ready and runs the `after-ready` hook. The
-//! operation still sees the old network afterwards, so the amendment is its last step.
+//! These operations change the spec with an amendment, which works like `apply`.
+//! The host creates the new subjects, waits until they are ready, and runs the `after-ready` hook.
+//! The running operation does not see the updated network, so the amendment must be its last step.
 
 use chain_plugin_sdk::{Act, Diagnostics, Report, Step};
 use fabric_service::fault::{refuse, refuse_with};
@@ -87,7 +88,7 @@ pub async fn channel_create(
     let was_only = channels.len() == 1;
     channels.push(channel);
     let mut patch = spec::channels_patch(&channels);
-    // Chaincodes could omit their channel while there was only one. Now they must name it.
+    // Set the channel explicitly in each chaincode entry. An entry may omit its channel only while the chain has a single channel.
     let chaincodes = spec::chaincodes(&context.network)?;
     if was_only
         && !chaincodes.is_empty()

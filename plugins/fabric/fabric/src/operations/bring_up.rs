@@ -31,21 +31,22 @@ const ACCESS_DENIED: &str = "access denied";
 pub enum Caller {
     /// A user runs the operation by name.
     User,
-    /// The host, as the hook `after-ready`. A hook cannot amend the chain.
+    /// The host runs the operation as the `after-ready` hook. A hook cannot change the chain's spec.
     Hook,
 }
 
 /// Joins all channels concurrently, then deploys all chaincodes concurrently.
 ///
-/// Adds organizations and orderers that are newer than a channel to that channel, as far as this party's signatures allow.
+/// If organizations or orderers were added to the spec after a channel was created, also adds them to that channel.
+/// Stops where an update needs the signatures of other parties.
 pub async fn bring_up(
     mut context: OperationContext,
     roster: &Roster,
     caller: Caller,
 ) -> Result<Report, Diagnostics> {
     let mut done = Box::pin(join_and_deploy(&mut context, roster, caller)).await;
-    // Nodes that cannot reach an orderer report no error. Test addresses only after a failure, because a load balancer and its DNS name
-    // may be slow to appear.
+    // After a failure, test the nodes' addresses, because a node that cannot reach an orderer reports no error.
+    // Do not test earlier, because a load balancer and its DNS name may be slow to appear.
     if let Err(faults) = &mut done {
         preflight::explain(&context, faults).await;
     }
@@ -166,11 +167,12 @@ async fn join_and_deploy(
     Ok(done)
 }
 
-/// Returns this party's organizations that are newer than a channel. Returns `None` if this party's peers deny access because their
-/// organization is not a member yet.
+/// Returns this party's organizations that were added after the channel was created.
+/// Returns `None` if this party's peers deny access because their organization is not a member yet.
 ///
-/// The configuration is read from an orderer. A party without orderers reads it from its peers. They must have joined the channel, and
-/// they answer only once they have the block that adds their organization.
+/// Reads the channel's configuration from an orderer.
+/// If this party has no orderers, joins its peers to the channel and reads from a peer.
+/// A peer answers only after it has received the block that adds its organization.
 async fn late_organizations(
     context: &OperationContext,
     roster: &Roster,
@@ -192,7 +194,7 @@ async fn late_organizations(
                 .iter()
                 .any(|fault| fault.message.contains(ACCESS_DENIED)) =>
         {
-            // The hook may not run commands in pods.
+            // In a hook, skip `is_admitted`. That check runs commands in pods, which a hook is not allowed to do.
             if caller == Caller::Hook || !Box::pin(is_admitted(context, channel)).await {
                 return Ok(None);
             }

@@ -1,7 +1,8 @@
 //! Reconstructs the user's spec from the chain's subjects.
 //!
-//! An amendment replaces a whole list in the spec, so changing one entry requires all the others. The result expands to the same
-//! subjects, and omits defaults. Counts become lists: `orgs: 2` becomes two entries.
+//! A spec patch replaces a whole list, so an operation that changes one entry needs all the other entries too.
+//! The reconstructed spec describes the same subjects as the original, and omits default values.
+//! Counts become lists: `orgs: 2` becomes two entries.
 
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_service::fault::{at as fault_at, refuse_with};
@@ -81,7 +82,7 @@ fn nodes(network: &Network, org: &Subject, of_kind: &str) -> Result<Several<Node
     })
 }
 
-/// Returns the `host` that the user set. It includes a port if the node is not exposed on its own port numbers.
+/// Returns the `host` that the user set for a node. The result includes a port only if the external port differs from the pod's port.
 fn external_address(subject: &Subject) -> Option<String> {
     let first = subject.endpoints.first()?.outside.as_deref()?;
     let usual = subject.endpoints.iter().all(|endpoint| {
@@ -116,7 +117,7 @@ fn own_sans(
     own.filter(|name| !shared.contains(name)).cloned().collect()
 }
 
-/// The names of an organization's users with a role, except `Admin`.
+/// Returns the names of an organization's users that have the given `role`. Omits the default user `Admin`.
 fn names_with_role(network: &Network, org: &Subject, role: &str) -> Vec<String> {
     let suffix = format!("@{}", org.name);
     let users = network

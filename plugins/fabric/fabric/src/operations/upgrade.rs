@@ -90,7 +90,7 @@ pub async fn upgrade(
         let says = format!("upgrading nodes to {}", target.name());
         amend(&context, &says, &patch).await?;
     } else if check_programs(&context, target).await.is_err() {
-        // An unresponsive node may have been left stopped by an interrupted upgrade.
+        // A node does not respond. An interrupted upgrade may have left it stopped, so resume the node upgrade.
         amend(&context, "resuming the node upgrade", &patch).await?;
     }
     context.network.release = target;
@@ -269,8 +269,8 @@ fn capabilities(release: Release) -> [(Level, &'static str); 3] {
     ]
 }
 
-/// Raises a channel's capabilities. A 1.4 channel also gets the policies that the 2.0 lifecycle needs; `said` holds those from the
-/// user's file.
+/// Enables the capabilities of a newer release on a channel. A Fabric 1.4 channel also gets the policies that the 2.0 lifecycle needs.
+/// The argument `said` holds the policies that the user's file defines.
 fn raise(
     group: &mut ConfigGroup,
     release: Release,

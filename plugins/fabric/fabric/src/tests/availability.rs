@@ -18,7 +18,8 @@ fn network(kinds: &Value) -> Network {
     Network::new(topology).unwrap()
 }
 
-/// The names of the requirements that fail without the pods whose IDs contain one of the words.
+/// Returns the names of the requirements that fail when some pods are down. The argument `down` is a list of words, separated by spaces.
+/// A pod is down if its ID contains any of the words.
 fn unmet(network: &Network, down: &str) -> Vec<String> {
     let runs = |id: &str| !down.split(' ').any(|word| id.contains(word));
     let all = requirements::of(network, false, &BTreeMap::new())

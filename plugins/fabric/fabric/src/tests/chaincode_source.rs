@@ -97,7 +97,7 @@ fn collections_and_indexes_come_from_the_source_unless_the_entry_has_them() {
         chaincode(&json!({"source": source, "collections": [], "indexes": {"owner": own}}));
     assert_eq!(index_paths(&replaced), ["/owner.json"]);
     assert_eq!(replaced.indexes["owner"], own);
-    // An amendment must keep referring to the files, instead of copying their current content into the spec.
+    // When an operation rewrites the spec, the spec must still refer to the files. It must not contain a copy of their content.
     assert_eq!(
         whole.file_keys,
         Some(json!({"name": "", "source": {"digest": "aa"}}))

@@ -23,7 +23,7 @@ pub struct Told {
     waits: bool,
 }
 
-/// Renders the configuration of each of `all` members. Members after the first `founders` were added later.
+/// Renders the configuration of each member. `all` is the total number of members, and `founders` is the number of initial members.
 pub fn told(founders: u32, all: u32) -> Vec<Told> {
     let session = session_of((founders, all), (1, 1));
     let member = |n: u32| {
@@ -211,7 +211,8 @@ impl Model {
         Ok(all)
     }
 
-    /// Adds the states in which member `n` follows a leader that a majority of its own list follows.
+    /// Adds the states in which member `n` starts to follow a leader.
+    /// A leader qualifies if a majority of the members on the list of `n` follows it.
     fn follow(&self, state: &State, n: usize, all: &mut Vec<State>) {
         for leader in 0..state.members.len() {
             let votes = Self::followers(state, leader) & self.list(state, n);
@@ -320,8 +321,10 @@ fn an_ensemble_that_grows_loses_nothing_whatever_restarts_when() {
     }
 }
 
-/// Shows that the model can detect data loss. New members that start immediately, like founders, outvote the member that has the data.
-/// Even one new member lets the leader of three acknowledge a write that the other two lack.
+/// Shows that the model can detect data loss.
+/// If new members start immediately, as the initial members do, they outvote the member that has the data.
+/// Even a single new member is unsafe in an ensemble of three: the leader can then acknowledge a
+/// write that the other two old members lack.
 #[test]
 fn members_that_do_not_wait_for_their_turn_lose_data() {
     for (before, after) in [(1, 3), (3, 4)] {

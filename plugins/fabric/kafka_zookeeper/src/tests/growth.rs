@@ -136,7 +136,8 @@ fn restarted_ones_are_waited_for() {
     assert!(pods.run("zookeeper-gate", member).is_ok());
 }
 
-/// These checks must not block a user who could apply a chain before the checks existed.
+/// These checks only warn if the user may not execute commands in pods.
+/// Such users could run `apply` before the checks were added, and must still be able to.
 #[test]
 fn who_may_not_look_is_told_so_where_nothing_hangs_on_it() {
     let mut pods = Pods::of(topology((3, 3), (3, 4)), &[CHANNEL]);

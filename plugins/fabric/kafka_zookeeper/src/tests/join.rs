@@ -9,13 +9,13 @@ use super::ensemble::told;
 pub const NOTHING: &str = "";
 /// The response of a member that is running but not part of an ensemble.
 pub const SILENT: &str = "This ZooKeeper instance is not currently serving requests\n";
-/// Stands for a serving member whose list is as long as the caller's.
+/// A placeholder for the response of a serving member whose member list has the same length as the new member's list.
 pub const SAME_LIST: &str = "same";
 /// The response of a serving member that has a different list.
 pub const OTHER_LIST: &str = "serverId=1\ninitLimit=10\nsyncLimit=5\n";
 
-/// Fakes the commands that the script calls. Each member's response is a fixed file, so the only wait that can end is the wait for a
-/// silent member.
+/// Fake versions of the commands that the script calls. Each member's response is a file that never changes.
+/// So the script finishes waiting only in one case: when it waits for a member that is not serving.
 const AROUND: &str = r#"
 timeout() {
 	local answer=

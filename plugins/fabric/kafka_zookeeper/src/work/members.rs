@@ -58,8 +58,9 @@ pub async fn wait_until_all_serve(
     }
 }
 
-/// Waits until a restarted member serves again. Returns early if the other members still have an older list. The member cannot serve
-/// until they restart with the new list, because too few members on its own list follow the leader.
+/// Waits until a restarted member serves again. Returns early if the other members still have an older member list.
+/// In that case, the member cannot serve until the others have restarted too, because too few of
+/// the members on its new list follow the leader.
 pub async fn gate(
     servers: &Servers,
     runner: &StepRunner,
@@ -146,7 +147,8 @@ pub async fn prepare_removal(
     if departed.is_empty() {
         return Ok(report("no ZooKeeper server is being removed", &json!({})));
     }
-    // With two members, each has all data and neither serves alone, so the first can switch to standalone immediately.
+    // In an ensemble of two, the remaining member can switch to standalone mode immediately.
+    // It has all data, and the removed member cannot serve alone.
     if before == 2 {
         return Ok(report("one ZooKeeper server remains", &json!({})));
     }
@@ -221,7 +223,7 @@ pub async fn forget(servers: &Servers, runner: &StepRunner) -> Result<Report, Di
         }
     }
     remember(runner, CHAIN, json!(DepartedMembers::default()).to_string()).await?;
-    // An empty amendment makes the host render again, using the state that was just stored.
+    // Apply an empty spec patch. This makes the host render the configuration again, using the state that was just stored.
     act(runner, CHAIN, Act::Amend("{}".to_owned())).await?;
     let hosts: Vec<&str> = servers
         .departed

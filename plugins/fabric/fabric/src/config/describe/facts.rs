@@ -1,4 +1,5 @@
-//! Splits a config value with certificates into short statements, so that a signer sees only the statements that change.
+//! Describes a config value that contains certificates as a set of short statements.
+//! To review an update, a signer then reads only the statements that changed.
 
 use std::collections::BTreeSet;
 
@@ -91,7 +92,7 @@ fn label(key: &str) -> String {
     )
 }
 
-/// Names the certificates in a base64-encoded PEM file, or the certificates that it revokes.
+/// Describes the certificates in a base64-encoded PEM file. If the file is a revocation list, describes the revoked certificates.
 fn pem_contents(base64: &str) -> Option<Vec<String>> {
     let pem = String::from_utf8(STANDARD.decode(base64).ok()?).ok()?;
     if let Ok(list) = RevocationList::parse_pem(&pem) {

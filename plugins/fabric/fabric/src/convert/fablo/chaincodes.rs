@@ -83,7 +83,7 @@ pub fn read(
     Ok(all)
 }
 
-/// Converts the keys of a chaincode that belong to its definition, which organizations approve.
+/// Converts the settings that are part of a chaincode's definition. Organizations must approve these settings.
 fn definition(
     entry: &Place<'_>,
     global: &Global<'_>,
@@ -129,7 +129,7 @@ fn definition(
     })
 }
 
-/// The folder that Fablo mounts, if `image` does not contain the chaincode.
+/// Returns the source folder that Fablo mounts into the container. Returns `None` unless `image` is a toolchain image without chaincode.
 fn mounted_source(
     entry: &Place<'_>,
     image: &str,
@@ -204,7 +204,8 @@ fn collection(
         .iter()
         .map(|org| org.peers().iter().filter(|peer| peer.anchor).count());
     let wanted = anchors.clone().min().unwrap_or_default();
-    // The endorsing peer does not count, and Fabric refuses every write if too few other peers exist.
+    // Limit `requiredPeerCount` to the number of the collection's peers, not counting the endorsing peer.
+    // With a higher value, Fabric would refuse every write.
     let others = owners
         .iter()
         .map(|org| org.peers().len())

@@ -91,7 +91,7 @@ fn check_group(
     Ok(())
 }
 
-/// Warns unless a channel member lists exactly the peers of its organization.
+/// Warns if a channel's entry for an organization omits one of the organization's peers, or lists a peer that does not exist.
 fn check_peers(member: &Place<'_>, org: &Org<'_>, notes: &mut Notes) -> Result<(), Diagnostics> {
     let listed = notes.words(member, "peers")?;
     let is_named = |peer: &Node, name: &str| peer.known.iter().any(|known| known == name);

@@ -30,7 +30,7 @@ pub struct Org<'a> {
 }
 
 impl Org<'_> {
-    /// The organization's peers. Each is [known](Node::known) by its name in Fablo's file.
+    /// Returns the organization's peers. The `known` field of each peer holds the peer's name in Fablo's file.
     pub fn peers(&self) -> &[Node] {
         self.converted.peers.as_deref().unwrap_or_default()
     }
@@ -40,7 +40,7 @@ impl Org<'_> {
 pub struct Network<'a> {
     /// The organizations that have nodes.
     pub orgs: Vec<Org<'a>>,
-    /// The names of all orderer groups. The first one is the default of a channel.
+    /// The names of all orderer groups. A channel that names no group uses the first one.
     pub groups: Vec<&'a str>,
     /// The orderer group that becomes the ordering service.
     pub group: &'a str,

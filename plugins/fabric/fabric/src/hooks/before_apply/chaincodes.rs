@@ -1,4 +1,5 @@
-//! Disables removed chaincodes, and refuses definitions that Fabric would reject after the new servers have started.
+//! Disables the chaincodes that were removed from the spec. Also refuses an invalid chaincode definition early.
+//! Without this check, Fabric would reject the definition only after the new servers had started.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_service::extra;
@@ -86,7 +87,8 @@ impl SpecChange {
             self.warn(message, "Fabric 1.4 cannot remove or disable a chaincode");
             return Ok(());
         }
-        // An approval also applies to the organization's peers outside this chain.
+        // Do not disable the chaincode on a channel that has nodes outside this chain.
+        // The approval would also apply to the organization's peers there.
         let mut is_possible = !channel.is_external()
             && Source::find(context, channel)
                 .await

@@ -69,7 +69,7 @@ impl Update<'_> {
 }
 
 impl SpecChange {
-    /// Warns about each organization of a removed party that the channel still lists.
+    /// After a party is removed from the spec, warns about each of its organizations that is still a member of the channel.
     pub(super) fn warn_of_memberships(
         &self,
         channel: &Channel,
@@ -113,8 +113,9 @@ impl SpecChange {
             }
             return Ok(());
         }
-        // The capability V3_0 requires an endpoint for each ordering organization. But an orderer cannot serve the channel until its
-        // organization is a member.
+        // Refuse a new ordering organization in Fabric 3.1.
+        // The capability V3_0 requires an endpoint for each ordering organization, but an orderer cannot
+        // serve the channel until its organization is a member.
         let is_new =
             |id: &String| context.network.subject(id).is_err() && id.matches('/').count() == 1;
         if context.network.release == Release::V3_1

@@ -1,4 +1,5 @@
-//! The endpoints of this party: one each for the peers, the orderers and the CA server of an organization.
+//! The endpoints that clients connect to.
+//! Each organization of this party has one for its peers, one for its orderers and one for its CA server.
 
 use chain_plugin_sdk::connect::{Endpoint, Location};
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Subject, warning};
@@ -18,8 +19,9 @@ const MAX_ENDPOINTS: usize = 64;
 /// The name that the certificates of all generated nodes share.
 const LOCALHOST: &str = "localhost";
 
-/// Each kind of node with its port, its first local port, and the distance between the local ports of two organizations. The numbers
-/// match the test network, because sample applications hard-code them.
+/// The port numbering for each kind of node.
+/// An entry has the kind, the port name, the local port of the first organization, and the increment for each further organization.
+/// The numbers match the fabric-samples test network, because sample applications hard-code them.
 const KINDS: [(&str, &str, usize, usize); 3] = [
     (kind::PEER, port::PEER, 7051, 2000),
     (kind::ORDERER, port::ORDERER, 7050, 1000),
@@ -34,7 +36,8 @@ pub struct Route<'a> {
     pub node: &'a Subject,
     /// The endpoint, which has the name of the preferred node.
     pub endpoint: Endpoint,
-    /// The address in the cluster for the `peer` CLI, whose administrative commands must reach the same peer each time.
+    /// The in-cluster address that the `peer` CLI uses.
+    /// It names a single peer, because administrative commands must reach the same peer each time.
     pub cli_address: String,
     cluster_tls_name: String,
     local_tls_name: String,
@@ -42,7 +45,8 @@ pub struct Route<'a> {
 }
 
 impl Route<'_> {
-    /// The warning that pods get the address of one peer, because a certificate lacks the name of the shared Service.
+    /// Returns a warning if client pods must connect to a single peer instead of the Service that all peers share.
+    /// This happens when a peer's TLS certificate lacks the name of that Service.
     pub fn renewal_note(&self, network: &Network) -> Option<Diagnostic> {
         self.needs_renewal.then(|| {
   let (node, org) = (&self.node.name, &self.org.name);
@@ -52,7 +56,7 @@ impl Route<'_> {
  })
     }
 
-    /// A host name in the TLS certificate of every node that can answer.
+    /// Returns a host name for TLS verification. The name is in the certificate of every node behind this endpoint.
     pub fn tls_name(&self, location: Location) -> &str {
         match location {
             Location::Cluster => &self.cluster_tls_name,
@@ -84,7 +88,7 @@ pub fn routes<'a>(
             let Some(mut route) = route(network, host, org, &nodes, port_name)? else {
                 continue;
             };
-            // Stays below the ephemeral ports.
+            // The modulo keeps the local port below the range of ephemeral ports.
             let local_port = first_port + distance * (index % 12) + 10 * (index / 12);
             route.endpoint.local_port = u16::try_from(local_port).unwrap_or(u16::MAX);
             routes.push(route);
@@ -125,7 +129,8 @@ fn route<'a>(
                 .push(facts.and_then(|facts| Certificate::parse_pem(&facts.tls_certificate).ok()));
         }
     }
-    // Imported certificates, and those issued before an option was set, can lack a name.
+    // Check the name against every certificate.
+    // A certificate can lack a name if it was imported, or issued before the name was configured.
     let all_cover = |name: &str| {
         let mut certificates = certificates.iter();
         certificates.all(|parsed| {

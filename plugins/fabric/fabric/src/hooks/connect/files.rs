@@ -112,8 +112,8 @@ impl Files {
         msp
     }
 
-    /// Adds copies of the files of an organization under the other names that they have in the test network. Caliper's tutorial
-    /// uses those names.
+    /// Copies an organization's files to the alternative file names that the fabric-samples test network also uses.
+    /// Caliper's tutorial needs those names.
     pub fn add_other_names(&mut self, org: &OrgFolder) {
         let copies = self.0.values().filter_map(|file| {
             let name = file.path.strip_prefix(&org.path)?;

@@ -101,8 +101,8 @@ pub fn identity(
 
 /// Warns if an application gets no identity, or a revoked identity.
 ///
-/// A revoked default user is not replaced by the next user. Otherwise an application that was locked out would get a new
-/// key through its Secret.
+/// If the default user is revoked, `connect` does not fall back to the next user.
+/// A fallback would put a valid key into the Secret of the application that was meant to be locked out.
 pub fn notes(
     network: &Network,
     host: &dyn Host,

@@ -23,7 +23,8 @@ impl Import {
         }
     }
 
-    /// Returns the rate and the remaining time for all channels together, or nothing if the node lacks no block.
+    /// Records the node's progress, and returns a text with its catch-up rate and the remaining time, summed over all channels.
+    /// Returns an empty string if the node has all blocks.
     pub(super) fn record(
         &mut self,
         runner: &StepRunner,
@@ -65,7 +66,8 @@ impl TargetHeights {
         }
     }
 
-    /// The greatest height of a channel on the nodes that can deliver their blocks.
+    /// Returns the greatest block height of a channel among the other nodes.
+    /// Ignores nodes with expired certificates, which cannot deliver blocks.
     pub(super) fn of(&self, channel: &str, expired: &BTreeSet<String>) -> u64 {
         let reachable = self.0.iter().filter(|(id, _)| !expired.contains(*id));
         let heights = reachable.filter_map(|(_, heights)| heights.get(channel));

@@ -69,7 +69,8 @@ impl Listener {
     /// Whether the node serves an expired certificate. It does so until it restarts, even after a renewal.
     pub async fn serves_expired_certificate(&self, runner: &StepRunner) -> bool {
         let failure = self.check(runner).await.err();
-        // The plugin contract has one error kind for all failed handshakes, including a handshake with a node that is still starting.
+        // Look for expiry in the error message.
+        // The error kind `tls` is not enough, because it covers all failed handshakes, including one with a node that is still starting.
         failure.is_some_and(|failure| failure.kind == "tls" && failure.message.contains("expired"))
     }
 }

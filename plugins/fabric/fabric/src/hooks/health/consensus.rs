@@ -116,7 +116,8 @@ pub async fn outage(context: &OperationContext, state: &ChannelState<'_>) -> Opt
     if !context.ordering.consenters {
         return refusal(context, state, &active).await.map(Outage::Refused);
     }
-    // A Raft leader without a quorum steps down only after an election timeout. A count of 0 means that it has not counted yet.
+    // Check how many active nodes the Raft leader reports, because a leader that has lost its
+    // quorum steps down only after an election timeout. A count of 0 means that the leader has not counted its nodes yet.
     let is_enough =
         |count: u64| usize::try_from(count).is_ok_and(|count| is_quorum(context, state, count));
     let leader = ledgers.iter().find(|ledger| ledger.is_leader == Some(true));
@@ -139,7 +140,8 @@ pub async fn outage(context: &OperationContext, state: &ChannelState<'_>) -> Opt
     }
 }
 
-/// Returns the outage of a BFT channel, if any. BFT always names a leader, and replaces a stopped leader only after a timeout.
+/// Returns the outage of a BFT channel, if any. BFT orderers always report a leader, even if that leader has stopped.
+/// They replace it only after a timeout.
 fn bft_outage(
     context: &OperationContext,
     state: &ChannelState<'_>,
@@ -154,7 +156,7 @@ fn bft_outage(
     (!leader.is_voting()).then(|| Outage::LeaderDown(leader.node.name.clone()))
 }
 
-/// The error with which all orderers refuse to deliver blocks. They do so while their consensus is unavailable.
+/// If all orderers refuse to deliver blocks, returns the error that they report. Orderers refuse while their consensus is unavailable.
 async fn refusal(
     context: &OperationContext,
     state: &ChannelState<'_>,

@@ -52,7 +52,8 @@ impl Drift {
                 Some((name.strip_prefix("Admin@")?.to_owned(), certificate.clone()))
             })
             .collect();
-        // A user can be revoked only if the user's organization is in the spec and has its CA's key.
+        // Keep only the users that can be revoked.
+        // For that, the user's organization must be in the spec, and the chain must have the private key of its CA.
         users.retain(|name, _| {
             let org = format!(
                 "{}/{}",
@@ -279,7 +280,8 @@ fn of_removed_channel(
     )))
 }
 
-/// Compares a listed or removed chaincode with its committed definition. Other checks report peers that do not respond.
+/// Compares a chaincode in the spec, or one that was removed from the spec, with its committed definition.
+/// Does not report peers that fail to respond, because other checks do that.
 async fn of_chaincode(
     context: &OperationContext,
     state: &ChannelState<'_>,

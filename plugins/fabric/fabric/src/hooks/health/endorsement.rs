@@ -19,8 +19,8 @@ pub struct Chaincodes {
     pub blocked: Vec<String>,
 }
 
-/// Asks the discovery service for the channel's chaincodes. Peers at the addresses `unreachable` do not count. Returns `None` if no
-/// peer can be asked.
+/// Asks the discovery service which of the channel's chaincodes can be endorsed.
+/// The argument `unreachable` lists the addresses of peers that must not count as endorsers. Returns `None` if no peer can be asked.
 pub async fn discover(
     context: &OperationContext,
     state: &ChannelState<'_>,
@@ -31,7 +31,7 @@ pub async fn discover(
         .deployed_chaincodes(state.channel, *peers.first()?, state.has_lifecycle())
         .await
         .ok()?;
-    // The survey reports the problems of the peers that answer.
+    // Exclude only the peers that do not accept requests. Other health checks report the problems of running peers.
     let down: Vec<&Node> = state
         .peers
         .iter()

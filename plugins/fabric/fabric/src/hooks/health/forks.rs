@@ -1,7 +1,7 @@
 //! Finds nodes whose blocks differ from the orderers' blocks.
 //!
-//! A block's hash covers all blocks before it, so it is enough to compare the newest block of each node with the block of the
-//! same number on one reference node.
+//! A block's hash depends on all earlier blocks.
+//! So one comparison per node is enough: the node's newest block is compared with the block of the same number on a reference node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,8 +43,9 @@ pub async fn check(context: &OperationContext, state: &mut ChannelState<'_>) {
     }
 }
 
-/// Compares the newest blocks of other parties' nodes with this party's blocks. The other parties' orderers are the reference if they
-/// form a quorum, or if this party has no consenter.
+/// Compares the newest blocks of other parties' nodes with this party's blocks.
+/// The blocks of the other parties' orderers are taken as correct in two cases: those orderers
+/// form a quorum, or this party has no consenter.
 async fn between_parties(
     context: &OperationContext,
     state: &ChannelState<'_>,
@@ -83,8 +84,9 @@ async fn between_parties(
     let Some(reference) = references.into_iter().max_by_key(|own| own.height()) else {
         return problems;
     };
-    // Compare only peers at the same height. A forked peer with more blocks is reported as ahead of the orderers, and a forked peer
-    // with fewer blocks crashes.
+    // Compare only the peers that have the same block height as the reference node.
+    // Other forked peers are detected anyway: with more blocks, a peer is reported as ahead of the
+    // orderers, and with fewer blocks, it crashes.
     let level = state
         .others
         .peers
@@ -158,7 +160,7 @@ async fn problems(context: &OperationContext, state: &ChannelState<'_>) -> Vec<(
             }
         }
     }
-    // Selects the reference node. Prefers the orderer with the most blocks, and the leader if several have as many.
+    // Select the node that the others are compared with. Prefer the orderer with the most blocks. In a tie, prefer the leader.
     let reference = tips.iter().max_by_key(|(member, (number, _))| {
         let is_leader = member.ledger.as_ref().and_then(|ledger| ledger.is_leader);
         (!member.node.is_peer(), *number, is_leader)

@@ -1,7 +1,9 @@
 //! Finds peers whose Gateway service may use an outdated list of orderers.
 //!
-//! Fabric 2.5 and 3.1 pass config updates to the Gateway only for channels that the peer has joined since it started. For other
-//! channels, the Gateway keeps the orderers of its first transaction, and derives the BFT quorum from them.
+//! In Fabric 2.5 and 3.1, a peer passes a channel's config updates to its Gateway only if the
+//! peer joined that channel after its last start.
+//! For any other channel, the Gateway keeps the list of orderers that it read for its first transaction.
+//! It also computes the BFT quorum from that list.
 
 use std::collections::BTreeSet;
 
@@ -30,8 +32,9 @@ pub async fn check(context: &OperationContext, state: &ChannelState<'_>) -> Opti
     let (channel, is_bft) = (&state.channel.name, context.ordering.kind == BFT);
     let source = Source::find(context, state.channel).await?;
     let mut config = source.config().await?;
-    // Skip peers that joined the channel after their last start. Such a peer has also counted block 0, so its count exceeds the config
-    // sequence.
+    // Skip peers that joined the channel after their last start.
+    // Such a peer has committed every config block since that start, including block 0.
+    // Its count of config blocks is therefore greater than the config sequence number.
     peers.retain(|peer| {
         peer.height() > number_of(&config.block)
             && configs_since_start(peer) <= config.config.sequence
@@ -67,8 +70,8 @@ pub async fn check(context: &OperationContext, state: &ChannelState<'_>) -> Opti
     Some(finding.hint(hint::command(&context.network, &restart)))
 }
 
-/// Returns whether too few of the `known` BFT consenters remain to form a quorum. An orderer that has moved still counts, because its
-/// old address may work.
+/// Returns whether a Gateway's old list of BFT consenters (`known`) has too few current consenters to form a quorum.
+/// An orderer whose address has changed still counts, because its old address may work.
 fn lacks_quorum(known: &[Listed], current: &[Listed]) -> bool {
     let remaining = known.iter().filter(|former| {
         let certificate = String::from_utf8_lossy(&former.certificate);
@@ -87,7 +90,8 @@ fn configs_since_start(peer: &Member<'_>) -> u64 {
         .unwrap_or(0)
 }
 
-/// Whether a Gateway with the `known` endpoints can submit whenever a quorum of the `current` endpoints runs.
+/// Whether a Gateway's old list of orderer endpoints (`known`) is still sufficient.
+/// It is sufficient if the Gateway can submit transactions whenever any quorum of the current orderers (`current`) is running.
 fn is_sufficient(known: &BTreeSet<String>, current: &BTreeSet<String>, is_bft: bool) -> bool {
     let (needed, quorum) = if is_bft {
         (bft_quorum(known.len()), bft_quorum(current.len()))

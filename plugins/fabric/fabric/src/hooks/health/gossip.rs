@@ -10,7 +10,7 @@ use super::survey::{ChannelState, Member};
 use crate::client::context::OperationContext;
 use crate::client::hint;
 
-/// A note about the first peer that knows fewer peers than this party runs in the channel.
+/// Returns a note about the first peer that has not yet discovered as many peers as this party runs in the channel.
 pub fn check(context: &OperationContext, state: &ChannelState<'_>) -> Option<Diagnostic> {
     let peers = state.peers.iter();
     let peers = peers.filter(|peer| peer.ledger.is_some() && peer.receives_blocks);
@@ -35,8 +35,9 @@ pub fn check(context: &OperationContext, state: &ChannelState<'_>) -> Option<Dia
     )))
 }
 
-/// Returns whether these peers can discover each other on their own: one is an anchor peer, and none has an external address. Otherwise
-/// they may never find each other, which does not affect clients that name their endorsers.
+/// Returns whether these peers are sure to discover each other.
+/// This requires that one of them is an anchor peer, and that none has an external address.
+/// Peers that never discover each other still work for clients that choose their endorsers explicitly.
 fn can_discover(state: &ChannelState<'_>, peers: &[&Member<'_>]) -> bool {
     let organizations = state
         .model()

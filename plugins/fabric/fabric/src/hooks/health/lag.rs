@@ -1,7 +1,7 @@
 //! Finds nodes that are behind or ahead of the others.
 //!
-//! Under traffic the heights of healthy nodes differ at any moment. So a node that has fewer blocks than another gets some time
-//! to reach the height that the other node had.
+//! Under traffic, even healthy nodes have different block heights at any moment.
+//! So the check notes the greater height, and gives the node that is behind some time to reach it.
 
 use std::collections::BTreeMap;
 
@@ -59,7 +59,8 @@ fn is_compared(state: &ChannelState<'_>, member: &Member<'_>) -> bool {
         && !(member.node.is_peer() && state.is_in_maintenance())
 }
 
-/// The height that a node should reach. Orderers should have every block that a peer has, and should order waiting requests.
+/// Returns the block height that a node should reach. An orderer should have every block that any peer has.
+/// If requests are waiting, it should also produce one more block.
 fn target(state: &ChannelState<'_>, member: &Member<'_>) -> u64 {
     if member.node.is_peer() {
         return state.target_height();
@@ -99,7 +100,8 @@ async fn wait(
     ledgers
 }
 
-/// Compares each node's first metrics with its `later` metrics. Only the nodes that were behind have `later` metrics.
+/// Decides which nodes have a problem, by comparing each node's first metrics with a second reading (`later`).
+/// Only the nodes that were behind have a second reading.
 fn judge(
     context: &OperationContext,
     state: &mut ChannelState<'_>,
@@ -115,7 +117,8 @@ fn judge(
         .iter()
         .map(height_now)
         .fold(known_height(&state.others.orderers), u64::max);
-    // A quorum of consenters has every block. Orderers that use Kafka receive their blocks independently.
+    // Decide whether the known orderer heights include the newest block. With consenters, the heights of a quorum are enough.
+    // With Kafka, all heights are needed, because each orderer receives its blocks independently.
     let known = with_known_height(context, state);
     let has_all_blocks = known > 0
         && if context.ordering.consenters {

@@ -1,4 +1,4 @@
-//! Turns a survey into errors and warnings, each with the command that fixes it.
+//! Turns the collected state of the nodes and channels (the survey) into errors and warnings, each with the command that fixes it.
 
 use chain_plugin_sdk::health::PERMANENT;
 use chain_plugin_sdk::quorum::Liveness;
@@ -226,7 +226,8 @@ fn of_member(
         let message = format!(
             "the removal of {node} is unfinished: it is no longer a consenter of channel {channel}"
         );
-        // With other parties, this is only a warning, because they may take days to sign the updates of the remaining channels.
+        // If the channel has other parties, report only a warning.
+        // They may take days to sign the orderer's removal from the remaining channels.
         let finding = if state.foreign > 0 {
             warning(NAME, "", message)
         } else {
@@ -280,7 +281,7 @@ fn of_member(
             format!("{node} is stuck at block {height} of {target} in channel {channel}"),
         ),
     };
-    // Mention both remedies. In version 0.2.0, an interrupted `orderer-remove` and an interrupted `repair` leave the same state.
+    // Suggest both `orderer-remove` and `repair`. In version 0.2.0, the two commands leave the same state when they are interrupted.
     let message = if is_non_voter {
         let remove = remove();
         format!("{message}; to finish a removal instead of repairing the orderer, run `{remove}`")
@@ -288,18 +289,19 @@ fn of_member(
         message
     };
     let code = if is_certain { PERMANENT } else { NAME };
-    // If two peers or two orderers disagree, either may have forked.
+    // Do not blame a specific node if two peers or two orderers disagree, because either of them may have forked.
     let is_undecided = matches!(&member.problem, Some(Problem::Forked(_, other)) if !member.node.is_peer() || state.peers.iter().any(|peer| peer.node.name == *other));
     let path = if is_undecided { "" } else { &member.node.id };
     Some(error(code, path, message).hint(hint::repair(&context.network, node)))
 }
 
-/// Errors about consenters that have no node.
+/// Returns errors about consenters that the channel lists, but for which no orderer exists.
 fn of_consenters(context: &OperationContext, state: &ChannelState<'_>) -> Diagnostics {
     let (network, channel) = (&context.network, &state.channel.name);
     let known = state.orderers.len() + state.foreign;
     if state.config.is_none() && state.size > known {
-        // Without the configuration, these may be consenters of a party whose bundle this chain has not joined.
+        // Only warn, because the channel's configuration is not available.
+        // The extra consenters may belong to a party that this chain does not know.
         let message = format!(
             "channel {channel} has {} consenters, but the chain has only {known} orderers for it",
             state.size
@@ -315,8 +317,8 @@ fn of_consenters(context: &OperationContext, state: &ChannelState<'_>) -> Diagno
     notes.collect()
 }
 
-/// Returns the note about a chaincode without an endorsement plan. Returns `None` if an error about a damaged peer already explains the
-/// cause.
+/// Returns a note about a chaincode that has too few endorsers.
+/// Returns `None` if an error about a damaged peer already explains the cause.
 fn of_blocked(
     context: &OperationContext,
     survey: &Survey<'_>,
@@ -349,8 +351,8 @@ fn of_blocked(
     Some(error(NAME, "", message).hint(hint))
 }
 
-/// Returns an error for each chaincode whose policy in the spec needs one of this party's organizations that has no working peer. This
-/// is the fallback if the discovery service is unavailable.
+/// Returns an error for each chaincode that cannot be endorsed because an organization of this party has no working peer.
+/// Uses the endorsement policies in the spec. This check is the fallback when the discovery service is unavailable.
 fn of_endorsers(
     context: &OperationContext,
     survey: &Survey<'_>,

@@ -16,7 +16,7 @@ use crate::config::parties::is_newcomer;
 /// The hint for an outage that only another party can fix.
 pub const ASK_PARTY: &str = "ask the parties that run the orderers to check them; if they run, check the connection to them";
 
-/// Reports forks, unobserved ordering, and unfinished additions of orderers.
+/// Reports three problems: forked nodes, orderers whose state cannot be observed, and orderers that were only partly added.
 pub fn of_channel(context: &OperationContext, state: &ChannelState<'_>) -> Diagnostics {
     let others = state.others.orderers.iter().chain(&state.others.peers);
     let forks = others.filter_map(|node| fork(&state.channel.name, node));

@@ -1,7 +1,8 @@
 //! Finds private data that a peer is missing, which means that it has only the hash.
 //!
-//! Fabric has no query or metric for them, and a ledger is too large to scan. So the check reads the newest blocks, and the
-//! blocks from which the peer [skipped private data](fabric_service::lifecycle::run_peer).
+//! Fabric has no query or metric for missing private data, and a ledger is too large to scan.
+//! So the check reads only the newest blocks, and the blocks at which the peer
+//! [skipped private data](fabric_service::lifecycle::run_peer).
 
 use std::collections::BTreeSet;
 
@@ -23,7 +24,7 @@ use crate::client::blocks::number_of;
 use crate::client::context::{Node, OperationContext};
 
 const BLOCKS_PER_REQUEST: u64 = 5;
-/// How many blocks are read at the end of the ledger, and after each recorded skip.
+/// How many blocks the check reads at the end of the ledger. It reads the same number at each point where the peer skipped private data.
 const NEWEST_BLOCKS: u64 = 10;
 const SKIPPED_BLOCKS: u64 = 200;
 /// The check of a peer ends after this many bytes.
@@ -111,7 +112,8 @@ pub async fn check(
     Some(warning(chain_plugin_sdk::backup::INCOMPLETE_DATA, "", message).hint("the peer fetches the values that other peers have in the background; applications must write the remaining values again"))
 }
 
-/// The collections that an organization's peers store and its administrator may read, each with the name of its chaincode.
+/// Returns the private data collections that can be checked for an organization, each with the name of its chaincode.
+/// The organization's peers must store the collection, and its administrator must be allowed to read it.
 fn collections<'a>(
     chaincodes: &'a [DefinedChaincode],
     msp_id: &str,
@@ -145,7 +147,7 @@ fn collections<'a>(
     found
 }
 
-/// The blocks from which a peer skipped private data. Empty if the user may not run commands in pods.
+/// Returns the block numbers at which a peer started to skip private data. Returns nothing if the user may not run commands in pods.
 async fn skipped(context: &OperationContext, channel: &str, peer: &Node) -> BTreeSet<u64> {
     let exec = Exec {
         container: kind::PEER.to_owned(),
@@ -159,7 +161,7 @@ async fn skipped(context: &OperationContext, channel: &str, peer: &Node) -> BTre
             .act(peer, "", EXEC_TIMEOUT_MS, Act::Exec(exec.clone()))
             .await
         {
-            // The file is never empty, but an exec stream can lose its output.
+            // Try again if the output is empty. The file is never empty, so the exec stream must have lost the output.
             Ok(response) if response.code == 0 && response.body.is_empty() => continue,
             Err(error) if error.is_retryable() => continue,
             Ok(response) => body = response.body,

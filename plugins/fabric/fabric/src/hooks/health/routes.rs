@@ -19,7 +19,7 @@ const CODE: &str = "unreachable";
 /// How many processes run in a node's container at the same time.
 const PARALLEL_DIALS: usize = 8;
 
-/// Returns the addresses that accept no connection from the pod of the node `from`.
+/// Returns the addresses that cannot be reached from the pod of the given node (`from`).
 async fn unreachable<'a>(
     context: &OperationContext,
     from: &str,
@@ -39,7 +39,7 @@ async fn unreachable<'a>(
     failed
 }
 
-/// Returns the addresses of the running peers of other parties that this party's peer cannot connect to.
+/// Tests the connections from this party's peer to the running peers of other parties. Returns the addresses that cannot be reached.
 pub async fn unreachable_peers<'a>(
     context: &OperationContext,
     state: &'a ChannelState<'_>,

@@ -36,11 +36,11 @@ pub enum Problem {
     Ahead(u64),
     /// The node's block with this number differs from the named node's block.
     Forked(u64, String),
-    /// The node is below this height and receives no blocks.
+    /// The node has fewer blocks than the given height, and receives no new blocks.
     Stuck(u64),
-    /// The node is below this height and is catching up.
+    /// The node has fewer blocks than the given height, but is catching up.
     CatchingUp(u64),
-    /// The peer is receiving blocks, but is so far below this height that its clients time out.
+    /// The peer is receiving blocks, but is so far behind the given block height that its clients time out.
     FarBehind(u64),
     /// The node stopped answering during the survey.
     Unavailable(String),
@@ -76,7 +76,8 @@ impl Member<'_> {
             && matches!(self.problem, None | Some(Problem::CatchingUp(_)))
     }
 
-    /// Whether the node is an orderer that runs the channel's consensus. Orderers of 1.4 report no relation.
+    /// Whether the node is an orderer that takes part in the channel's consensus.
+    /// Fabric 1.4 orderers do not report whether they are consenters or followers.
     pub fn is_voting(&self) -> bool {
         self.ledger.as_ref().is_some_and(|ledger| {
             ledger.takes_part() || (ledger.relation.is_none() && ledger.cluster_size.is_some())
@@ -89,7 +90,7 @@ impl Member<'_> {
 pub struct ChannelState<'a> {
     /// The channel that this state describes.
     pub channel: &'a Channel,
-    /// The newest configuration. None without a key, or if no node delivers it.
+    /// The channel's newest configuration. `None` if no private key is available to request it, or if no node delivers it.
     pub config: Option<ConfigGroup>,
     /// This party's peers.
     pub peers: Vec<Member<'a>>,
@@ -101,7 +102,7 @@ pub struct ChannelState<'a> {
     pub foreign: usize,
     /// The nodes of other parties.
     pub others: View,
-    /// Consenters of this party's organizations that have no orderer.
+    /// The consenter entries that belong to this party's organizations, but match none of this party's orderers.
     pub orphans: Vec<Listed>,
     /// Why the channel orders no transactions.
     pub outage: Option<consensus::Outage>,
@@ -200,14 +201,15 @@ pub struct Survey<'a> {
 }
 
 impl Survey<'_> {
-    /// Whether the operations port of any node answers, or a log shows why it does not.
+    /// Whether anything is known about the nodes: at least one node answers on its operations port, or its log shows why it crashes.
     pub fn has_answers(&self) -> bool {
         let mut probes = self.nodes.values();
         probes.any(|(_, probe)| probe.availability != Availability::Silent)
     }
 }
 
-/// Asks the nodes that `is_asked` selects by id. Takes several seconds only if a node is behind.
+/// Collects the state of the nodes and channels. Queries only the nodes for whose ID `is_asked` returns true.
+/// Takes several seconds only if a node is behind.
 pub async fn survey(context: &OperationContext, is_asked: impl Fn(&str) -> bool) -> Survey<'_> {
     let mut survey = Box::pin(snapshot(context, is_asked)).await;
     lag::check(context, &mut survey.channels).await;
@@ -240,8 +242,8 @@ pub async fn snapshot(context: &OperationContext, is_asked: impl Fn(&str) -> boo
             });
         survey.nodes.extend(join_all(probes).await);
     }
-    // These crashes occur only when a node connects to another running node. So skip the logs if no node responds and no other party
-    // shares a channel.
+    // Skip the search for crashes in the logs if no node responds and no channel is shared with another party.
+    // The known crashes happen only when a node connects to another running node.
     if !survey.has_answers()
         && !context
             .channels
@@ -340,8 +342,9 @@ async fn newest_config(
     Some(open_config_block(block.ok()?).ok()?.group)
 }
 
-/// Counts the consenters in the channel's configuration. If that is unavailable, uses the spec and the record, or Raft's metrics.
-/// Returns the other parties.
+/// Stores the number of consenters in `state`, and returns the channel's other parties.
+/// The number comes from the channel's configuration.
+/// If that is unavailable, it comes from the spec and the stored channel state, or from Raft's metrics.
 fn count_consenters(context: &OperationContext, state: &mut ChannelState<'_>) -> Parties {
     let (channel, config) = (state.channel, state.config.as_ref());
     let others = match config {
@@ -395,8 +398,9 @@ fn count_consenters(context: &OperationContext, state: &mut ChannelState<'_>) ->
 
 /// Compares the spec with the channel's configuration, which may still lack an organization or a consenter.
 fn check_membership(context: &OperationContext, state: &mut ChannelState<'_>) {
-    // A new peer refuses to return its configuration until it has the block that adds its organization. But orderers deliver only to
-    // members, so a known orderer height shows that this party is a member.
+    // Detect a new peer that is still catching up.
+    // Such a peer refuses to return the configuration until it has the block that adds its organization.
+    // If the height of another party's orderer is known, this party is already a member, because orderers deliver blocks only to members.
     let is_replaying = state.config.is_none() && known_height(&state.others.orderers) > 0;
     let members = state
         .config_or_first()
@@ -406,7 +410,8 @@ fn check_membership(context: &OperationContext, state: &mut ChannelState<'_>) {
     for peer in &mut state.peers {
         let is_member = |members: &policy::MemberSet| members.contains(&peer.org.msp_id);
         peer.receives_blocks = members.as_ref().is_none_or(is_member);
-        // This is expected: a party with orderers joins its peers only after their organization has become a member.
+        // Do not report this peer as a problem.
+        // A party with its own orderers joins its peers to a channel only after their organization has become a member.
         if !peer.receives_blocks && !state.orderers.is_empty() && state.foreign == 0 {
             peer.problem = None;
         }
@@ -443,7 +448,7 @@ fn check_membership(context: &OperationContext, state: &mut ChannelState<'_>) {
         if is_consenter {
             continue;
         }
-        // With a system channel, an orderer keeps a stub of each channel in which it is not a consenter.
+        // In a network with a system channel, an orderer has a stub ledger even for channels in which it is not a consenter.
         if ledger
             .relation
             .is_none_or(|relation| relation == Relation::ConfigTracker)

@@ -74,7 +74,7 @@ impl Remote {
 pub struct View {
     /// The other parties' consenters, or their orderers if the consensus type has no consenters.
     pub orderers: Vec<Remote>,
-    /// The other parties' peers. An organization without known peers has one placeholder.
+    /// The other parties' peers. If no peer of an organization is known, the list has one placeholder entry for that organization.
     pub peers: Vec<Remote>,
     /// The application policies that differ from the defaults, if they were read. Other parties can change them.
     pub policies: Option<Policies>,
@@ -106,7 +106,7 @@ impl View {
         }
     }
 
-    /// The orderers in a state.
+    /// Returns the other parties' orderers whose liveness equals `state`.
     pub fn orderers_in(&self, state: Liveness) -> impl Iterator<Item = &Remote> {
         self.orderers
             .iter()
@@ -123,7 +123,7 @@ fn placeholder(msp_id: &str) -> String {
     format!("{msp_id}.peer")
 }
 
-/// Finds an organization in the bundles.
+/// Finds another party's organization by its MSP ID.
 pub fn foreign_org<'a>(network: &'a Network, msp_id: &str) -> Option<&'a Subject> {
     let mut orgs = network.of_kind(kind::ORG);
     orgs.find(|org| {
@@ -270,7 +270,8 @@ async fn ask_orderer(
     }
 }
 
-/// Infers the state of the unobserved consenters from the number of active consenters, which the Raft leader sends to its followers.
+/// Some consenters cannot be observed directly.
+/// Infers their state from the number of active consenters, which the Raft leader sends to its followers.
 fn apply_raft_count(state: &ChannelState<'_>, view: &mut View) {
     let voters = state.orderers.iter().filter(|own| own.is_voting());
     let counts =

@@ -18,7 +18,7 @@ struct Cursor {
     counts: TransactionCounts,
 }
 
-/// The new transactions of each channel, according to the `peers` that answered.
+/// Returns the transactions of each channel since the previous call. The argument `peers` holds the metrics of the peers that answered.
 pub fn recent(
     args: &Arguments,
     peers: &[(&str, &Metrics)],
@@ -37,7 +37,8 @@ pub fn recent(
     batches.collect()
 }
 
-/// Returns the batch of one channel. `all_queried` is true if the host named every running node.
+/// Returns the new transactions of one channel, with the cursor for the next call.
+/// `all_queried` is true if all running nodes were queried.
 fn batch(
     last: Option<Cursor>,
     reports: &[(&str, &Channel)],
@@ -72,7 +73,7 @@ fn batch(
     })
 }
 
-/// Each chaincode and validation code with its count.
+/// Returns each transaction counter as a tuple of chaincode name, validation code and count.
 fn counters(counts: &TransactionCounts) -> impl Iterator<Item = (&str, &str, u64)> {
     counts.iter().flat_map(|(chaincode, codes)| {
         let codes = codes.iter();
@@ -80,7 +81,7 @@ fn counters(counts: &TransactionCounts) -> impl Iterator<Item = (&str, &str, u64
     })
 }
 
-/// One group for each counter that has grown.
+/// Returns a group of new transactions for each counter that has increased since the previous reading (`last`).
 fn growth(last: &Cursor, next: &Cursor, time_ms: Option<u64>) -> Vec<Transaction> {
     let count_in = |cursor: &Cursor, chaincode: &str, code: &str| {
         let count = cursor

@@ -1,4 +1,4 @@
-//! Turns the views of all channels into the list of other parties' nodes.
+//! Builds one list of the other parties' nodes from what was observed in each channel.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,8 @@ use fabric_service::Network;
 
 use crate::hooks::health::view::{View, foreign_org};
 
-/// Merges the views, which are keyed by channel name. A node is alive if it is alive in any channel.
+/// Merges the observations of all channels (`views`, by channel name) into one list of nodes.
+/// A node is alive if it is alive in any channel.
 pub fn of(network: Option<&Network>, views: &BTreeMap<String, View>) -> Vec<Member> {
     let mut members = BTreeMap::new();
     for (channel, view) in views {

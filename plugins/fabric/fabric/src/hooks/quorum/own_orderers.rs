@@ -26,8 +26,8 @@ pub async fn read<'a>(runner: &StepRunner, ids: &'a [String]) -> Readings<'a> {
     ask_all(ids, ask).await.into_iter().collect()
 }
 
-/// Returns the state of the `ready` orderers, and adds each to `away` in the channels in which it takes no part. An orderer is
-/// alive if it takes part in any channel.
+/// Returns the state of each orderer in `ready`. An orderer is alive if it takes part in at least one channel.
+/// If an orderer does not take part in a channel, also adds it to the `away` list of that channel's quorum.
 pub async fn classify(
     runner: &StepRunner,
     ready: &[String],
@@ -44,7 +44,8 @@ pub async fn classify(
             &all.collect::<Vec<_>>(),
         )
     };
-    // Read the suspects a second time. Under traffic, an orderer may seem behind only because it answered first.
+    // Read the metrics again for the orderers that seem to have a problem.
+    // Under traffic, an orderer may seem behind only because it answered first.
     let suspects = first.iter().filter(|(_, metrics)| {
         let mut channels = quorums.iter();
         channels.any(|(channel, _)| problem_in(channel, metrics).is_some())
@@ -84,9 +85,11 @@ pub async fn classify(
     members
 }
 
-/// Compares one orderer's metrics of a channel with the metrics of `all` orderers.
+/// Returns an orderer's problem in a channel, if it has one.
+/// Compares the orderer's metrics (`own`) with the metrics of every orderer (`all`).
 fn problem(channel: &str, own: &Channel, all: &[&Channel]) -> Option<(Liveness, String)> {
-    // During an election no orderer sees a leader, and all of them are needed.
+    // Report an orderer that sees no leader only if another orderer sees one.
+    // During an election, no orderer sees a leader, and the election needs all of them.
     let leader = |ledger: &Channel| ledger.raft_active_nodes.or(ledger.bft_leader);
     if leader(own) == Some(0) && all.iter().any(|other| leader(other) > Some(0)) {
         return Some((

@@ -1,7 +1,7 @@
-//! What a transaction needs besides a quorum of consenters: endorsers, and the orderers of Solo and Kafka.
+//! Lists what a transaction needs besides a quorum of consenters: enough endorsers and, with Solo or Kafka, running orderers.
 //!
-//! The policies come from the spec, unless the survey has read the channel's configuration. An organization that was not observed does
-//! not count as an available endorser. It is not reported as down either.
+//! The policies come from the channel's configuration if it could be read, and from the spec if not.
+//! An organization whose peers could not be observed counts neither as available nor as down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,8 @@ struct Endorsers<'a> {
     chaincode: Option<&'a str>,
 }
 
-/// Lists the requirements. Of several requirements with the same condition, only the first is listed.
+/// Returns the conditions that must hold for transactions to commit.
+/// If several requirements have the same condition, returns only the first.
 pub fn of(
     network: &Network,
     has_consenters: bool,
@@ -92,7 +93,8 @@ pub fn of(
         let (brokers, ensemble) = (pods(kind::KAFKA), pods(kind::ZOOKEEPER));
         for (name, count, of) in [
             ("ordering", 1, pods(kind::ORDERER)),
-            // A topic tolerates the loss of one replica, and any two brokers may share a topic.
+            // Require all brokers but one.
+            // A topic tolerates the loss of only one replica, and any two brokers may hold replicas of the same topic.
             (
                 "Kafka replication",
                 brokers.len().saturating_sub(1).max(1),
@@ -137,7 +139,9 @@ fn orgs(network: &Network) -> Result<BTreeMap<&str, Org>, Diagnostics> {
     Ok(orgs)
 }
 
-/// Replaces an empty policy, or a reference to a policy of the channel's application group, with that policy.
+/// Returns the rule that a chaincode's endorsement policy stands for.
+/// If `policy` is a path such as `/Channel/Application/Endorsement`, returns the rule of that channel policy.
+/// If `policy` is empty, returns the channel's default endorsement rule.
 fn resolve<'a>(network: &Network, channel: &'a extra::Channel, policy: &'a str) -> &'a str {
     let name = match policy.strip_prefix("/Channel/Application/") {
         Some(name) => name,
@@ -214,7 +218,8 @@ impl Endorsers<'_> {
     }
 }
 
-/// Requires `count` of the observed endorsers, or all of them if there are fewer.
+/// Returns a condition that requires `count` of the observed endorsers.
+/// If fewer endorsers were observed, the condition requires all of them.
 fn among_observed(count: usize, observed: Vec<Condition>) -> Option<Condition> {
     (!observed.is_empty()).then(|| threshold(count.min(observed.len()), observed))
 }
@@ -223,7 +228,8 @@ fn running(subject: &Subject) -> Condition {
     Condition::Running(subject.id.clone())
 }
 
-/// Returns a threshold condition. A single condition is returned unwrapped, to keep the result that the host stores small.
+/// Returns a condition that holds if at least `at_least` of the given conditions hold.
+/// If there is only one condition, returns it directly, to keep the stored result small.
 fn threshold(at_least: usize, mut of: Vec<Condition>) -> Condition {
     if (at_least, of.len()) == (1, 1) {
         return of.remove(0);

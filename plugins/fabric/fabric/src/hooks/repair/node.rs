@@ -17,8 +17,9 @@ use crate::client::probe::Availability;
 const STEP_TIMEOUT_MS: u32 = 600_000;
 /// How long a node may take to answer after its start, in milliseconds.
 const START_TIMEOUT_MS: u64 = 300_000;
-/// How long a node may receive no block, in milliseconds. On an idle BFT channel, an orderer notices that it is behind only
-/// after the leader's heartbeat timeout of one minute. A peer waits as long at a block whose private data no peer has.
+/// How long a node may go without receiving a block, in milliseconds.
+/// On an idle BFT channel, an orderer notices that it is behind only after the leader's heartbeat timeout of one minute.
+/// A peer also pauses for one minute if no other peer can supply a block's private data.
 const NO_PROGRESS_TIMEOUT_MS: u64 = 180_000;
 /// Pause between two progress messages, in milliseconds.
 const REPORT_INTERVAL_MS: u64 = 15_000;
@@ -28,7 +29,7 @@ const PAUSES_MS: (u32, u32) = (250, 3_000);
 /// Paths to discard, by volume.
 pub type Paths = BTreeMap<String, Vec<String>>;
 
-/// Stops the node, moves the paths out of use, and starts the node again.
+/// Stops the node, moves the given files and directories aside so that the node no longer uses them, and starts the node again.
 pub async fn restart_without(
     context: &OperationContext,
     node: &Node,

@@ -1,4 +1,6 @@
-//! Repairs an orderer: discards its data of the affected channels, and joins them again from their newest config block.
+//! Repairs an orderer.
+//! Discards the orderer's data for the affected channels, and then joins the orderer to each channel
+//! again, using the channel's newest config block.
 //!
 //! A Raft leader remembers how much of the log each member has, and a member that comes back with less crashes with
 //! `tocommit is out of range`. So the orderer is first removed from the consenters and later added again, which gives it a new Raft id.
@@ -45,7 +47,7 @@ struct Rejoin {
     method: Method,
     /// The orderer with the most blocks. None if only other parties have an intact orderer.
     source: Option<Node>,
-    /// The height to reach; 0 if the channel has no quorum even with the repaired orderer.
+    /// The block height that the orderer must reach. It is 0 if the channel will have no quorum even after the repair.
     target: u64,
 }
 
@@ -93,7 +95,8 @@ impl OrdererRepair {
                     hint::add_orderer(&context.network, &own.node.name),
                 ));
             }
-            // With a system channel, an orderer may have recovered from an empty volume by itself.
+            // Decide whether the orderer lost data.
+            // In a network with a system channel, an orderer that lost a volume but serves again has recovered by itself.
             let has_lost_data = target.probe.availability == Availability::Crashing
                 || !(target.lost_volumes.is_empty() || (has_system_channel && own.is_serving));
             let others = Others::of(context, survey, state, target);
@@ -249,10 +252,12 @@ impl OrdererRepair {
             .filter(move |rejoin| rejoin.method == method)
     }
 
-    /// The blocks and the consensus log of the affected channels. The index covers all channels, and the orderer rebuilds it.
+    /// Returns the paths to discard: the blocks and the consensus log of the affected channels, and the block index.
+    /// The index is shared by all channels, and the orderer rebuilds it.
     fn discarded_paths(&self, context: &OperationContext) -> Result<Paths, Diagnostics> {
         if self.with_method(Method::Kafka).next().is_some() {
-            // Only a replay of the system channel creates the other channels again.
+            // With Kafka, discard all ledgers, including the system channel.
+            // The orderer recreates the other channels only when it replays the system channel.
             return Ok([(LEDGER_VOLUME.to_owned(), vec!["orderer".to_owned()])].into());
         }
         let mut on_ledger = vec!["orderer/index".to_owned()];
@@ -283,7 +288,8 @@ impl Rejoin {
         context: &OperationContext,
         channel: &Channel,
     ) -> Result<Vec<u8>, Diagnostics> {
-        // After the removal of the consenter, the block comes from the orderer that confirmed the removal.
+        // If the repair removed the consenter entry, do not read from the source orderer that was chosen earlier.
+        // The block must come from the orderer that confirmed the removal.
         let source = self.source.as_ref();
         let Some(source) = source.filter(|_| self.method == Method::SameConsenter) else {
             let block = blocks::fetch(context, channel, BlockSelector::Config).await?;
@@ -310,8 +316,9 @@ fn is_intact(orderer: &Member<'_>) -> bool {
 struct Others<'a> {
     /// The intact orderer of this party that has the most blocks.
     newest: Option<&'a Member<'a>>,
-    /// The number of orderers that take part in the consensus. An unobserved orderer counts, because it may be a leader that remembers
-    /// the lost log.
+    /// The number of orderers that take part in the consensus.
+    /// Orderers whose state is unknown are included, because one of them may be a leader that still
+    /// expects the repaired orderer to have its old Raft log.
     available: usize,
     /// An orderer of this party that may have its data, but does not run.
     down: Option<&'a Node>,
@@ -343,7 +350,8 @@ impl<'a> Others<'a> {
         }
     }
 
-    /// Fails if the channel has no quorum without the orderer under repair, and starting another orderer could change that.
+    /// Fails if a stopped orderer must be started before the repair.
+    /// This is the case when the other running orderers are too few for a quorum.
     fn require_running(
         &self,
         context: &OperationContext,

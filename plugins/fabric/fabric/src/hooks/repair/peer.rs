@@ -26,7 +26,8 @@ use crate::report::report;
 /// The volume of `CouchDB`.
 const COUCHDB_VOLUME: &str = "couchdb";
 
-/// The ledgers of all channels, and private data that waits for its block. Installed chaincode packages are elsewhere.
+/// The directories with the ledgers of all channels, and with the private data of uncommitted transactions.
+/// They do not contain the installed chaincode packages.
 const LEDGERS: [&str; 2] = ["ledgersData", "transientstore"];
 
 /// The databases that a peer rebuilds from its blocks: the paths that `peer node rebuild-dbs` drops, and the redo log of `CouchDB`. The
@@ -49,10 +50,10 @@ enum Reset {
     Restart,
     /// The peer rebuilds its databases from its own blocks.
     Databases,
-    /// The leftover state in `CouchDB` is discarded. The peer has no blocks, so that state is ahead of them.
+    /// The old state in `CouchDB` is discarded. The peer has lost its blocks, so the database is ahead of the ledger.
     LeftoverState,
-    /// The peer's ledgers are discarded. Its blocks differ from the orderers' blocks, or it may have committed blocks over leftover
-    /// state.
+    /// The peer's ledgers are discarded. This is needed if its blocks differ from the orderers' blocks.
+    /// It is also needed if the peer may have committed blocks on top of outdated state in `CouchDB`.
     Ledgers,
 }
 
@@ -144,7 +145,7 @@ impl PeerRepair {
             actions.push("wait until the peer has caught up".to_owned());
         }
         let channels = channels.iter().map(|(state, peer)| {
-            // Without a leader, or before its organization is a member, the peer receives no blocks.
+            // A peer receives no blocks while the channel has no leader, or while its organization is not a member yet.
             let receives_blocks = peer.receives_blocks && state.outage.is_none();
             let target = if receives_blocks {
                 state.target_height()
@@ -267,8 +268,8 @@ impl PeerRepair {
     }
 }
 
-/// Returns the height of a channel that other parties order. This party may be unable to observe their orderers until its peer has
-/// rejoined.
+/// Returns the block height of a channel whose orderers belong to other parties.
+/// This party may be unable to query those orderers until its peer has rejoined the channel.
 async fn shared_height(
     context: &OperationContext,
     channel: &Channel,
@@ -314,7 +315,8 @@ impl Reset {
     }
 }
 
-/// The blocks that a peer has and the orderers do not. A disagreement between two peers does not show which one is wrong.
+/// Describes the blocks that a peer has but the orderers do not have.
+/// Ignores a disagreement between two peers, because it does not show which peer is wrong.
 fn divergence(state: &ChannelState<'_>, peer: &Member<'_>) -> Option<String> {
     let channel = &state.channel.name;
     let is_orderer = |name: &String| state.peers.iter().all(|own| own.node.name != *name);

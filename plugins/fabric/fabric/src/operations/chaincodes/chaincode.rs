@@ -292,8 +292,9 @@ async fn run_steps(
                 let open =
                     commit(context, channel, &peers, &definition, whose, use_gateway).await?;
                 if let Some(pending) = open {
-                    // Write the proposal only if this is not a hook, which cannot write files, and if the approval files are already
-                    // written. Scripts expect those files first.
+                    // Write the proposal to a file only under two conditions.
+                    // First, this is not a hook, because hooks cannot write files.
+                    // Second, the approval files were already written, because scripts expect them before the proposal.
                     let writes_file = context.receipts.is_some()
                         && receipts::unwritten(context, channel, &definition.name, Kind::Approval)
                             .is_empty();
@@ -325,7 +326,7 @@ fn own_org<'a>(
         .ok_or_else(|| refuse("org", "", format!("{msp_id} does not belong to this party")))
 }
 
-/// Installs packages. Each entry of `all` holds an MSP ID, a peer name and a package ID.
+/// Installs chaincode packages on peers. Each entry of the argument `all` holds an MSP ID, a peer name and a package ID.
 pub async fn install(
     context: &OperationContext,
     chaincode: &Chaincode,

@@ -16,7 +16,8 @@ use crate::config::parties::has_foreign_orderers;
 /// How often the timeout is reset while a peer is making progress, in milliseconds.
 const PROGRESS_INTERVAL_MS: u64 = 30_000;
 
-/// For each organization of this party in a channel, a peer that has reached the channel's height.
+/// One up-to-date peer for each of this party's organizations in a channel.
+/// A peer is up to date when it has reached the channel's block height.
 #[derive(Debug)]
 pub struct CurrentPeers<'a> {
     by_msp_id: BTreeMap<&'a str, &'a Node>,
@@ -61,7 +62,8 @@ pub async fn peer_heights(
     join_all(queries.collect::<Vec<_>>()).await
 }
 
-/// The first peer of an organization with the greatest height. Fails with the first peer's error if no peer answers.
+/// Returns the organization's peer that has the greatest block height. In a tie, picks the peer that is listed first.
+/// If no peer answers, fails with the first peer's error.
 pub async fn highest_peer<'a>(
     context: &OperationContext,
     channel: &Channel,
@@ -109,7 +111,7 @@ pub async fn channel_height(
     }
 }
 
-/// Waits until a peer of an organization has reached a height, for as long as its peers make progress.
+/// Waits until any peer of an organization reaches the given block height. Keeps waiting as long as the peers receive new blocks.
 async fn wait_for_one<'a>(
     context: &OperationContext,
     channel: &Channel,

@@ -1,8 +1,9 @@
 //! The `chaincode-endorse` operation. It endorses another party's proposal, or submits this party's proposal when it comes back with
 //! endorsements.
 //!
-//! The operation shows what the proposal does, adds this party's required endorsements, and writes the proposal back to a file. Once it
-//! has all endorsements, its creator signs and submits it. An outdated proposal is rejected before any peer is asked to endorse it.
+//! The operation shows what the proposal does, adds this party's required endorsements, and writes the proposal back to a file.
+//! When the proposal has all endorsements, the party that created it signs and submits it.
+//! An outdated proposal is rejected before any peer is asked to endorse it.
 
 use std::collections::BTreeMap;
 

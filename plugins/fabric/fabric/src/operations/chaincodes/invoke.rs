@@ -74,7 +74,7 @@ fn parse_call(channel: &Channel, chaincode: &Chaincode, args: &Value) -> Result<
     Ok(call)
 }
 
-/// The peer of an organization with the greatest height, or the first peer if none answers.
+/// Returns the organization's peer that has the greatest block height. If no peer answers, returns the first peer.
 pub async fn responsive_peer<'a>(
     context: &OperationContext,
     channel: &Channel,
@@ -216,7 +216,8 @@ async fn missing_endorsers(
     }))
 }
 
-/// Refuses the argument `orgs` if it omits a required organization of this party, or names only some of the required other parties.
+/// Checks the `orgs` argument against the endorsement policy. Fails if `orgs` omits a required organization of this party.
+/// Also fails if `orgs` names some of the required organizations of other parties, but not all of them.
 fn check_named_endorsers(
     context: &OperationContext,
     channel: &Channel,

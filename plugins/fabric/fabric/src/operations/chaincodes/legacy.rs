@@ -219,7 +219,7 @@ pub async fn deploy_one(
     deploy_and_report(context, chaincode, code.as_ref(), "").await
 }
 
-/// Deploys a chaincode and builds the report, appending `last` to its text.
+/// Deploys a chaincode and builds the report. The argument `last` is appended to the report's text.
 async fn deploy_and_report(
     context: &OperationContext,
     chaincode: &Chaincode,

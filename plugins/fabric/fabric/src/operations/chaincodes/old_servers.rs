@@ -1,4 +1,4 @@
-//! Removes the servers of earlier packages of a chaincode, once no peer of this party can call them any more.
+//! Removes the servers that run earlier packages of a chaincode. A server is removed only when no peer of this party can call it anymore.
 
 use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
@@ -12,7 +12,7 @@ use crate::config::revoked::remember;
 use crate::operations::amend::amend;
 use crate::operations::chaincodes::current_peers::{catching_up, channel_height, peer_heights};
 
-/// The draining servers of a chaincode.
+/// Returns the servers that still run earlier packages of a chaincode. They are called draining servers.
 fn draining<'a>(context: &'a OperationContext, chaincode: &Chaincode) -> Vec<&'a Subject> {
     let is_draining = |subject: &&Subject| {
         let server = extra::of::<extra::Server>(subject);
@@ -24,8 +24,9 @@ fn draining<'a>(context: &'a OperationContext, chaincode: &Chaincode) -> Vec<&'a
     servers.filter(is_draining).collect()
 }
 
-/// Marks the draining servers of a chaincode as drained, so that the host removes them. Call it when the definition in the spec is
-/// committed. The function first waits until all peers have that commit. Returns whether there were such servers.
+/// Marks the servers of a chaincode's earlier packages as unused (drained), so that the host removes them.
+/// Call this function after the definition in the spec is committed. It first waits until all peers have that commit.
+/// Returns whether there were such servers.
 pub async fn mark_drained(
     context: &OperationContext,
     chaincode: &Chaincode,
@@ -44,7 +45,8 @@ pub async fn mark_drained(
     Ok(true)
 }
 
-/// Fails unless every peer of this party has reached `target`, which is the channel's height at the first call.
+/// Fails unless every peer of this party has reached the block height `target`.
+/// The first call sets `target` to the channel's current height.
 async fn check_all_peers(
     context: &OperationContext,
     channel: &Channel,
@@ -73,7 +75,7 @@ pub async fn prune(context: &OperationContext) -> Result<(), Diagnostics> {
     amend(context, "removing old chaincode servers", &json!({})).await
 }
 
-/// Marks and removes the draining servers of a committed chaincode.
+/// Removes the servers of a chaincode's earlier packages, after the new definition is committed.
 pub async fn remove(context: &OperationContext, chaincode: &Chaincode) -> Result<(), Diagnostics> {
     if mark_drained(context, chaincode).await? {
         prune(context).await?;
@@ -81,7 +83,8 @@ pub async fn remove(context: &OperationContext, chaincode: &Chaincode) -> Result
     Ok(())
 }
 
-/// The warning that old servers keep running, for a chaincode that is not committed yet. None if it has no old servers.
+/// Returns a warning that the old servers keep running because the new definition is not committed yet.
+/// Returns `None` if there are no old servers.
 pub fn still_running(context: &OperationContext, chaincode: &Chaincode) -> Option<Diagnostic> {
     let servers = draining(context, chaincode);
     let names: Vec<&str> = servers.iter().map(|server| server.name.as_str()).collect();

@@ -267,7 +267,7 @@ pub fn upgrade_args() -> Value {
 
 /// Writes a new version to the spec, or deploys it if the spec already has it.
 ///
-/// The amendment starts the new servers and calls the hook `after-ready`, which installs, approves and commits.
+/// Changing the spec starts the new servers and runs the `after-ready` hook. The hook installs, approves and commits the chaincode.
 pub async fn upgrade(
     context: &OperationContext,
     id: &str,

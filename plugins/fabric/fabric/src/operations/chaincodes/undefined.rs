@@ -87,7 +87,8 @@ async fn query(
     }))
 }
 
-/// Waits until a chaincode is defined on its channel, for as long as that is plausible. Fails with instructions if it stays undefined.
+/// Waits until a chaincode has a committed definition on its channel. Waits longer if a deployment seems to be in progress.
+/// On timeout, fails with instructions for the user.
 pub async fn wait_until_defined(
     context: &OperationContext,
     channel: &Channel,

@@ -49,8 +49,10 @@ struct Health {
 }
 
 impl Health {
-    /// Returns the reason why the channel is less healthy than `before`, or `None` if it has recovered. Each orderer must have at least
-    /// `blocks` blocks. Equal heights are not required, because they are rare in a busy channel.
+    /// Compares the channel's health with an earlier reading (`before`).
+    /// Returns the reason why it is worse, or `None` if the channel has recovered.
+    /// The argument `blocks` is the minimum block height of each orderer.
+    /// The heights need not be equal, because they rarely are in a busy channel.
     fn fault(&self, before: &Self, blocks: u64) -> Option<String> {
         if self.active < before.active {
             let (now, then) = (self.active.unwrap_or(0), before.active.unwrap_or(0));
@@ -167,8 +169,8 @@ pub async fn update(
     })
 }
 
-/// Moves a channel's orderers, and stops at the first change that other parties must sign. `reached` lists the orderers whose new
-/// address was tested successfully.
+/// Updates the addresses of a channel's orderers. Stops at the first change that other parties must sign.
+/// The argument `reached` lists the orderers whose new address passed the connection test.
 async fn move_orderers(
     context: &OperationContext,
     roster: &Roster,
@@ -248,7 +250,7 @@ async fn settle(
     let pause = if alone { PAUSE_MS } else { SETTLE_MS };
     runner.sleep(&orderer.id, &says, pause).await;
     let mut retry = Retry::new(runner, PAUSE_MS, PATIENCE_MS);
-    // The highest height at the first poll, which all orderers must reach.
+    // The block height that all orderers must reach. It is set to the greatest height that the first poll finds.
     let mut blocks = 0;
     let why = loop {
         let now = health(context, channel).await?;

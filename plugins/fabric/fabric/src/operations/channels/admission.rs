@@ -49,7 +49,7 @@ const DISCOVERY_TIMEOUT_MS: u64 = 120_000;
 /// The time for the other peers to learn of the new endorsers. Peers publish their state every 4 seconds.
 const GOSSIP_MS: u32 = 5_000;
 
-/// The command with which a new member of another party completes its admission.
+/// The command that another party runs to finish joining the channel after its organization was added.
 const COMMAND: &str = "kubectl chain run bring-up -n NAMESPACE";
 
 /// A channel's committed chaincodes and running peers.
@@ -110,7 +110,8 @@ impl Endorsers {
         let running: MemberSet = self.peers.iter().map(|peer| peer.msp_id.clone()).collect();
         let chaincodes = self.chaincodes.iter().filter(|chaincode| {
             let orgs = self.of(chaincode);
-            // A chaincode is retired if enough peers run, but no longer have it.
+            // Ignore a chaincode that is no longer used.
+            // That is assumed if the running peers could satisfy its policy, but too few of them have the chaincode.
             rules(chaincode).any(|rule| {
                 !rule.is_met(after, &orgs)
                     && (rule.is_met(before, &orgs) || !rule.is_met(before, &running))
@@ -137,7 +138,9 @@ fn rules(chaincode: &DefinedChaincode) -> impl Iterator<Item = Rule> {
         .filter(|rule| matches!(rule, Rule::Channel(_)))
 }
 
-/// Adds an organization, and pins the policies that would otherwise need its endorsement.
+/// Adds an organization to a channel.
+/// If a policy would immediately need the new organization's endorsement, temporarily restricts
+/// (pins) that policy to the existing members.
 pub async fn add(
     context: &OperationContext,
     channel: &Channel,
@@ -181,8 +184,8 @@ pub async fn add(
     Ok(outcome)
 }
 
-/// Returns a warning if this party's peer reaches no anchor peer of another party. That party cannot detect this, because gossip
-/// also works over the connections that its own peers open.
+/// Returns a warning if this party's peer cannot connect to any anchor peer of another party.
+/// The other party cannot detect the problem itself, because gossip still works over its own outgoing connections.
 async fn check_route(
     context: &OperationContext,
     channel: &Channel,
@@ -253,7 +256,9 @@ async fn policies_to_pin(
     names
 }
 
-/// If the first update leaves any policy pinned, signs the second update, which unpins the policies, and attaches it to the first.
+/// Attaches a second, signed update to the update that adds an organization.
+/// The second update restores (unpins) the policies that the first update restricts to the existing members.
+/// Attaches nothing if no policy is pinned.
 fn with_second_update(
     context: &OperationContext,
     config: &Config,
@@ -280,7 +285,7 @@ fn with_second_update(
     Ok(result)
 }
 
-/// Searches the config blocks of the admission for the attached update.
+/// Finds the signed update that restores the original policies. It is attached to the config update that added the new organization.
 async fn find_second_update(
     context: &OperationContext,
     channel: &Channel,
@@ -303,7 +308,8 @@ async fn find_second_update(
     None
 }
 
-/// Unpins a channel's policies if that halts no chaincode, and adds the outcome to the report.
+/// Finishes adding an organization: restores (unpins) the channel's original policies, unless that would halt a chaincode.
+/// Adds the outcome to the report.
 pub async fn complete(
     context: &OperationContext,
     channel: &Channel,
@@ -352,14 +358,15 @@ pub async fn complete(
         Ok(())
     };
     let outcome = change::apply_with(context, channel, edit, |_, update| {
-        // Take only the signatures from the ledger. This party signs only the update that it has computed itself.
+        // Reuse only the signatures from the ledger, not the update itself.
+        // This party must sign only an update that it has computed itself.
         let envelope = unsigned(update);
         Ok(presigned
             .clone()
             .filter(|signed| signed.config_update == envelope.config_update)
             .unwrap_or(envelope))
     });
-    // Scripts for version 0.2.0 do not expect this update, so write neither a receipt nor an alias for it.
+    // Do not write the extra files that exist for compatibility with version 0.2.0. Scripts for that version do not expect this update.
     let earlier = context.receipts.as_ref().map(|files| (files, files.take()));
     let mut outcome = change_report(channel, outcome.await?);
     if let Some((files, earlier)) = earlier {
@@ -374,7 +381,8 @@ pub async fn complete(
     Ok(())
 }
 
-/// Completes an admission that waited for this party to approve a chaincode.
+/// Runs after this party has approved a chaincode.
+/// If adding an organization to the channel was waiting for that approval, finishes the addition.
 pub async fn after_approval(
     context: &OperationContext,
     chaincode: &Chaincode,

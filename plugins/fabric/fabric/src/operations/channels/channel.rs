@@ -115,8 +115,8 @@ pub async fn create_and_join(
     })
 }
 
-/// Joins the peers of this party to the channel that begins with a block, except those that wait for a snapshot. Returns the
-/// names of the peers that are in the channel.
+/// Joins this party's peers to a channel, using its genesis block (`block`). Skips the peers that are configured to join from a snapshot.
+/// Returns the names of the peers that are in the channel.
 pub async fn join_peers(
     context: &OperationContext,
     channel: &Channel,

@@ -53,7 +53,8 @@ pub async fn join(context: &OperationContext, channel: &Channel) -> Result<Joine
     Ok(Joined { orderers, peers })
 }
 
-/// Returns block 0, which a peer needs to join: from the spec, from this party's nodes, or through `peer` from the orderers.
+/// Returns block 0, which a peer needs to join the channel. Looks in the spec first, and then on this party's nodes.
+/// As a last resort, fetches the block from the orderers through the given peer.
 pub async fn genesis(
     context: &OperationContext,
     channel: &Channel,
@@ -120,7 +121,9 @@ pub async fn follow(
     }
 }
 
-/// Returns the newest config block. Fails if it lists the orderer's key: the orderer would vote without that consenter's log.
+/// Returns the newest config block, with which an orderer joins the channel.
+/// Fails if a consenter in that block already has the orderer's TLS key.
+/// The orderer would then vote as that consenter, but without the consenter's Raft log.
 async fn join_block(
     context: &OperationContext,
     channel: &Channel,

@@ -26,9 +26,9 @@ pub struct LateOrganizations {
     pub inside: Vec<String>,
     /// The IDs of the organizations that are not members yet, because other parties must sign the change.
     pub outside: Vec<String>,
-    /// Whether an admission may be incomplete.
+    /// Whether some channel policies may still be restricted (pinned) to the members from before an organization was added.
     pub may_be_pinned: bool,
-    /// The number of the config block with the last addition of this run.
+    /// The number of the config block in which this run last added an organization.
     added_in: u64,
 }
 
@@ -42,13 +42,15 @@ impl LateOrganizations {
     }
 }
 
-/// Returns whether the other parties' orderers serve all of this party's organizations. The peers of those organizations find out only
-/// after they have reconnected and fetched all earlier blocks.
+/// Returns whether all of this party's organizations are channel members, by testing whether the
+/// other parties' orderers deliver blocks to them.
+/// This party's peers would show the membership only later, after they have reconnected and fetched all earlier blocks.
 pub async fn is_admitted(context: &OperationContext, channel: &Channel) -> bool {
     let Ok(first) = decode_config_block(&channel.first) else {
         return false;
     };
-    // The bundles have the orderers that were added or moved after the first block.
+    // Ask the orderers from the other parties' bundles as well as those in the first block.
+    // Only the bundles list orderers that were added or moved later.
     let mut others = parties::Parties::stored(&context.network, &channel.about, None);
     others
         .orderers
@@ -66,8 +68,8 @@ pub async fn is_admitted(context: &OperationContext, channel: &Channel) -> bool 
     true
 }
 
-/// Adds the organizations that the spec lists and the channel lacks. If all organizations have always been members, the channel needs
-/// no leader for this.
+/// Adds the organizations that are in the spec but not yet in the channel.
+/// If all organizations have been members from the start, this function succeeds even when the channel has no leader.
 pub async fn add_late_organizations(
     context: &OperationContext,
     roster: &Roster,
@@ -125,7 +127,8 @@ pub async fn add_late_organizations(
     Ok(late)
 }
 
-/// Adds this party's new ordering organizations, if another of its ordering organizations can submit the update.
+/// Adds this party's new ordering organizations to a channel.
+/// Does nothing unless this party already has an ordering organization in the channel, which submits the update.
 async fn add_ordering_organizations(
     context: &OperationContext,
     roster: &Roster,
@@ -158,7 +161,9 @@ pub async fn wait_for_membership(
     for (org, admin) in members {
         for peer in &org.peers {
             let check = async || match context.height(channel, peer, admin).await {
-                // Also check the height. The peer of a returning member responds even before it has the block that removed the member.
+                // A response is not enough, so also check the block height.
+                // If an organization was removed and added again, its peer also responds while it has not
+                // even reached the block with the removal.
                 Ok(height) if height > late.added_in => Ok(()),
                 Err(error) if !error.message.contains("access denied") => Err(NodeError {
                     verdict: Verdict::TryAgain,

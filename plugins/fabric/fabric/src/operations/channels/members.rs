@@ -134,7 +134,7 @@ pub async fn add(
             return Err(refuse_with("org", "/org", message, hint));
         }
     };
-    // Skip the check for this party's organization: while it replaces its CA, its keys are newer than the channel's.
+    // Skip the check if the organization belongs to this party. During a CA rotation, its current CA is newer than the CA in the channel.
     let notes = if own.is_some() {
         Vec::new()
     } else {

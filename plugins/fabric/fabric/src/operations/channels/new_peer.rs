@@ -14,7 +14,8 @@ use crate::operations::{channels::imported, channels::inherited};
 /// The name of the hook and of its operation.
 pub const NAME: &str = "after-start";
 
-/// Installs the chaincode on a peer, and joins it. Leaves the channels without a stored block 0 to `bring-up`.
+/// Installs the chaincode packages on a new peer, and joins the peer to its channels.
+/// Skips channels whose block 0 is not stored, because `bring-up` handles those.
 pub async fn join(mut context: OperationContext, peer: &str) -> Result<Report, Diagnostics> {
     let mut existing = Vec::new();
     for channel in &context.channels {

@@ -1,4 +1,5 @@
-//! Lets `channel-remove-org` sign as organizations that are no longer in the spec. A majority of two members needs both.
+//! Lets `channel-remove-org` sign on behalf of organizations that are no longer in the spec.
+//! This is needed in a channel with two members, where a majority requires the signature of the removed organization too.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::async_operation::AsyncOperation;

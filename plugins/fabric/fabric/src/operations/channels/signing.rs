@@ -120,7 +120,7 @@ pub async fn submit_files(
         let hint = "send the files to a party that has an orderer";
         return Err(refuse_with("channel", "", message, hint));
     }
-    // An orderer may have stopped since the file was written.
+    // If the update removes a consenter, check the quorum again. An orderer may have stopped since the file was written.
     let size = |group| listed(group).map(|consenters| consenters.len());
     if size(&seen.result) < size(&block.group) {
         let quorum = RemovalCheck::new(context, args).await?;

@@ -180,7 +180,8 @@ pub fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), 
     for part in groups {
         group = group.groups.get_mut(*part).ok_or_else(absent)?;
     }
-    // Remove the pin. Otherwise, completing the admission of a new member would undo this change.
+    // Remove the saved original rule of this policy.
+    // It would be restored when a new member finishes joining, which would undo this change.
     group.policies.remove(&format!("{last}{}", pinned::SUFFIX));
     if text.is_empty() {
         group.policies.remove(last);
@@ -196,7 +197,8 @@ pub fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), 
     Ok(())
 }
 
-/// Returns whether [`set_policy`] would change nothing. A pinned policy counts with its original rule.
+/// Returns whether a policy already has the given rule, so that [`set_policy`] would change nothing.
+/// If the policy is temporarily pinned to the existing members, compares its original rule.
 pub fn has_policy(root: &ConfigGroup, name: &str, text: &str) -> bool {
     let root = &pinned::unpinned(root);
     let mut changed = root.clone();

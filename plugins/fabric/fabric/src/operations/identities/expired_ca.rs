@@ -1,8 +1,9 @@
 //! Tracks the recovery of an organization whose CA has expired.
 //!
-//! `cert-renew` renews such a CA with its key. The nodes then trust the renewed TLS CA through their local configuration. The channels
-//! still have the old CA, so the renewed identity certificates get a start date within its validity. `rotate` then updates the
-//! channels.
+//! `cert-renew` issues a new certificate for the CA's existing key.
+//! The nodes then trust the renewed TLS CA through their local configuration. The channels still have the old CA certificate.
+//! The renewed identity certificates therefore get a start date at which the old CA certificate was still valid.
+//! Finally, `rotate` updates the channels.
 
 use chain_plugin_sdk::health::PERMANENT;
 use chain_plugin_sdk::{Diagnostic, Host, Subject, error};
@@ -24,7 +25,7 @@ pub enum Stage {
     Channels,
 }
 
-/// Returns the stage of an organization, or `None` if it needs no recovery.
+/// Returns how far an organization has recovered from an expired CA, or `None` if it needs no recovery.
 pub fn stage(host: &dyn Host, org: &Subject, now_ms: u64) -> Option<Stage> {
     let now = i64::try_from(now_ms / 1000).unwrap_or(i64::MAX);
     if ca_expires_at(host, org).is_some_and(|end| end < now) {
@@ -33,7 +34,8 @@ pub fn stage(host: &dyn Host, org: &Subject, now_ms: u64) -> Option<Stage> {
     remembered::<RevokedIdentities>(host, &org.id).expired_ca
 }
 
-/// Returns whether the nodes of an organization cannot pass their health checks until more nodes have the renewed CA.
+/// Returns whether an organization's nodes must wait for other nodes to restart with a renewed CA.
+/// Until then, the nodes cannot pass their health checks.
 pub fn is_restarting(network: &Network, host: &dyn Host, own: &Subject) -> bool {
     let has_orderers = |org: &Subject| network.children(&org.id, kind::ORDERER).next().is_some();
     let mut needed = network
@@ -54,7 +56,7 @@ pub fn rotate_command(network: &Network, org: &str) -> String {
     hint::command(network, &format!("rotate {org} --key {key}"))
 }
 
-/// Returns this party's organizations at a stage.
+/// Returns this party's organizations whose recovery from an expired CA is in the given `stage`.
 pub fn orgs_at<'a>(
     network: &'a Network,
     host: &dyn Host,
@@ -66,7 +68,8 @@ pub fn orgs_at<'a>(
         .collect()
 }
 
-/// Returns the error about the organizations at a stage, with the command that moves all of them to the next stage.
+/// Returns an error about organizations that are recovering from an expired CA. All of `orgs` are in the same recovery `stage`.
+/// The hint has the command that performs their next recovery step.
 pub fn note(network: &Network, orgs: &[&Subject], stage: Stage) -> Option<Diagnostic> {
     let names: Vec<&str> = orgs.iter().map(|org| org.name.as_str()).collect();
     let (first, names) = (names.first()?, names.join(", "));
@@ -83,7 +86,7 @@ pub fn note(network: &Network, orgs: &[&Subject], stage: Stage) -> Option<Diagno
     Some(error(PERMANENT, "", message).hint(command))
 }
 
-/// Returns the error about this party's organizations at a stage, if there are any.
+/// Returns an error if any of this party's organizations is in the given `stage` of recovery from an expired CA.
 pub fn check(network: &Network, host: &dyn Host, now_ms: u64, stage: Stage) -> Option<Diagnostic> {
     note(network, &orgs_at(network, host, now_ms, stage), stage)
 }

@@ -104,7 +104,7 @@ pub struct Target {
     pub tls_name: String,
 }
 
-/// The addresses that a profile has for this party's nodes.
+/// Selects which addresses a connection profile lists for this party's nodes.
 #[derive(Debug)]
 pub enum Addresses {
     /// The names of Services.

@@ -187,7 +187,7 @@ impl CaSession {
         })
     }
 
-    /// Derives bytes for one purpose from the run's seed.
+    /// Derives 32 bytes from this run's random seed. Each `purpose` gives different bytes.
     fn derive_bytes(&self, purpose: &str) -> [u8; 32] {
         Sha256::new()
             .chain_update(&self.seed)
@@ -248,7 +248,8 @@ impl CaSession {
                 }
                 match answer {
                     Ok(_) => {}
-                    // The name did not exist before and the request was resent, so an earlier attempt registered it with this password.
+                    // Treat "already registered" as success if the request was resent.
+                    // The name did not exist before, so an earlier attempt of this run registered it with the same password.
                     Err(fault) if fault.is_already_registered() && again => {}
                     Err(fault) => {
                         self.remember(&runner, false).await?;

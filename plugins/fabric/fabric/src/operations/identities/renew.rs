@@ -61,7 +61,7 @@ struct Arguments {
 #[derive(Debug, Default)]
 pub struct Renewal {
     subjects: Vec<Subject>,
-    /// The certificate item that is not renewed for these subjects.
+    /// The name of a certificate to leave unchanged. The other certificates of the selected nodes and users are renewed.
     except: Option<&'static str>,
     /// Additional items to renew in the same rollout, as `SUBJECT:ITEM`.
     authorities: Vec<String>,
@@ -79,7 +79,7 @@ pub struct Renewal {
 }
 
 impl Renewal {
-    /// Selects all of an organization's subjects that are not revoked, for a change of its CAs.
+    /// Selects all nodes and users of an organization for renewal, except the revoked ones. Used when the organization's CAs change.
     pub fn of_org(
         network: &Network,
         org: &Subject,
@@ -152,7 +152,8 @@ impl Renewal {
         self.serials.extend(all.serials);
         self.add_authorities(org);
         let mut state: RevokedIdentities = remembered(host, &org.id);
-        // The chaincode packages keep their IDs until `rotate` replaces them.
+        // Record the old TLS CA certificate.
+        // The chaincode packages contain it, and must keep their IDs until `rotate` replaces the packages.
         let roots = state.for_expand.get_or_insert_default();
         roots.first.get_or_insert(identity.tls_ca_certificate);
         self.expired.push((org.clone(), state));
@@ -167,7 +168,8 @@ impl Renewal {
         host: &dyn Host,
     ) -> Result<Self, Diagnostics> {
         let mut arguments: Arguments = serde_json::from_str(&request.args).unwrap_or_default();
-        // The recovery skips the quorum check, so it restarts only the nodes that need it.
+        // With `allowQuorumLoss`, renew by default only the certificates that expire within a day.
+        // The quorum check is skipped in this mode, so as few nodes as possible should restart.
         if arguments.allow_quorum_loss {
             arguments.within_days.get_or_insert(1);
         }
@@ -462,8 +464,9 @@ fn is_revoked(
             .is_ok_and(|pem| is_revoked_by_import(org, &pem))
 }
 
-/// Returns whether a key or CA rotation rules out a renewal. A rotation would not revoke a new certificate for the old key, and a
-/// chaincode server must stay with the CA in its package.
+/// Returns whether a certificate must not be renewed because a key or CA rotation is in progress.
+/// During a key rotation, a renewal would issue a certificate for the old key, and the rotation would not revoke it.
+/// During a CA rotation, a chaincode server must keep using the CA that its package contains.
 fn is_being_rotated(subject: &Subject, org: &OrgIdentity, host: &dyn Host) -> bool {
     let key = |name: &str| {
         Some(

@@ -95,7 +95,8 @@ pub fn start(inputs: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
 }
 
 impl Revocation {
-    /// Revokes the certificates of a key that `rotate` has replaced. `serial` is the serial number of the newest certificate.
+    /// Prepares the revocation of all certificates for a private key that `rotate` has replaced.
+    /// `serial` is the serial number of the old key's newest certificate.
     pub fn of_replaced(
         start: &Start<'_>,
         subject: &Subject,
@@ -185,7 +186,7 @@ impl Revocation {
             .map_err(fault_at("ca", ""))
     }
 
-    /// Returns the organization's existing revocation list with the targets added.
+    /// Returns the organization's existing revocation list, extended by the certificates to revoke.
     fn wanted(&self) -> Result<RevocationList, Diagnostics> {
         let mut list = RevocationList::new(&self.authority).map_err(fault_at("ca", ""))?;
         if let Ok(old) = RevocationList::parse_pem(&self.known.list) {
@@ -395,8 +396,8 @@ fn certificates_of_files(
     Ok(targets)
 }
 
-/// Refuses to revoke the last admin, or an orderer, whose signature is on every block. The organization or its channels would halt
-/// without them.
+/// Refuses to revoke an identity that is essential. An organization cannot work without its last admin.
+/// An orderer cannot be revoked because it signs every block, so its channels would halt.
 ///
 /// Returns whether an admin is being revoked, and the admins that remain.
 fn check_needed<'a>(

@@ -29,9 +29,9 @@ pub const NAME: &str = "rotate-key";
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum MemberStep {
-    /// Gives a stopped consenter its staged certificates.
+    /// Writes the new certificates of a stopped consenter to its channels. The certificates are prepared (staged), but not in use yet.
     Consenter,
-    /// Adds the staged certificate to the administrators of an organization without node OUs.
+    /// Adds an administrator's new certificate to the organization's admin list. Only organizations without node OUs need this step.
     AddAdmin,
     /// Removes this certificate from the administrators of an organization without node OUs.
     RemoveAdmin(String),
@@ -43,7 +43,7 @@ enum MemberStep {
 #[derive(Clone, Copy, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum CaStep {
-    /// Adds the staged CA to the channels, and then to the nodes.
+    /// Makes the channels trust the new (staged) CA, and then the nodes.
     Trust,
     /// Pauses the rotation until the next run, so that other parties can restart their nodes.
     Parties,
@@ -51,7 +51,7 @@ enum CaStep {
     Renew,
     /// Issues all certificates again.
     Reissue,
-    /// Gives all consenters their current certificates.
+    /// Writes the current certificates of all consenters to the channels.
     Consenters,
     /// Moves the chaincode to packages and servers with the current TLS CA. This ends the recovery from an expired CA.
     Chaincode,
@@ -62,7 +62,7 @@ enum CaStep {
 enum Step {
     Member(MemberStep),
     Ca(CaStep),
-    /// A step for the organization with this ID, instead of the rotation's subject.
+    /// A step that applies to the organization with this ID, instead of the organization that is being rotated.
     OfOrg(String, Box<Step>),
     /// Replaces these CA certificates with the current ones, in the channels and then on the nodes.
     Distrust {
@@ -130,9 +130,11 @@ fn run_step(
     }
 }
 
-/// Restarts an organization's nodes, so that they trust both its current and its staged CA. After the activation, the two are the same.
-/// The restart must follow the channel update, because a running orderer keeps using the CAs that the channel had at its first
-/// connection.
+/// Restarts an organization's nodes, so that they trust both the current CA and the new (staged) CA.
+/// Once the new CA is activated, it is the only CA that they trust.
+///
+/// The restart must follow the channel update.
+/// A running orderer keeps using the CAs that the channel had when the orderer first connected.
 struct Refresh {
     org: String,
     state: RevokedIdentities,
@@ -154,7 +156,7 @@ impl Refresh {
             }
             _ => return None,
         };
-        // The lists of a removed CA are obsolete.
+        // Clear the revocation lists that a removed CA signed, because they no longer apply.
         for list in [&mut state.list, &mut state.local_list] {
             if !channels::is_list_of(list.as_bytes(), &identity.ca_certificate) {
                 list.clear();

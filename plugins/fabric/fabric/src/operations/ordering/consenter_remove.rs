@@ -33,8 +33,8 @@ pub async fn remove(context: &OperationContext, args: &Value) -> Result<Report, 
     let quorum = RemovalCheck::new(context, args).await?;
     let mut changed = Vec::new();
     for channel in &context.channels {
-        // Skip an imported orderer that has not joined yet. It has the key of the consenter that it replaces, and joins only after this
-        // removal.
+        // In an imported channel, skip this party's orderers that have not joined yet.
+        // Such an orderer has the same TLS key as the consenter that it replaces, and it joins only after that consenter is removed.
         let mut orderers = Vec::new();
         for orderer in context.orgs.iter().flat_map(|org| &org.orderers) {
             if !channel.is_external()

@@ -93,7 +93,8 @@ pub async fn migrate(
             })
             .await?;
         }
-        // BFT uses a different log, so an orderer that restarts without this block can no longer get it through Raft.
+        // Wait until every orderer has the block that changes the consensus type.
+        // After the restart, an orderer uses the BFT log and can no longer get that block through Raft.
         for channel in &context.channels {
             kafka::wait_until_written(&context, channel).await?;
         }

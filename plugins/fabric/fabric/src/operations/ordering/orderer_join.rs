@@ -1,7 +1,7 @@
 //! Joins orderers to a channel through the channel participation API.
 //!
-//! An orderer that joins with block 0 takes the consenter id that this block gives it, and assumes that the consensus has just
-//! started. So once a channel has more blocks, orderers join from its newest config block.
+//! An orderer that joins with block 0 takes its consenter ID from that block, and assumes that the consensus has just started.
+//! So if a channel already has more blocks, orderers join with its newest config block instead.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -81,7 +81,8 @@ pub async fn join_orderers(
             (None, Some(config)) => {
                 join_from(context, channel, orderer, &config.block.encode_to_vec()).await?;
             }
-            // The volume is from before the orderer's removal, and the orderer would keep its old consenter id.
+            // The orderer acts as a consenter, but the channel no longer lists it. Its volume dates from before its removal.
+            // Make it leave and join again, or it would keep its old consenter ID.
             (Some(joined), Some(config))
                 if joined.relation == Relation::Consenter && is_listed == Some(false) =>
             {
@@ -151,7 +152,8 @@ fn has_foreign_orderers(context: &OperationContext, channel: &Channel) -> bool {
     orderers.any(|orderer| orderer.foreign)
 }
 
-/// The newest config block on the consenter with the most blocks, or on a peer if no orderer here is a consenter.
+/// Fetches the newest config block from the consenter that has the most blocks.
+/// If none of this party's orderers is a consenter, fetches the block from a peer.
 async fn newest_config(
     context: &OperationContext,
     channel: &Channel,
@@ -172,7 +174,7 @@ async fn newest_config(
     open_config_block(block).map_err(fault_at("channel", ""))
 }
 
-/// The error for a consenter without the blocks of a channel.
+/// Returns the error for a consenter that has lost its ledger of a channel.
 pub fn lost_ledger(context: &OperationContext, channel: &Channel, orderer: &Node) -> Diagnostics {
     let message = format!(
         "{} is a consenter of channel {}, but has lost the channel's blocks",
@@ -216,7 +218,7 @@ fn check_key(
     Err(NodeError::new(&orderer.name, message, Verdict::GiveUp).into())
 }
 
-/// Fails if an orderer is in another channel of the same name.
+/// Fails if the orderer has joined a channel that has the same name but a different genesis block.
 async fn check_first_block(
     context: &OperationContext,
     channel: &Channel,

@@ -92,8 +92,9 @@ pub async fn remove(
             let before = group.clone();
             remove_consenter(kind, group, consenter)?;
             quorum.check(context, channel, &before, group)?;
-            // Remove an organization that has no orderers left, or the other parties would still need its signature to change their
-            // orderers. A placeholder endpoint would count as a failed BFT orderer.
+            // Remove the ordering organization from the channel if it has no orderers left.
+            // If it stayed, the other parties would still need its signature to change their orderers.
+            // Its placeholder endpoint would also count as a failed BFT orderer.
             if (left == 0 || has_endpoint(group, &consenter.organization, PLACEHOLDER_ENDPOINT))
                 && !channel.is_external()
                 && let Some(section) = group.groups.get_mut(ORDERER)
@@ -153,8 +154,9 @@ pub async fn remove(
     })
 }
 
-/// Advises the user to stop the orderer. A Gateway that misses the update skips a stopped Raft orderer, but does not retry a
-/// transaction that a running orderer rejects.
+/// Advises the user to stop the removed orderer. A Gateway that missed the config update still sends transactions to that orderer.
+/// If the Raft orderer is stopped, the Gateway tries another one.
+/// If it is running and rejects the transaction, the Gateway does not retry.
 fn stop_advice(context: &OperationContext, orderer: &str) -> Diagnostic {
     let message = format!("transactions can fail while {orderer} runs after its removal");
     let stop = hint::command(&context.network, &format!("stop {orderer}"));

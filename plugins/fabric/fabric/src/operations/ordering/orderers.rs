@@ -97,9 +97,11 @@ pub async fn make_consenters(
     Ok(outcome)
 }
 
-/// Makes an orderer a Raft consenter without publishing its endpoint, which follows in a second update. An orderer rejects transactions
-/// until it has seen its own addition, and with Raft a Gateway does not retry them. If other parties must sign, this function does
-/// nothing, and they get one update with both changes.
+/// Makes an orderer a Raft consenter, but does not publish its endpoint yet. A second update publishes the endpoint.
+///
+/// The delay is needed because an orderer rejects transactions until it has received the block that adds it.
+/// With Raft, a Gateway does not retry rejected transactions.
+/// If other parties must sign, this function does nothing, and they get one update with both changes.
 async fn add_vote_first(
     context: &OperationContext,
     roster: &Roster,
@@ -122,7 +124,7 @@ async fn add_vote_first(
     Ok(())
 }
 
-/// The report of an update that other parties must sign, with the command that continues afterward.
+/// Returns the report for an update that other parties must sign. `resume` is the command that the user runs after they have signed.
 pub fn pending_report(channel: &Channel, pending: ChangeOutcome, resume: &str) -> Report {
     let report = change_report(channel, pending);
     Report {
@@ -134,7 +136,7 @@ pub fn pending_report(channel: &Channel, pending: ChangeOutcome, resume: &str) -
     }
 }
 
-/// Makes an orderer that has joined a channel one of its consenters, and waits until it takes part.
+/// Makes an orderer a consenter of a channel that it has already joined. Waits until the orderer takes part in the consensus.
 pub async fn make_consenter(
     context: &OperationContext,
     roster: &Roster,
@@ -142,8 +144,8 @@ pub async fn make_consenter(
     orderer: &Node,
 ) -> Result<ChangeOutcome, Diagnostics> {
     let (kind, consenter) = (&context.ordering.kind, roster.consenter(&orderer.id)?);
-    // An earlier orderer with the same address may still be listed. Remove it in a separate update. Otherwise, Raft would give its ID
-    // to this orderer, which does not have its log.
+    // An earlier orderer with the same address may still be listed. Remove it in a separate update.
+    // In a single update, Raft would give the earlier orderer's ID to the new orderer, which does not have the earlier orderer's log.
     let edit = |group: &mut ConfigGroup| match listed_as(group, consenter) {
         Some(entry) if !entry.has_key_of(&orderer.tls_certificate) => {
             remove_listed(kind, group, &entry)
@@ -159,8 +161,8 @@ pub async fn make_consenter(
     Ok(outcome)
 }
 
-/// Like [`make_consenters`], but does not read the configuration if block 0 lists all orderers and they are still consenters.
-/// The channel may have no leader yet.
+/// Like [`make_consenters`], but returns early if all orderers have been consenters since block 0.
+/// In that case it does not read the channel's configuration, because a new channel may have no leader yet.
 pub async fn add_missing_consenters(
     context: &OperationContext,
     roster: &Roster,
@@ -296,7 +298,7 @@ pub async fn add(
     let named = args.get("name").and_then(Value::as_str);
     let id = |name: &str| format!("{}/{name}.{org}", kind::ORDERER);
     let exists = named.is_some_and(|name| context.network.subject(&id(name)).is_ok());
-    // Without a name, a rerun completes the previous run's orderer instead of adding another.
+    // If the user gave no name, first finish adding the orderer of an interrupted run, instead of adding another orderer.
     let mut lines = Vec::new();
     let mut notes = Diagnostics::new();
     let mut files = Vec::new();

@@ -18,7 +18,8 @@ use crate::input::{self, Several};
 use crate::operations::ordering::orderers::wait_until_active;
 use crate::operations::{channels::imported, ordering::orderer_join};
 
-/// Returns the spec of this party's first ordering organization, with the external host of the other organizations.
+/// Returns the spec entry for a new ordering organization, for a party that has none yet.
+/// The entry copies the external `host` from this party's other organizations.
 pub fn new_org(
     context: &OperationContext,
     orgs: &[input::Org],
@@ -46,7 +47,8 @@ pub fn new_org(
     })
 }
 
-/// Adds an ordering organization without its endpoints. A Gateway fails transactions that it sends to an orderer without a vote.
+/// Adds an ordering organization to a channel, but without its endpoints.
+/// Its orderers are not consenters yet, so transactions would fail if a Gateway sent them there.
 pub async fn add_org(
     context: &OperationContext,
     roster: &Roster,

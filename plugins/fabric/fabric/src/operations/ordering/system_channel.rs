@@ -47,7 +47,8 @@ pub async fn leave(context: &OperationContext) -> Result<Vec<String>, Diagnostic
         return Ok(Vec::new());
     };
     let orderers = context.orgs.iter().map(|org| org.orderers.len());
-    // Close the channel before the first orderer leaves. After that, too few orderers may remain to change it.
+    // Put the system channel into maintenance mode before the first orderer leaves it.
+    // Later, too few orderers may remain to change its configuration.
     if holders.len() == orderers.sum::<usize>() {
         let system = Channel {
             name: name.clone(),

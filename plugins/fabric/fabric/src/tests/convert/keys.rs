@@ -30,7 +30,7 @@ fn domains_with_dots_become_namespaces() {
     assert!(about.sans.contains(&"peer1.org1.example.com".to_owned()));
 }
 
-/// cryptogen 3.x reads the algorithm from each section that has keys, not from the organization itself.
+/// cryptogen 3.x reads `PublicKeyAlgorithm` from each section that generates private keys, but not from the top level of an organization.
 #[test]
 fn another_algorithm_of_keys_is_told_wherever_it_can_stand() {
     let read = crypto(

@@ -269,7 +269,7 @@ Profiles:
         ("crypto-config-orderer.yaml", orderer),
     ])
     .unwrap();
-    // Three notes are about domains, one is about the channel name, and one is about the keys.
+    // Three notes are about domains, one is about the channel name, and one is about the private keys.
     assert_eq!(read.notes.len(), 5, "{:#?}", read.notes);
     assert_eq!(
         read.spec["orgs"][0],

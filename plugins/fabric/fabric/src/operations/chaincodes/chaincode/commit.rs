@@ -18,9 +18,13 @@ use crate::names::comma_separated;
 use crate::operations::chaincodes::current_peers::CurrentPeers;
 use crate::operations::chaincodes::invoke::committed_definition;
 
-/// Commits a definition, endorsed by this party's organizations and by any other organizations that the channel's policy requires. The
-/// other organizations exchange their endorsements as a file, unless `use_gateway` is set and the Gateway reaches their peers. The file
-/// is the default because version 0.2.0 returns no endorsement for a committed definition, which breaks scripts.
+/// Commits a chaincode definition. This party's organizations endorse the commit.
+/// The channel's policy may also require other organizations.
+///
+/// By default, the other organizations receive the proposal as a file and send back their endorsements.
+/// If `use_gateway` is set, the Gateway tries to collect the endorsements instead.
+/// The file is the default for compatibility: version 0.2.0 returns no endorsement for a definition
+/// that is already committed, which would break scripts.
 pub async fn commit(
     context: &OperationContext,
     channel: &Channel,
@@ -89,7 +93,8 @@ pub async fn commit(
             .await;
         }
     }
-    // Peers that did not endorse receive the commit through gossip, and the next call may go to any of them.
+    // Submit the commit and wait until the peers have it, because the next call may go to any of them.
+    // Peers that did not endorse receive the commit through gossip.
     context
         .submit_and_wait(channel, &call, signer, &peers, &says)
         .await?;

@@ -113,7 +113,8 @@ pub async fn state(
     })
 }
 
-/// The organizations that can endorse a commit. Each has approved, or belongs to this party and approves before the commit.
+/// Returns the organizations that can endorse a commit.
+/// These are the organizations that have approved, and this party's organizations, which approve before the commit.
 fn possible_endorsers<'a>(
     approvals: &BTreeMap<String, bool>,
     own: impl Iterator<Item = &'a String>,
@@ -188,7 +189,8 @@ async fn approved(
         .await
     {
         Ok(found) => Ok(found.map(|result| Definition::from_approved(&goal.name, &result))),
-        // The approval probably names the package of the old peers, which this peer does not have.
+        // In an imported channel, try again until this peer has received the approval.
+        // The approval probably names a package that only the organization's old peers have.
         Err(error) if channel.is_external() && lacks_private_data(&error.message) => {
             let message = format!(
                 "the peer has not received its organization's approval of chaincode {}",
@@ -197,8 +199,9 @@ async fn approved(
             let hint = "keep an old peer of the organization running and reachable, or give the chaincode a new `version`";
             Err(NodeError::new(&peer.name, message, Verdict::TryAgain).with_hint(Some(hint)))
         }
-        // Approvals are private data, which an organization loses with the ledger of its last peer. Fabric still honors the
-        // approval by its hash, but can neither show nor replace it.
+        // Treat a lost approval as present.
+        // Approvals are private data, so an organization loses them if all its peers lose their ledgers.
+        // Fabric still honors the approval by its hash, but can neither show nor replace it.
         Err(error) if lacks_private_data(&error.message) => Ok(Some(Approved {
             definition: goal.clone(),
             package_id: package.map(|package| package.package_id.clone()),

@@ -9,7 +9,8 @@ use fabric_transaction::proposal::legacy::chaincode_data;
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::hint;
 
-/// Returns a warning if a peer reports another version. `apply` cannot upgrade a chaincode in 1.4, because it lacks the code.
+/// Returns a warning if the instantiated version differs from the version in the spec.
+/// In Fabric 1.4, `apply` cannot upgrade a chaincode, because it does not have the code.
 pub async fn version_mismatch(
     context: &OperationContext,
     channel: &Channel,

@@ -44,8 +44,10 @@ pub async fn check(context: &OperationContext) -> Result<BTreeSet<String>, Diagn
     Ok(reached)
 }
 
-/// Adds unreachable addresses to the errors of a network that does not come up. A hook cannot test addresses, because every `apply`
-/// would then need permission to execute commands in pods. In a hook, adds a hint that names the operation to run instead.
+/// If the network fails to start, tests the nodes' addresses and adds the unreachable addresses to the errors.
+///
+/// In a hook, only adds a hint that names the operation to run.
+/// A hook cannot test addresses, because every `apply` would then need permission to execute commands in pods.
 pub async fn explain(context: &OperationContext, faults: &mut Diagnostics) {
     match check_routes(context).await {
         Err(causes) => faults.extend(causes),
@@ -62,8 +64,10 @@ pub async fn explain(context: &OperationContext, faults: &mut Diagnostics) {
     }
 }
 
-/// Lists the connection tests. Each orderer is tested from the next orderer. For a sole orderer and for anchor peers, only the host
-/// name is resolved: some load balancers do not route back to the calling pod, and orderers never connect to peers.
+/// Lists the connection tests. Each orderer's address is tested from the pod of the next orderer.
+/// In two cases, the test only resolves the host name.
+/// The first is a single orderer, because some load balancers do not route back to the calling pod.
+/// The second is an anchor peer, because orderers never connect to peers.
 fn attempts(context: &OperationContext) -> Result<Vec<Attempt<'_>>, Diagnostics> {
     let orderers: Vec<&Node> = context.orgs.iter().flat_map(|org| &org.orderers).collect();
     let mut all = Vec::new();

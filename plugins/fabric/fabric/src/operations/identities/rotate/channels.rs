@@ -53,7 +53,8 @@ async fn edit_all(
     })
 }
 
-/// Changes an organization's MSP in all of its channels, and then runs `refresh`.
+/// Changes an organization's MSP in all of its channels. Afterwards, restarts the organization's nodes if `refresh` is set.
+/// Skips the restart while an update is waiting for other parties.
 pub(super) fn edit_msp(
     start: Start<'_>,
     org: &Subject,
@@ -117,7 +118,7 @@ fn public_key(pem: &[u8]) -> Option<Vec<u8>> {
     )
 }
 
-/// Adds `new` to a list of certificates, and removes the other certificates with the key of `old`.
+/// Adds the certificate `new` to a list. Removes every other certificate that has the same public key as the certificate `old`.
 pub fn replace(certificates: &mut Vec<Vec<u8>>, old: Option<&str>, new: &str) {
     let old = old.and_then(|pem| public_key(pem.as_bytes()));
     certificates.retain(|pem| pem == new.as_bytes() || old.is_none() || public_key(pem) != old);
@@ -133,13 +134,13 @@ pub fn is_list_of(list: &[u8], ca: &str) -> bool {
         .is_some_and(|(list, ca)| list.is_of(&ca))
 }
 
-/// Adds a signing CA, and removes `old` with its revocation lists.
+/// Adds the signing CA certificate `new` to an MSP. If `old` is set, removes that CA certificate and the revocation lists that it signed.
 pub fn change_ca(msp: &mut FabricMspConfig, old: Option<&str>, new: &str) {
     replace(&mut msp.root_certs, old, new);
     msp.revocation_list
         .retain(|list| is_list_of(list, new) || !old.is_some_and(|old| is_list_of(list, old)));
     if let Some(units) = &mut msp.fabric_node_ous {
-        // A role that names a CA applies only to that CA's certificates.
+        // If a node OU entry names a CA certificate, it applies only to the certificates that this CA issued.
         for unit in [
             &mut units.client_ou_identifier,
             &mut units.peer_ou_identifier,
