@@ -78,7 +78,7 @@ impl StepRunner {
         .await
     }
 
-    /// Waits for `ms` milliseconds, and shows `says` as the progress message of the subject `on`.
+    /// Waits for `ms` milliseconds. Meanwhile, shows a progress message (`says`) for the given subject (`on`).
     pub async fn sleep(&self, on: &str, says: &str, ms: u32) {
         let step = Step {
             on: on.to_owned(),
@@ -90,8 +90,8 @@ impl StepRunner {
         self.act(step).await;
     }
 
-    /// Returns the time of the latest outcome, or else the operation's start time, in milliseconds since the Unix
-    /// epoch.
+    /// Returns the time of the latest outcome, in milliseconds since the Unix epoch. Before the first outcome, returns the operation's
+    /// start time.
     pub fn now_ms(&self) -> u64 {
         self.0.borrow().now_ms
     }
@@ -132,13 +132,14 @@ impl AsyncOperation {
         Self::new(0, |_| std::future::ready(Ok(report)))
     }
 
-    /// Returns the next turn, given the outcomes of all unfinished steps, in order.
+    /// Returns the operation's next turn. `outcomes` must hold the outcomes of all unfinished steps, in the order of the steps.
     pub fn next(&mut self, outcomes: Vec<Outcome>) -> Turn {
         let numbers: Vec<u32> = self.queue.borrow().under_way.iter().copied().collect();
         self.ended(numbers.into_iter().zip(outcomes).collect())
     }
 
-    /// Returns the next turn, given the outcomes of some steps. Steps are numbered from 0 across the whole run.
+    /// Returns the operation's next turn. `outcomes` holds the steps that have finished, each with its number and outcome. Steps are
+    /// numbered from 0 across the whole run.
     pub fn ended(&mut self, outcomes: Vec<(u32, Outcome)>) -> Turn {
         {
             let mut queue = self.queue.borrow_mut();

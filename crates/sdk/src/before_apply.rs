@@ -1,7 +1,8 @@
 //! Arguments and result of the hook `before-apply`, which keeps the ledger consistent with the spec.
 //!
-//! The host calls the hook before its first write, if subjects of the kinds in `covers` are added, removed or changed. The
-//! topology and the secrets are those of the stored chain, so the hook can still use a subject that is being removed.
+//! The host calls the hook if a change adds, removes or modifies a subject whose kind is in the operation's `covers`. The call comes
+//! before the host writes anything. The hook gets the topology and the secrets from before the change, so it can still use a subject that
+//! is being removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +17,15 @@ use serde_json::Value;
     reason = "the fields are independent JSON keys"
 )]
 pub struct Arguments {
-    /// If true, change nothing: describe the changes in the report's text, or fail to refuse them.
+    /// If true, the hook must change nothing. It only describes the planned changes in the report's text. To refuse the changes, the hook
+    /// fails.
     pub plan: bool,
     /// The new `extra` of each added or changed subject, by ID.
     pub changed: BTreeMap<String, Value>,
     /// The IDs of the removed subjects.
     pub removed: BTreeSet<String>,
-    /// Whether the last change failed or is unfinished. This change may be the fix, so it must not depend on working nodes.
+    /// Whether the previous change failed or is unfinished. The current change may be the fix, so the hook must not rely on working
+    /// nodes.
     pub recovering: bool,
     /// Whether a new release of `kubectl chain` changes the chain's objects. The hook then runs even if no subject changes.
     pub upgrading: bool,

@@ -49,10 +49,10 @@ pub trait Host {
     fn entropy(&self, length: u32) -> Vec<u8>;
     /// Returns the facts that `role` published about `subject`, as pairs of instance name and JSON text.
     fn facts(&self, subject: &str, role: &str) -> Vec<(String, String)>;
-    /// Returns a kept item or a file from `configure`. Returns `None` if it does not exist or the plugin may not read
-    /// it.
+    /// Returns an item that the host stores for a plugin (a kept item), or a file that the `configure` phase created. Returns `None` if
+    /// the item or file does not exist, or if the plugin may not read it.
     fn kept(&self, from: &Ref) -> Option<Vec<u8>>;
-    /// Returns the state that this plugin's operations stored about a subject with `Act::Remember`, as JSON text.
+    /// Returns the stored state about a subject, as JSON text. This plugin's operations store that state with `Act::Remember`.
     fn state(&self, subject: &str) -> Option<String>;
 }
 
@@ -124,7 +124,8 @@ impl CallContext<'_> {
         }
     }
 
-    /// Returns one of this plugin's kept items for the current subject, if it exists and the plugin may read it.
+    /// Returns an item that the host stores for this plugin and the current subject. Returns `None` if the item does not exist, or if the
+    /// plugin may not read it.
     pub fn kept(&self, name: &str) -> Option<Vec<u8>> {
         self.host.kept(&self.own(name))
     }
@@ -138,7 +139,8 @@ impl CallContext<'_> {
     /// Returns `N` new random bytes. Available only in `provision`: in any other phase, the plugin's call fails.
     ///
     /// # Panics
-    /// Panics if the host returns fewer bytes, as older hosts do outside `provision`. This prevents all-zero keys.
+    /// Panics if the host returns fewer bytes, as older hosts do outside `provision`. The panic prevents a plugin from creating keys that
+    /// consist only of zeros.
     pub fn entropy<const N: usize>(&self) -> [u8; N] {
         let drawn = self.host.entropy(u32::try_from(N).unwrap_or(u32::MAX));
         assert!(

@@ -21,14 +21,15 @@ pub struct Arguments {
     pub allow_quorum_loss: bool,
 }
 
-/// The arguments of the hook `choose-options`. The host calls it while it plans a change of a service's options, and again if the
-/// rollout of that change was interrupted. The new options are in the request's `options`.
+/// The arguments of the hook `choose-options`. The host calls this hook while it plans a change to a service's options. If the rollout of
+/// that change is interrupted, the host calls the hook again. The new options are in the request's `options`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ChooseArguments {
     /// The options of the last revision, without secrets. Null when a user runs the operation.
     pub before: Value,
-    /// The options of the last revision whose rollout finished. If they differ from `before`, some nodes may still use them.
+    /// The options of the last revision that was rolled out completely. If they differ from the field `before`, some nodes may still run
+    /// with these older options.
     pub applied: Value,
     /// Whether the user accepts that the change may halt the chain.
     pub allow_quorum_loss: bool,
@@ -36,23 +37,24 @@ pub struct ChooseArguments {
 
 /// More arguments of the hook `choose-options`, for a plugin that must coordinate the restarts of its nodes.
 ///
-/// If the operation's `args` are [`NodeArguments::schema`], the host calls the hook for every change of an existing chain, and adds
-/// these fields to [`ChooseArguments`]. The hook may add `"again": true` to its result. The host then waits until the chain is
-/// healthy, calls the hook once more, and applies its values too.
+/// To opt in, set the operation's `args` to [`NodeArguments::schema`]. The host then calls the hook for every change of an existing
+/// chain, and adds these fields to [`ChooseArguments`]. The hook may add `"again": true` to its result. The host then waits until the
+/// chain is healthy, calls the hook once more, and also applies the options from that second call.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct NodeArguments {
     /// This party's nodes that run the plugin.
     pub nodes: Vec<NodeChange>,
-    /// The options that the command's flags or its file set.
+    /// The names of the options that the user set in this command, with flags or in the chain file.
     pub given: Vec<String>,
-    /// Whether the user expects the command to restart nodes that its own changes do not affect.
+    /// Whether the hook may cause extra restarts. If true, the user expects that the command may also restart nodes that the requested
+    /// changes do not affect.
     pub may_restart: bool,
 }
 
 impl NodeArguments {
-    /// Returns the operation's `args`.
+    /// Returns the JSON Schema to use as the operation's `args`.
     pub fn schema() -> Value {
         json!({"type": "object", "properties": {"nodes": {
             "type": "array",
@@ -62,7 +64,7 @@ impl NodeArguments {
     }
 }
 
-/// The effect of a change on the service of one node.
+/// Describes how a change affects this plugin's service on one node.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
@@ -71,11 +73,12 @@ pub struct NodeChange {
     pub id: String,
     /// The image of the main container after the change.
     pub image: String,
-    /// The node's options that differ from the request's, and its [container](crate::container) if the plugin reads that.
+    /// The options in which this node differs from the request's `options`. Also includes the node's [container
+    /// settings](crate::container), if the plugin asks for them.
     pub options: Map<String, Value>,
-    /// The image in the last revision whose rollout finished. A new node has none.
+    /// The image in the last revision that was rolled out completely. `None` for a new node.
     pub previous_image: Option<String>,
-    /// Whether the image, the options or the variables differ from that revision.
+    /// Whether the image, the options or the environment variables differ from the last revision that was rolled out completely.
     pub is_changed: bool,
     /// Whether the node is stopped after the change.
     pub is_stopped: bool,
@@ -92,7 +95,7 @@ pub struct NodeChange {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Chosen {
-    /// Values by option name. The host stores them in the spec, and keeps them if a later chain file omits them. Null removes an
-    /// option.
+    /// The chosen option values, by option name. The host stores them in the spec, and keeps them even if a later chain file omits them.
+    /// A null value removes an option.
     pub options: BTreeMap<String, Value>,
 }

@@ -15,7 +15,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// The prefix of the annotation. The volume's name follows, and the value is a JSON list of rules.
+/// The prefix of the pod annotation that holds a volume's checkpoint rules. The volume's name follows the prefix. The annotation's value
+/// is a JSON list of rules.
 pub const ANNOTATION: &str = "checkpoint.chain.dev/";
 
 /// What a checkpoint does with a file.
@@ -31,7 +32,8 @@ pub enum Action {
     Omit,
 }
 
-/// The action for some files. The first matching rule applies, and a file without a rule is copied.
+/// A rule that selects how a checkpoint handles certain files. For each file, the first matching rule applies. A file that matches no
+/// rule is copied.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
@@ -40,7 +42,8 @@ pub struct Rule {
     pub action: Action,
     /// A pattern for the path from the volume's root. `*` matches any text, including slashes.
     pub path: String,
-    /// A pattern for file names. If set, the rule applies only to files that are older than the newest such file in their folder.
+    /// A file name pattern that restricts the rule to older files. In each folder, the newest file that matches this pattern is the
+    /// reference. The rule applies only to files that are older than that file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub older_than: Option<String>,
 }
@@ -77,8 +80,8 @@ impl Rule {
     }
 }
 
-/// Returns the pod fragment that declares the rules of a volume. The plugin must mount that volume, or one of its top-level
-/// folders, in a container without a `postStart` hook.
+/// Returns the pod fragment that declares the checkpoint rules of a volume. The plugin must mount the volume, or one of its top-level
+/// folders, in a container. That container must not have a Kubernetes `postStart` hook.
 pub fn pod_fragment(volume: &str, rules: &[Rule]) -> Value {
     let key = format!("{ANNOTATION}{volume}");
     json!({"metadata": {"annotations": {key: json!(rules).to_string()}}})

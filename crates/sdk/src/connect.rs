@@ -1,9 +1,9 @@
 //! Arguments and result of the hook `connect`, which describes how an application connects to a chain. The plugin
 //! returns an [`Answer`] as the table of its report.
 //!
-//! The hook must be a pure function of the stored chain: it runs no steps, and gets no time and no seed. The host calls
-//! it for `kubectl chain connect`, and whenever it renders a Secret that `connectSecrets` lists. One command can call
-//! the hook several times, so every call must return the same endpoints.
+//! The hook must be a pure function of the stored chain: it runs no steps, and gets neither the current time nor a random seed. The host
+//! calls it for `kubectl chain connect`, and whenever it renders a Secret that `connectSecrets` lists. One command can call the hook
+//! several times, so every call must return the same endpoints.
 //!
 //! ```
 //! use chain_plugin_sdk::connect::{Answer, Arguments, Endpoint, Variable};
@@ -37,13 +37,15 @@ use serde::{Deserialize, Serialize};
 pub struct Arguments {
     /// Where the application runs.
     pub location: Location,
-    /// The identity that the user named, such as `User1@org1`. Fail if it does not exist. If absent, choose an identity
-    /// that is neither a node nor an administrator, or return no credentials.
+    /// The identity that the user asked for, such as `User1@org1`. The hook must fail if that identity does not exist. If this field is
+    /// `None`, the hook chooses an identity that is neither a node nor an administrator. It may also return no credentials.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
-    /// Whether to return private variables and files. If false, secrets are not readable; return everything else.
+    /// Whether the hook should return private variables and files. If false, the hook cannot read secrets, and returns only the public
+    /// parts.
     pub credentials: bool,
-    /// The local port of each endpoint, by name, if the host has opened the ports. See [`Arguments::address`].
+    /// The forwarded port on the user's computer for each endpoint, by endpoint name. It is set only if the host has opened these ports.
+    /// See [`Arguments::address`].
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub local_ports: BTreeMap<String, u16>,
     /// The absolute path of the folder in which the application finds the files. Empty if the host writes no files.
@@ -135,8 +137,8 @@ pub struct Variable {
     /// Whether the value is a credential. The host prints it only if the user asks for `-o env` or `-o json`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub private: bool,
-    /// Whether the value is the relative path of one of the answer's files or folders. The host makes the path
-    /// absolute, and omits the variable if it writes no files.
+    /// Whether the value is a relative path to a file or folder of this `Answer`. The host makes the path absolute. If the host writes no
+    /// files, it omits the variable.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub path: bool,
 }
@@ -168,7 +170,7 @@ impl Variable {
     }
 }
 
-/// Omits the value, which may be a key.
+/// The `Debug` output omits the value, because it may be a private key.
 impl fmt::Debug for Variable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Variable({})", self.name)
@@ -208,19 +210,19 @@ impl File {
     }
 }
 
-/// Omits the content, which may be a key.
+/// The `Debug` output omits the content, because it may be a private key.
 impl fmt::Debug for File {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "File({})", self.path)
     }
 }
 
-/// A configuration example that the host shows to the user. It refers to credentials by their variables, and never
-/// contains them.
+/// A configuration example that the host shows to the user. The example must not contain credentials. It refers to their environment
+/// variables instead.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Snippet {
-    /// The tool and its file, such as `Foundry (foundry.toml)`.
+    /// The title, which names the developer tool and its config file, such as `Foundry (foundry.toml)`.
     pub title: String,
     /// The example.
     pub text: String,

@@ -1,15 +1,17 @@
-//! The user's settings for a service's main container, for a plugin whose program reads its configuration from variables too.
+//! Gives a plugin the user's settings for the main container of its service. A plugin needs them if its program also reads configuration
+//! from environment variables.
 //!
 //! Set [`KEYWORD`] to `true` at the top level of the options schema. The options of each call then have a [`Container`] under that key.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// The keyword of the schema, and the key in the options.
+/// The schema keyword with which a plugin requests the container settings. The host passes the settings in the options, under the same
+/// name.
 pub const KEYWORD: &str = "x-chain-container";
 
-/// The code of a warning about a setting with which a node cannot work. The host refuses a change of the service that has such a
-/// warning. A stored chain keeps the warning, so that it can still be stopped and backed up.
+/// The code of a warning which means that a setting prevents a node from working. The host refuses to change a service if the result has
+/// this warning. For an already stored chain, it stays only a warning, so that the user can still stop and back up the chain.
 pub const INVALID_SETTING: &str = "invalid-setting";
 
 /// The settings of the main container.

@@ -52,8 +52,9 @@ pub struct Descriptor {
     /// The container images. Users can override each image.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<Image>,
-    /// The CPU architectures of images, as in the label `kubernetes.io/arch`. The host schedules pods accordingly. A key is
-    /// the start of an image reference, such as `example/node:` or `example/`, and also matches mirrors of the image.
+    /// The CPU architectures that each image supports, with the values of the label `kubernetes.io/arch`. The host schedules pods
+    /// accordingly. Each map key is a prefix of an image reference, such as `example/node:` or `example/`. A prefix also matches mirrors
+    /// of the image.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub architectures: BTreeMap<String, Vec<String>>,
     /// The ports that the plugin's containers listen on.
@@ -77,7 +78,8 @@ pub struct Descriptor {
     /// The file formats of other tools that `convert` reads or writes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub formats: Vec<Format>,
-    /// The locations of companion files, such as keys, that belong to files of `formats`.
+    /// The locations of companion files. These are extra files, such as private keys, that belong to a config file in one of the
+    /// `formats`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub beside: Vec<CompanionLocation>,
     /// A one-line notice that `create` and `status` show, for example that the software is no longer maintained.
@@ -86,15 +88,15 @@ pub struct Descriptor {
     /// Stacks only: releases by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub releases: BTreeMap<String, Release>,
-    /// Stacks only: other stacks whose plugins can also implement this stack's roles, each with the compatible
-    /// `series`. The stacks share roles and facts, but this stack has its own defaults.
+    /// Stacks only: other stacks whose plugins can also implement this stack's roles. Maps the name of each other stack to its compatible
+    /// releases (`series`). The stacks share roles and facts, but this stack has its own defaults.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub extends: BTreeMap<String, Vec<String>>,
     /// Stacks only: the default release.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub default_release: String,
-    /// Stacks only: for each release, the releases that `apply` can upgrade it to. The host replaces nodes one at a
-    /// time. Implement any other upgrade work as an operation.
+    /// Stacks only: the supported upgrades. Maps each release to the releases that `apply` can upgrade it to. During an upgrade, the host
+    /// replaces nodes one at a time. Implement any other upgrade work as an operation.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrades: BTreeMap<String, Vec<String>>,
     /// Stacks only: subject kinds other than `chain` and `node`. An entry named `node` adds settings to that kind.
@@ -111,8 +113,8 @@ pub struct Descriptor {
     /// Stacks only: groups of workloads with a limit on how many may be unavailable at once.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rollout: Vec<Rollout>,
-    /// Stacks only: keys of `nodes`, `expose` and `clusters` that this stack ignores. The host notifies the user if the
-    /// spec sets one.
+    /// Stacks only: the spec fields under `nodes`, `expose` and `clusters` that this stack ignores. The host notifies the user if the
+    /// spec sets such a field.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unused: Vec<String>,
 }
@@ -131,8 +133,8 @@ pub enum Phase {
     Operate,
 }
 
-/// A dependency on another role's facts. The host runs the phase `from` of `role` before it calls this plugin in
-/// `phase`.
+/// A dependency on another role's facts. The host first runs the publishing phase (`from`) of that role. Then it runs the reading phase
+/// (`phase`) of this plugin.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Need {
@@ -175,8 +177,7 @@ pub struct SecretRequest {
     pub role: String,
     /// The item's name.
     pub item: String,
-    /// The phases in which the plugin reads the item's content. Leave it empty if you only bind the item into a
-    /// container.
+    /// The phases in which the plugin reads the item's content. Leave this list empty if the plugin only mounts the item in a container.
     #[serde(default)]
     pub phases: Vec<Phase>,
 }
@@ -189,7 +190,8 @@ pub type Take = SecretRequest;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Image {
-    /// The key of the image in a call. The user's `image:` overrides the image that is named after the main container.
+    /// The name by which the plugin looks up the image during a call. The user's `image:` setting overrides the image whose name equals
+    /// the main container's name.
     pub name: String,
     /// The default image reference. It must have a tag other than `latest`, or a digest.
     pub default: String,
@@ -212,7 +214,7 @@ pub struct Port {
     /// The port's purpose, such as `rpc`, `p2p`, `console` or `metrics`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub purpose: String,
-    /// The only HTTP path that the port serves, such as `/metrics`. The stack defines the meaning of an empty path.
+    /// The only HTTP path that the port serves, such as `/metrics`. Each stack defines what an empty path means.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub path: String,
     /// Other roles whose operations may connect to the port even if it is not open to clients. Use `stack` for the
@@ -248,8 +250,8 @@ pub struct Operation {
     /// The kind of subject that the operation acts on. Defaults to `chain`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kind: String,
-    /// For a hook on the chain: the subject kinds that it handles together. The hook runs once, regardless of how many
-    /// of those subjects need it.
+    /// For a hook that runs on the whole chain: the subject kinds that the hook handles in one run. The hook runs only once, even if
+    /// several subjects of these kinds need it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub covers: Vec<String>,
     /// The JSON Schema of the arguments.
@@ -267,8 +269,8 @@ pub struct Operation {
     /// The secret items that the operation may read.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub secrets: Vec<String>,
-    /// The scope of `secrets`. By default, it covers the operation's subject, its ancestors and its descendants. With
-    /// `chain`, it covers every subject.
+    /// Which subjects' secrets the operation may read. By default, these are the operation's own subject, with its ancestors and
+    /// descendants. The value `chain` allows every subject.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub secrets_of: String,
     /// An alternative command name, such as `account create`.
@@ -279,7 +281,7 @@ pub struct Operation {
     pub columns: Vec<String>,
 }
 
-/// What an operation changes. The host locks the chain while such an operation runs.
+/// The kind of change that an operation makes. The host locks the chain while an operation that makes changes is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Changes {
@@ -312,7 +314,8 @@ impl Operation {
         self
     }
 
-    /// Returns what the operation declares. A value from a later version counts as [`Changes::Network`].
+    /// Returns the kind of change that the operation declares, if any. An unknown value, which a later SDK version may write, counts as
+    /// [`Changes::Network`].
     #[must_use]
     pub fn changes(&self) -> Option<Changes> {
         Some(Changes::deserialize(self.args.get(Self::CHANGES)?).unwrap_or(Changes::Network))
@@ -337,9 +340,9 @@ pub struct Format {
     pub name: String,
     /// File names that identify the format.
     pub detect: Vec<String>,
-    /// Top-level keys that identify the format regardless of the file name. Each entry is a space-separated list of
-    /// keys, and a file matches if it has all keys of one entry. For files that are not YAML, an entry in brackets,
-    /// such as `[[services]]`, matches a line.
+    /// Top-level YAML keys that identify the format, regardless of the file name. Each entry is a space-separated list of keys. A file
+    /// matches an entry if it has all of the entry's keys. An entry in brackets, such as `[[services]]`, is for non-YAML files. Such an
+    /// entry matches a line of the file.
     pub keys: Vec<String>,
     /// Whether `convert.read` supports the format.
     pub read: bool,
@@ -397,25 +400,26 @@ pub struct Kind {
     pub name: String,
     /// The key under `spec` in `chain.yaml`, such as `orgs`.
     pub key: String,
-    /// The flag that takes a count or comma-separated names, without dashes, such as `orgs`. Empty for no flag.
+    /// The name of the command-line flag for this kind, without dashes, such as `orgs`. The flag takes a count or comma-separated names.
+    /// If empty, the kind has no flag.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub flag: String,
-    /// If set, the flag also accepts `NAME=VALUE`, and stores the value under this key of the subject's entry.
+    /// If set, the kind's flag also accepts `NAME=VALUE`. `VALUE` is stored in the subject's spec entry, in the field with this name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub value: String,
     /// One line of help for the flag.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub summary: String,
-    /// The name pattern for subjects that are given as a count, with the first number in braces: `org{1}`, `peer{0}`.
-    /// If set, users can combine a count on the command line with a list in `chain.yaml`.
+    /// The pattern for generated names, used when the user gives only a count of subjects. The braces hold the first number, as in
+    /// `org{1}` or `peer{0}`. If set, users can combine a count on the command line with a list in `chain.yaml`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub numbered: String,
-    /// Another kind whose entries can contain the same `key`, such as the `peers` of an organization. A count on the
-    /// command line then applies to each of those entries, except entries that set 0.
+    /// The kind under which this kind's `key` can also be nested. For example, each organization can have its own `peers`. A count on the
+    /// command line then applies to each parent entry, unless that entry sets the count to 0.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub within: String,
-    /// Entries with these values are excluded from a count on the command line. A missing key equals 0, false or an
-    /// empty list.
+    /// Field values that exclude a spec entry from counting. A count on the command line ignores the entries that have these values. A
+    /// missing field is treated as 0, false or an empty list.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub uncounted: Value,
 }

@@ -1,8 +1,8 @@
 //! Durations in the syntax of Go's `time.ParseDuration`, such as `500ms`, `1.5s` or `1h30m`.
 //!
-//! kubectl's flags and the configuration of blockchains that are written in Go use this syntax. The units are `ns`, `us`
-//! (or `µs`), `ms`, `s`, `m` and `h`. The parser is our own because it must agree with Go on every input: a Fabric node
-//! rejects a channel whose durations it cannot parse.
+//! kubectl's flags and the configuration of blockchains that are written in Go use this syntax. The units are `ns`, `us` (or `µs`), `ms`,
+//! `s`, `m` and `h`. The parser is hand-written because it must agree with Go on every input. For example, a Fabric node rejects a
+//! channel whose durations it cannot parse.
 
 use std::time::Duration;
 
@@ -71,7 +71,8 @@ fn nanoseconds(number: &str, unit: &str) -> Option<u64> {
             .saturating_mul(10)
             .saturating_add(u64::from(digit - b'0'))
     };
-    // Go ignores the digits of a fraction that do not fit into 63 bits, and scales the others in floating point.
+    // Parse the fraction as Go does. Go ignores the digits that do not fit into 63 bits, and scales the remaining digits in floating
+    // point.
     let (mut numerator, mut denominator) = (0, 1.0);
     for digit in fraction.bytes() {
         let longer = append(numerator, digit);

@@ -1,7 +1,8 @@
 //! Local folders and files as values in a chain spec.
 //!
-//! The user writes a path. The host packs the folder, stores it with the chain, and replaces the path with a [`Folder`]. A plugin
-//! reads the small files that it asked for from that value, and mounts the whole folder in a container by its digest.
+//! The user writes a path. The host packs the folder, stores it with the chain, and replaces the path with a [`Folder`]. That value
+//! contains the text of the small files that the plugin asked for. It also has a digest, with which the plugin can mount the whole folder
+//! in a container.
 //!
 //! ```
 //! use chain_plugin_sdk::descriptor::Descriptor;
@@ -28,13 +29,14 @@ use crate::descriptor::Descriptor;
 /// The entry of `host-features` with which a host announces that it supports folders.
 pub const HOST_FEATURE: &str = "folders";
 
-/// The role in a reference to a folder. The name in the reference is the folder's digest.
+/// The special role name that marks a `Ref` as a reference to a folder. The `name` of such a reference is the folder's digest.
 pub const ROLE: &str = ":folder";
 
-/// The file that the host adds to a folder, and to [`Folder::files`], if it packs a Go package with its surroundings (`x-chain-go`).
+/// The name of a file that describes the layout of a packed Go project. With `x-chain-go`, the host packs a Go package together with its
+/// enclosing module or workspace. It then adds this file to the folder and to [`Folder::files`].
 ///
-/// Its lines are the package's folder, the folder of its workspace or module, and the value for `GOWORK`. Each folder is empty or
-/// ends with `/`.
+/// The file has three lines: the package's folder, the folder of its workspace or module, and the value for `GOWORK`. Each folder path is
+/// empty or ends with `/`.
 pub const GO_LAYOUT: &str = ".chain-go";
 
 /// A folder that the host has packed. As the type of an option, it has the schema `{"format": "folder"}`.
@@ -58,18 +60,19 @@ impl schemars::JsonSchema for Folder {
     }
 }
 
-/// The keyword of a stack's `options` schema that holds the [`KindPaths`] of each kind. A new field in the descriptor would break
-/// plugins that list all of its fields.
+/// The keyword in a stack's `options` schema that holds the [`KindPaths`] of each subject kind. This is a schema keyword instead of a
+/// descriptor field, because a new field would break plugins that list all descriptor fields.
 const KIND_PATHS: &str = "x-chain-paths";
 
-/// The local paths in the entries of one of a stack's kinds.
+/// Declares which fields hold local paths, in the spec entries of one subject kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct KindPaths {
-    /// The keys of an entry that name a local folder or file.
+    /// The fields of a spec entry whose value is the path of a local folder or file.
     pub keys: Vec<PathKey>,
-    /// If set, the kind's flag stores a `VALUE` that is `.` or `..`, or starts with `./`, `../`, `/` or `~/`, under this key
-    /// instead of the kind's `value`. The flag removes the other of the two keys from the entry.
+    /// The field of the spec entry in which the kind's flag stores a path. If this is set, the flag checks whether the `VALUE` in
+    /// `NAME=VALUE` is a path. A path is `.` or `..`, or starts with `./`, `../`, `/` or `~/`. A path goes into this field, and any other
+    /// value goes into the field that the kind's `value` names. The flag removes the unused one of these two fields from the entry.
     pub flag_key: String,
 }
 
@@ -93,25 +96,27 @@ impl KindPaths {
     }
 }
 
-/// A key in the entries of a stack's kind whose value is a local path.
+/// A field of a spec entry whose value is a local path. The entry belongs to a subject kind that a stack declares.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PathKey {
-    /// The key, such as `source`.
+    /// The name of the field, such as `source`.
     pub key: String,
-    /// Whether the path names a folder, which becomes a [`Folder`]. The path of a file is replaced with the file's text.
+    /// Whether the path names a folder or a file. The host replaces a folder's path with a [`Folder`], and a file's path with the file's
+    /// text.
     pub folder: bool,
     /// Glob patterns for the text files that the plugin reads, relative to the folder. Only `**` matches a `/`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub read: Vec<String>,
-    /// Patterns in the syntax of `.gitignore` for files to leave out. The host applies `.*` and `node_modules` before them, and
-    /// the folder's `.chainignore` after them. `PATTERN if FILE` applies only beside that file.
+    /// Patterns for files to leave out, in the syntax of `.gitignore`. The host first applies the default patterns `.*` and
+    /// `node_modules`, then these patterns, and then the folder's `.chainignore`. A pattern of the form `PATTERN if FILE` applies only in
+    /// a directory that contains `FILE`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ignore: Vec<String>,
 }
 
 impl PathKey {
-    /// Declares a key that names a text file.
+    /// Declares a spec field whose value is the path of a text file.
     pub fn file(key: &str) -> Self {
         Self {
             key: key.to_owned(),
@@ -119,7 +124,7 @@ impl PathKey {
         }
     }
 
-    /// Declares a key that names a folder.
+    /// Declares a spec field whose value is the path of a folder.
     pub fn folder(key: &str) -> Self {
         Self {
             folder: true,

@@ -38,11 +38,11 @@ impl Host for HostImports {
     }
 }
 
-/// The number of random bytes that every host can return in one call.
+/// The maximum number of random bytes to request in one call. Every version of the host can return this many.
 const PIECE: u32 = 4096;
 
-/// Draws `length` bytes, at most [`PIECE`] per call of `draw`. Splitting does not change the result, because each call continues the
-/// same stream. Returns fewer bytes if the host has no more.
+/// Collects `length` random bytes by calling `draw` repeatedly, for at most [`PIECE`] bytes each time. The result is the same as from a
+/// single call, because each call continues the same random stream. Returns fewer bytes if the host has no more.
 fn in_pieces(length: u32, draw: impl Fn(u32) -> Vec<u8>) -> Vec<u8> {
     let mut drawn = Vec::new();
     let mut missing = length;
@@ -266,7 +266,8 @@ mod tests {
         assert_eq!(in_pieces(32, |_| Vec::new()), Vec::<u8>::new());
     }
 
-    /// A test operation that starts with two steps, follows up each outcome with one step, and reports the outcomes it received.
+    /// A test operation. It starts with two steps, and runs one more step after each outcome. At the end, it reports the outcomes that it
+    /// received.
     struct Whole(Vec<Vec<i32>>);
 
     impl Operate for Whole {

@@ -1,8 +1,8 @@
 //! Arguments and result of the hook `health`, which checks whether the network as a whole can commit transactions.
 //!
-//! `status --probe` and `doctor` call the hook once. `--wait` calls it until it reports no error. Each note of severity `error`
-//! in the report fails the command, so the note must name the affected nodes and give a command as its hint. Set the
-//! `path` of an error about one node to the node's ID.
+//! `status --probe` and `doctor` call the hook once. `--wait` calls it until it reports no error. Each note of severity `error` in the
+//! report fails the command, so the note must name the affected nodes and give a command as its hint. If an error concerns one node, set
+//! its `path` to the node's ID.
 //!
 //! A node that does not answer is not an error here: the hook `status` reports it. If no node answers, report a warning.
 
@@ -39,8 +39,8 @@ impl Arguments {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Answer {
-    /// The messages of the errors that stop the chain from committing. If this key is absent and the report has an error, the host
-    /// cannot tell whether the chain commits.
+    /// The messages of the errors that stop the chain from committing transactions. Without this field, the host cannot tell whether a
+    /// chain with reported errors still commits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outages: Option<Vec<String>>,
 }

@@ -1,10 +1,10 @@
 //! Result of the hook `metrics`, which describes a chain's metrics endpoints, alerts and dashboard panels. The plugin
 //! returns an [`Answer`] as the table of its report.
 //!
-//! The host generates the Prometheus and Grafana configuration from this result. It adds generic alerts for pods that
-//! are down, a quorum with no spare voter, and volumes that are nearly full. In a query, `$chain` expands to the label
-//! matchers of this chain, as in `height{$chain} > 0`. The label `instance` is the node's name. `$renewed` expands to
-//! the time before which no certificate expires because a renewal schedule has succeeded, or to 0.
+//! The host generates the Prometheus and Grafana configuration from this result. It adds generic alerts for pods that are down, a quorum
+//! with no spare voter, and volumes that are nearly full. In a query, `$chain` expands to the label matchers of this chain, as in
+//! `height{$chain} > 0`. The label `instance` is the node's name. `$renewed` expands to a timestamp. After a scheduled renewal has
+//! succeeded, no certificate expires before that time. Without such a renewal, the timestamp is 0.
 
 use serde::{Deserialize, Serialize};
 

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Arguments {
-    /// IDs of the running nodes to query. If `peers` is set, the list has all running nodes; otherwise the host queries
-    /// a few at a time. Absent when a user runs the operation, which then queries all nodes.
+    /// IDs of the running nodes to query. If the field `peers` is true, the list has all running nodes. If it is false, the host passes
+    /// only a few nodes in each call. `None` if a user runs the operation directly. The operation then queries all nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready: Option<Vec<String>>,
     /// Whether to report each node's connections, which can require larger responses.
@@ -34,7 +34,7 @@ impl Arguments {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Answer {
-    /// The stack's term for a ledger if a chain has several, such as `channel`.
+    /// The word that the stack uses for a ledger, such as `channel`. Set it if a chain has several ledgers.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub called: String,
     /// The queried nodes, by ID.
@@ -48,8 +48,8 @@ pub struct Node {
     /// The node's ledgers by name. If the chain has only one ledger, its name is "".
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub ledgers: BTreeMap<String, Ledger>,
-    /// The subject IDs of the node's peers. Use any other name for a peer that is not a subject of the chain. Absent if
-    /// the peers are unknown.
+    /// The subject IDs of the nodes that this node is connected to. For a connected node that is not a subject of the chain, use any
+    /// other name. Absent if the connections are unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peers: Option<Vec<String>>,
     /// The error, if the node could not be queried.

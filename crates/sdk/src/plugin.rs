@@ -67,8 +67,8 @@ pub trait Plugin: Sized + 'static {
     /// Opens a session for the chain that `topology` describes.
     fn open(topology: Topology) -> Result<Self, Diagnostics>;
 
-    /// Creates a subject's keys and other kept items on the first run, and derives its facts from public items on every
-    /// run.
+    /// Creates a subject's private keys and other stored items on the first run. On every run, derives the subject's facts from its
+    /// public items.
     ///
     /// Entropy is available only in this phase. On later runs, the plugin can read the subject's public items but not
     /// its secrets.
@@ -151,8 +151,8 @@ pub trait Plugin: Sized + 'static {
 pub trait Stack {
     /// Returns all subjects that the spec describes. Must be a pure function.
     ///
-    /// `born` lists the existing subjects, which must keep their `id`, `ordinal` and `born_ms`. A new subject gets the
-    /// next ordinal of its kind from `next`, and `now_ms` as its `born_ms`.
+    /// The parameter `born` lists the existing subjects. They must keep their `id`, `ordinal` and `born_ms`. The parameter `next` holds
+    /// the next free ordinal of each kind. A new subject gets that ordinal, and gets `now_ms` as its `born_ms`.
     fn expand(
         spec: ExpandSpec,
         born: Vec<Subject>,
@@ -252,8 +252,8 @@ pub trait Convert {
 /// assert!(matches!(run.next(vec![], &TestHost::new()), Turn::Steps(steps) if steps.len() == 1));
 /// ```
 pub trait Operate: Sized + 'static {
-    /// Starts an operation. After a crash, the operation starts again with only the state that it stored with
-    /// `Act::Remember`. Make it idempotent: check first which work is already done.
+    /// Starts an operation. After a crash, the operation starts again from the beginning. It then has only the state that it stored with
+    /// `Act::Remember`. So make the operation idempotent: check first which work is already done.
     fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics>;
 
     /// Returns the next turn. `outcomes` has one entry per step of the previous turn, in order, and is empty in the

@@ -44,17 +44,18 @@ pub struct Answer {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Quorum {
-    /// The plural noun for the voters in messages, such as `validators` or `consenters of channel trade`.
+    /// The plural noun that messages use for the voters, such as `validators` or `consenters of channel trade`.
     pub called: String,
     /// The subject IDs of all voters. Use any other name for a voter that is not a subject of the chain.
     pub voters: Vec<String>,
-    /// Voters that are down and that the host cannot observe, because they belong to another party or have no node.
+    /// The voters that are down, among the voters that the host cannot observe itself. The host cannot observe a voter that belongs to
+    /// another party or has no node.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub away: Vec<String>,
     /// The number of voters that must run.
     pub needed: Needed,
-    /// Whether the plugin's hooks manage the voter set: they add a node before it starts, and remove it before the node
-    /// is deleted.
+    /// Whether the plugin's hooks manage the voter set. If so, the hooks make a node a voter before the node starts, and remove the voter
+    /// before the node is deleted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub follows: bool,
     /// What the user must do before removing a voter, usually a `kubectl chain run` command. The host replaces `{name}`

@@ -7,7 +7,7 @@ use crate::{
     Target,
 };
 
-/// Returns a reference to an item or file of `subject` that the only instance of `role` created.
+/// Returns a reference to an item or file that `role` created for `subject`. The role must have only one instance.
 pub fn reference(role: &str, subject: &str, name: &str) -> Ref {
     Ref {
         role: role.to_owned(),
@@ -57,7 +57,8 @@ impl RenderedBuilder {
         self
     }
 
-    /// Adds any file. Use this for a custom mode, a secret file, or a file whose content is a kept item.
+    /// Adds an arbitrary file. Use this for a custom mode, for a secret file, or for a file whose content is an item that the host stores
+    /// (a kept item).
     #[must_use]
     #[allow(clippy::should_implement_trait)]
     pub fn add(mut self, file: File) -> Self {
@@ -65,7 +66,7 @@ impl RenderedBuilder {
         self
     }
 
-    /// Binds a file or kept item to a path in a container of this plugin.
+    /// Mounts a file or a stored item at a path in one of this plugin's containers.
     #[must_use]
     pub fn bind(
         mut self,
@@ -106,7 +107,7 @@ impl RenderedBuilder {
         self.bind(container, path, from, Delivery::Mounted, Change::Roll)
     }
 
-    /// Binds a file or kept item to an environment variable.
+    /// Sets an environment variable to the content of a file or a stored item.
     #[must_use]
     pub fn env(mut self, container: &str, name: &str, from: Ref) -> Self {
         self.bindings.push(Binding {
@@ -145,8 +146,8 @@ impl RenderedBuilder {
         self
     }
 
-    /// Adds a fragment of a Kubernetes object in the named cluster of the spec. Use "" for the chain's primary cluster.
-    /// The object's namespace defaults to the chain's namespace in that cluster.
+    /// Adds a fragment of a Kubernetes object to a specific cluster. `cluster` is the cluster's name in the spec, or "" for the chain's
+    /// primary cluster. The object's namespace defaults to the chain's namespace in that cluster.
     #[must_use]
     pub fn object_in(mut self, cluster: &str, body: &Value) -> Self {
         self.fragments.push(Fragment {
@@ -156,7 +157,7 @@ impl RenderedBuilder {
         self
     }
 
-    /// Reserves a resource, such as `nodeport/c1/30004`. No two chains that the host can see may have the same claim.
+    /// Reserves a resource, such as `nodeport/c1/30004`. Among all chains that the host can see, only one may reserve the same resource.
     #[must_use]
     pub fn claim(mut self, claim: impl Into<String>) -> Self {
         self.claims.push(claim.into());

@@ -1,8 +1,8 @@
 //! Arguments, result and steps of the hook `repair`, which `kubectl chain repair NODE` calls.
 //!
-//! The host calls the hook twice. With [`Arguments::plan`] the operation changes nothing and returns a [`Plan`] as the table of
-//! its report. If the plan has actions and the user accepts its losses, the host calls the operation again to carry them out.
-//! A repair may be interrupted at any step, so both calls start by reading the current state.
+//! The host calls the hook twice. With [`Arguments::plan`] the operation changes nothing and returns a [`Plan`] as the table of its
+//! report. The user must accept any data loss that the plan lists. The host then calls the operation again to perform the plan's actions,
+//! if there are any. A repair may be interrupted at any step, so both calls start by reading the current state.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 /// The step kind that stops the node and waits until its pod is deleted.
 pub const STOP_NODE: &str = "stop-node";
-/// The step kind that starts the node with the state that the operation has remembered. The step does not wait for the pod.
+/// The step kind that starts the node. The node is rendered with the state that the operation has stored with `Act::Remember`. The step
+/// does not wait for the pod.
 pub const START_NODE: &str = "start-node";
 /// The step kind that moves data aside; see [`DiscardData`].
 pub const DISCARD_DATA: &str = "discard-data";
@@ -21,14 +22,14 @@ pub const DISCARD_DATA: &str = "discard-data";
 pub struct Arguments {
     /// Whether to return a [`Plan`] and change nothing.
     pub plan: bool,
-    /// Ids of the nodes whose pods are ready. The node under repair may be missing.
+    /// IDs of the nodes whose pods are ready. The list may not include the node that is being repaired.
     pub ready: Vec<String>,
-    /// Names of the node's volumes that were deleted and then created empty. The host tracks them only for an operation whose
-    /// `args` schema has this property.
+    /// The names of the node's volumes that were deleted and then recreated empty. The host tracks such volumes only if the operation's
+    /// `args` schema declares this property.
     pub lost_volumes: Vec<String>,
 }
 
-/// What a repair would do. Without actions and losses, the node needs no repair.
+/// The plan of a repair. If the plan lists no actions and no losses, the node needs no repair.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Plan {
@@ -38,8 +39,8 @@ pub struct Plan {
     pub losses: Vec<String>,
 }
 
-/// The argument of a [`DISCARD_DATA`] step. The host stops the node and moves the paths into the folder `.discarded` of their
-/// volume, where they replace what an earlier repair put under the same path. Missing paths are skipped. The node stays stopped.
+/// The argument of a [`DISCARD_DATA`] step. The host stops the node, and moves each path into the folder `.discarded` on the same volume.
+/// If an earlier repair moved the same path there, the older copy is replaced. Missing paths are skipped. The node stays stopped.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DiscardData {
@@ -47,21 +48,21 @@ pub struct DiscardData {
     pub volumes: BTreeMap<String, Vec<String>>,
 }
 
-/// The act that stops the node under repair.
+/// Returns the step action (`Act`) that stops the node under repair.
 #[cfg(feature = "guest")]
 #[must_use]
 pub fn stop_node() -> crate::Act {
     crate::Act::Other((STOP_NODE.to_owned(), "{}".to_owned()))
 }
 
-/// The act that starts the node under repair.
+/// Returns the step action (`Act`) that starts the node under repair.
 #[cfg(feature = "guest")]
 #[must_use]
 pub fn start_node() -> crate::Act {
     crate::Act::Other((START_NODE.to_owned(), "{}".to_owned()))
 }
 
-/// Returns the act that discards paths on a volume of the node under repair.
+/// Returns the step action (`Act`) that discards paths on a volume of the node under repair.
 ///
 /// ```
 /// let act = chain_plugin_sdk::repair::discard_data("data", &["raft-wal", "raft-snap"]);

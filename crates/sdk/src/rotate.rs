@@ -1,4 +1,4 @@
-//! Replaceable keys, and the hook `rotate`.
+//! Key rotation: declares which cryptographic keys of a plugin can be replaced, and defines the hook `rotate`.
 //!
 //! To generate a new key, the host calls `provision` as if the key's items did not exist, and stores the result under the
 //! [`staged`] names. It activates the key in a later step. The hook is needed only if the network must learn about the new key.
@@ -24,29 +24,31 @@ use crate::{Diagnostics, Report, Request, error};
 
 /// The name of the hook.
 pub const HOOK: &str = "rotate";
-/// The keyword at the top level of the options schema that declares the keys.
+/// The keyword that declares a plugin's replaceable cryptographic keys. It is at the top level of the options schema.
 pub const KEYWORD: &str = "x-chain-rotate";
-/// The prefix of the items of the most recently generated key.
+/// The name prefix for staged items. During a rotation, the host stores the items of the newly generated key under this prefix.
 pub const STAGED: &str = "@next/";
 
-/// Returns the name under which the host stores the successor of an item. After the activation, both have the same content.
+/// Returns the name under which the host stores the replacement of an item during a rotation. After the new key is activated, the item
+/// and its replacement have the same content.
 pub fn staged(item: &str) -> String {
     format!("{STAGED}{item}")
 }
 
-/// Returns the name under which `provision` can read a public item while it generates the successor.
+/// Returns the name under which `provision` can read the current version of a public item while it generates the item's replacement.
 pub fn previous(item: &str) -> String {
     format!("@previous/{item}")
 }
 
-/// Kept items that are replaced together. If several plugins declare a key with the same name, they share one key.
+/// A replaceable cryptographic key, described as a set of stored items that are replaced together. If several plugins declare a key with
+/// the same name, they share one key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Key {
-    /// The secrets, and the public items that are derived from them.
+    /// The names of the key's items: the secret items, and the public items that are derived from them.
     pub items: Vec<String>,
-    /// Whether a hook must plan the rotation.
+    /// Whether the hook `rotate` must plan the steps that replace this key.
     pub coordinated: bool,
     /// Why the key cannot be replaced, and what to do instead.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -62,7 +64,7 @@ impl Key {
         }
     }
 
-    /// A key whose rotation a hook plans.
+    /// Creates a key whose replacement needs a plan from the hook `rotate`.
     pub fn coordinated(items: &[&str]) -> Self {
         Self {
             coordinated: true,
@@ -104,7 +106,7 @@ impl Descriptor {
     }
 }
 
-/// Returns the descriptor's entry for the hook, which runs on the chain.
+/// Returns the descriptor entry that declares the hook `rotate`. The hook runs on the whole chain, not on a single node.
 pub fn operation(name: &str) -> Operation {
     Operation {
         name: name.to_owned(),
@@ -121,7 +123,8 @@ pub struct Arguments<T = Value> {
     pub subject: String,
     /// The name of the key.
     pub key: String,
-    /// The data of an [`Action::Call`]. If absent, change nothing, and return a [`Plan`] or fail.
+    /// The data of the [`Action::Call`] step to perform. If this is `None`, the host is asking for a plan. The hook must then change
+    /// nothing, and either return a [`Plan`] or fail.
     pub step: Option<T>,
 }
 
@@ -146,14 +149,15 @@ pub enum Action {
     Stop,
     /// Starts the subject's pod, and waits until the network is healthy.
     Start,
-    /// Calls the hook with this public data as `step`. The hook sees the results of all earlier steps, and must be idempotent.
+    /// Calls the hook `rotate`, and passes this data as the argument `step`. The data must not be secret. The hook sees the results of
+    /// all earlier steps, and must be idempotent.
     Call(Value),
 }
 
 /// One step of a [`Plan`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
-    /// The line in the printed plan.
+    /// The description of the step, as one line of the printed plan.
     pub says: String,
     /// What the step does.
     pub action: Action,
@@ -190,7 +194,8 @@ impl Plan {
     }
 }
 
-/// Marks the report of a step that waits for other parties. The host shows the report, and repeats the step in the next run.
+/// Marks a step's report as pending, which means that the step is waiting for other parties. The host shows the report, and repeats the
+/// step in the next run.
 #[cfg(feature = "guest")]
 pub fn pending(report: Report) -> Report {
     Report {

@@ -28,8 +28,8 @@ pub const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
 
 /// Returns the schema of the struct `T` for a descriptor. The schema rejects unknown properties. `T` must not be recursive.
 ///
-/// The doc comment of a field is its help text. A field has a `default` if serde uses one and its type implements `Serialize`.
-/// To remove a keyword, set it to null: `#[schemars(extend("default" = null))]`.
+/// The doc comment of a field is its help text. A field gets the `default` keyword if it has a serde default. For this, the field's type
+/// must implement `Serialize`. To remove a keyword, set it to null: `#[schemars(extend("default" = null))]`.
 pub fn of<T: JsonSchema>() -> Value {
     let mut settings = SchemaSettings::default();
     settings.inline_subschemas = true;
@@ -66,7 +66,7 @@ fn simplify(schema: &mut Schema) {
     let Some(keywords) = schema.as_object_mut() else {
         return;
     };
-    // An `Option` may be absent, but not null.
+    // Remove the null alternative from the schema of an `Option`. The user may omit such a field, but may not set it to null.
     if let Some(Value::Array(choices)) = keywords.get("anyOf")
         && let [Value::Object(inner), last] = choices.clone().as_slice()
         && *last == json!({"type": "null"})
@@ -91,7 +91,7 @@ fn simplify(schema: &mut Schema) {
     if let Some(Value::String(text)) = keywords.get_mut("description") {
         *text = text.replace('\n', " ");
     }
-    // The `format` of a number only names its Rust type.
+    // Remove the `format` keyword from numbers, because it only names the Rust type.
     let kind = keywords.get("type").and_then(Value::as_str);
     if matches!(kind, Some("integer" | "number")) {
         keywords.remove("format");
@@ -100,7 +100,8 @@ fn simplify(schema: &mut Schema) {
     transform_subschemas(&mut simplify, schema);
 }
 
-/// Returns the names in the `oneOf` that schemars writes for an enum with documented variants, unless a variant has data.
+/// Returns the variant names of an enum from its `oneOf` schema. The schemars crate writes that form if the variants have doc comments.
+/// Returns `None` if a variant has data.
 fn variant_names(choices: &Value) -> Option<Vec<Value>> {
     let mut names = Vec::new();
     for choice in choices.as_array()? {

@@ -28,7 +28,8 @@ pub struct ExpandSpec {
     pub expose: Value,
     /// Clusters by name.
     pub clusters: BTreeMap<String, Value>,
-    /// The user's value for each key that one of the stack's kinds declares.
+    /// The user's values for the stack's own spec fields, such as `orgs`, by field name. Each subject kind of the stack declares one such
+    /// field.
     pub kinds: BTreeMap<String, Value>,
     /// Whether the nodes share one PVC.
     pub shared_storage: bool,

@@ -70,7 +70,7 @@ impl TestHost {
         self.lines.borrow().clone()
     }
 
-    /// Creates a call to the only instance of `role` for `subject`.
+    /// Creates the input of a plugin call for `subject`. The call assumes that `role` has only one instance.
     pub fn call(subject: &str, role: &str, options: &Value, images: &[(&str, &str)]) -> Call {
         Call {
             subject: subject.to_owned(),

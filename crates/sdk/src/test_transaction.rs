@@ -1,7 +1,7 @@
 //! Arguments and result of the hook `test`, which commits one transaction on each ledger, as an application would.
 //!
-//! The transaction must change no application state. The report's table is a list of [`Commit`]. For each ledger on which
-//! the transaction is not committed in time, add a note of severity `error`. For a ledger that cannot be tested, add a warning.
+//! The transaction must change no application state. The report's table is a list of [`Commit`]. If a ledger does not commit the
+//! transaction in time, add a note of severity `error` for that ledger. For a ledger that cannot be tested, add a warning.
 
 use serde::{Deserialize, Serialize};
 
@@ -48,7 +48,7 @@ impl Arguments {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Commit {
-    /// The ledger, such as a channel. The only ledger of a chain has the name "".
+    /// The name of the ledger, such as a channel name. If the chain has only one ledger, its name is "".
     #[serde(default)]
     pub ledger: String,
     /// The ID or hash of the transaction.

@@ -1,7 +1,7 @@
 //! An optional extension of the hook [`observe`], which reports recent transactions to the dashboard.
 //!
-//! A plugin keeps no state between calls. It returns a cursor for each ledger, and the host passes that cursor to the next
-//! call, so that each transaction is reported once. Skip older transactions instead of sending many requests.
+//! A plugin keeps no state between calls. It returns a cursor for each ledger, and the host passes that cursor to the next call, so that
+//! each transaction is reported once. If there are many new transactions, skip the older ones instead of sending many requests.
 //!
 //! ```
 //! use chain_plugin_sdk::transactions::Arguments;
@@ -64,13 +64,15 @@ pub struct Batch {
     pub items: Vec<Transaction>,
 }
 
-/// A transaction, or a group of similar transactions if the node only counts them. Leave unknown texts empty.
+/// A single transaction, or a group of similar transactions. Use a group if the node reports only transaction counts. Leave a text field
+/// empty if its value is unknown.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Transaction {
     /// The hash or ID.
     pub id: String,
-    /// The number of the block. For a group, the last block that can contain one of its transactions.
+    /// The number of the block that contains the transaction. For a group, this is the end of the block range that contains the group's
+    /// transactions.
     pub block: u64,
     /// Set if this entry is a group.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,6 +96,6 @@ pub struct Transaction {
 pub struct Group {
     /// The number of transactions.
     pub count: u64,
-    /// The first block that can contain one of the group's transactions.
+    /// The start of the block range that contains the group's transactions.
     pub first_block: u64,
 }

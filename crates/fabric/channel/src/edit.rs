@@ -193,7 +193,7 @@ pub fn set_anchor_peers(
     Ok(())
 }
 
-/// An orderer's address, and the organization that lists it.
+/// An orderer's address, and the organization that has this address among its endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Endpoint<'a> {
     /// The name of the organization's group.
@@ -202,13 +202,14 @@ pub struct Endpoint<'a> {
     pub address: &'a str,
 }
 
-/// The endpoint for an ordering organization that has no consenter, because capability `V3_0` requires an endpoint.
+/// A placeholder endpoint for an ordering organization that has no consenter. Capability `V3_0` requires every ordering organization to
+/// have an endpoint.
 ///
-/// A Gateway skips this address because it does not resolve. With the address of an orderer that is not a consenter, the Gateway would
-/// fail the transactions that it sends there.
+/// This address does not resolve, so a Fabric Gateway skips it. The address of a real orderer would not work here. The Gateway would send
+/// transactions to that orderer, and they would fail because the orderer is not a consenter.
 pub const PLACEHOLDER_ENDPOINT: &str = "no-orderer.invalid:7050";
 
-/// Adds an address to an orderer organization if the address is missing. It replaces [`PLACEHOLDER_ENDPOINT`].
+/// Adds an address to an orderer organization if the address is missing. Also removes [`PLACEHOLDER_ENDPOINT`] from the organization.
 pub fn add_endpoint(root: &mut ConfigGroup, endpoint: Endpoint) -> Result<(), EditError> {
     change_endpoints(root, endpoint.organization, |all| {
         all.retain(|address| address != PLACEHOLDER_ENDPOINT);
@@ -316,7 +317,8 @@ pub enum Level {
     Application,
 }
 
-/// Sets the capabilities of a group. Upgrade all nodes first, because a node that lacks a capability halts at this block.
+/// Sets the capabilities of a group. Upgrade all nodes first. A node that does not support a new capability halts at the block that
+/// enables the capability.
 pub fn set_capabilities(
     root: &mut ConfigGroup,
     level: Level,

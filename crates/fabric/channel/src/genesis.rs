@@ -18,10 +18,10 @@ use crate::tree::{TreeError, channel_group};
 /// The conventional length of a nonce, in bytes.
 pub const NONCE_LEN: usize = 24;
 
-/// The nonce and timestamp of a genesis block, which distinguish blocks that have the same config.
+/// The nonce and timestamp of a genesis block. They make the block unique, even if another block has the same config.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seed {
-    /// Bytes that should never be reused. Nodes do not check this.
+    /// The nonce, which should never be reused. Nodes do not check for reuse.
     pub nonce: [u8; NONCE_LEN],
     /// The creation time, in Unix time. Nodes do not check it.
     pub timestamp: i64,
@@ -30,9 +30,9 @@ pub struct Seed {
 /// The format of the block metadata. All releases accept both formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetadataFormat {
-    /// Five empty slots, as in Fabric 1.4.
+    /// The format of Fabric 1.4. All five metadata slots are empty.
     V1_4,
-    /// The first slot marks block 0 as the last config block, as in Fabric 2.x and 3.x.
+    /// The format of Fabric 2.x and 3.x. The first metadata slot marks block 0 as the last config block.
     V2,
 }
 
@@ -110,8 +110,8 @@ pub fn block_of(channel_id: &str, group: ConfigGroup, seed: &Seed, form: Metadat
     }
 }
 
-/// Builds the metadata of a genesis block. It has five slots, because Fabric 2.x nodes crash on fewer, and crash again on every
-/// restart.
+/// Builds the metadata of a genesis block, with five slots. If a block has fewer slots, Fabric 2.x nodes crash, and they crash again on
+/// every restart.
 pub fn metadata(form: MetadataFormat) -> BlockMetadata {
     let mut metadata = vec![Vec::new(); METADATA_SLOTS];
     if let (MetadataFormat::V2, Some(first)) = (form, metadata.first_mut()) {

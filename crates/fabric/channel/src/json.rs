@@ -37,7 +37,7 @@ pub(crate) fn u64_text(number: u64) -> Value {
     Value::String(number.to_string())
 }
 
-/// Converts a map to a JSON object, using `of` to convert each value.
+/// Converts a map to a JSON object. The given function (`of`) converts each value.
 pub(crate) fn map<'a, T: 'a>(
     entries: impl IntoIterator<Item = (&'a String, &'a T)>,
     mut of: impl FnMut(&'a str, &'a T) -> Result<Value, BlockError>,
@@ -75,8 +75,8 @@ pub fn block_json(block: &Block) -> Result<Value, BlockError> {
     }))
 }
 
-/// The maximum nesting depth of envelopes. A valid config block nests only one update. Nested envelopes are stored as bytes, so prost's
-/// recursion limit does not apply to them.
+/// The maximum nesting depth of envelopes. A valid config block nests only one update. This limit is needed because nested envelopes are
+/// stored as bytes, so prost's recursion limit does not apply to them.
 const MAX_ENVELOPES: usize = 4;
 
 /// Converts an envelope to JSON. A config or config update is decoded, and any other payload stays base64.

@@ -1,7 +1,7 @@
 //! Checks a channel config before any node sees it.
 //!
-//! Nodes reject some config errors, and crash on others. They also accept some errors and then stop working permanently, without
-//! logging a reason. The linter finds all three kinds, and reports the element's path and a hint.
+//! A config error has one of three effects. Nodes reject the config, or they crash, or they accept the config and then stop working
+//! permanently without logging a reason. The linter finds all three kinds of error, and reports the element's path and a hint.
 
 mod bft;
 mod block;
@@ -27,7 +27,7 @@ pub use block::check_channel_id;
 pub enum Severity {
     /// The config works, but differs from the output of Fabric's own tools.
     Note,
-    /// The config works now, but is fragile, or a feature that depends on it will fail.
+    /// The config works now, but it is fragile, or some feature will fail when it is used.
     Warning,
     /// Nodes accept the config, but the channel or a part of it will never work.
     Broken,
@@ -50,7 +50,7 @@ pub struct Diagnostic {
     pub hint: String,
 }
 
-/// The Fabric release and the time to check a channel against.
+/// The environment for which a channel is checked: a Fabric release, and optionally a point in time.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
     /// The oldest release among the nodes.
@@ -114,7 +114,8 @@ impl<'a> Linter<'a> {
         self.root.groups.get(CONSORTIUMS)
     }
 
-    /// Decodes a value, and reports a finding if it is malformed. The caller must report a missing value.
+    /// Decodes a config value, and reports a finding if the value is malformed. A missing value causes no finding here, so the caller
+    /// must report that case.
     fn value<M: fabric_proto::Message + Default>(
         &mut self,
         group: &ConfigGroup,

@@ -1,8 +1,8 @@
 //! A high-level description of a channel, from which its config is built.
 //!
 //! Capabilities, policies and timings are optional, and default to the values for the release. Policies are strings in the syntax of
-//! [`policy`](crate::policy). A policy replaces the default with the same name, and an empty string removes that default. Certificates
-//! must be complete PEM texts with the final newline, because they are copied into the block unchanged.
+//! [`policy`](crate::policy). A policy in the description replaces the default policy that has the same name. An empty string removes
+//! that default policy. Certificates must be complete PEM texts with the final newline, because they are copied into the block unchanged.
 
 mod defaults;
 mod orderer;
@@ -54,7 +54,7 @@ pub struct Channel {
     /// The orderer and peer organizations.
     #[serde(default)]
     pub organizations: Vec<Organization>,
-    /// The ordering service settings. Absent in the description of a `channel.tx`.
+    /// The ordering service settings. `None` if this description is only used to build a channel creation transaction (`channel.tx`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub orderer: Option<Orderer>,
     /// The settings of the `Application` group.

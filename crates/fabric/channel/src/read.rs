@@ -90,7 +90,8 @@ fn required<M: Message + Default>(
     })
 }
 
-/// Returns the policies that differ from the defaults. A default policy that is missing from `found` becomes an empty string.
+/// Returns the policies that differ from the defaults. If the group's actual policies (`found`) lack a default policy, that policy is
+/// returned as an empty string.
 fn policies(
     path: &str,
     found: &BTreeMap<String, ConfigPolicy>,
@@ -177,7 +178,8 @@ pub fn release_of(root: &ConfigGroup) -> Release {
 
 /// Converts a config tree to a channel description.
 ///
-/// Building the description reproduces the tree, except for versions, modification policies, and values that Fabric does not define.
+/// A tree that is built from the description equals the original tree, except for versions, modification policies, and values that Fabric
+/// does not define.
 pub fn channel_model(id: &str, root: &ConfigGroup) -> Result<Channel, ReadError> {
     let path = format!("/{CHANNEL}");
     let release = release_of(root);
@@ -275,7 +277,8 @@ fn join(
     if known.msp_id != found.msp_id || known.msp != found.msp {
         return Err(differs("MSP"));
     }
-    // An `Organization` has a single set of policies, which must work for both groups.
+    // Compare the organization's policies in the `Application` and `Orderer` groups. An `Organization` has only one set of policies, and
+    // that set must work for both groups.
     let other = root
         .groups
         .get(ORDERER)
@@ -408,8 +411,8 @@ fn orderer(
     })
 }
 
-/// Returns the `host:port` addresses from which a peer with this configuration fetches blocks. Peers ignore the global addresses
-/// if an organization has endpoints.
+/// Returns the orderer addresses (`host:port`) from which peers fetch blocks under this channel config. If any organization has its own
+/// endpoints, peers ignore the global addresses.
 pub fn orderer_endpoints(channel: &str, root: &ConfigGroup) -> std::collections::BTreeSet<String> {
     let Ok(model) = channel_model(channel, root) else {
         return [].into();

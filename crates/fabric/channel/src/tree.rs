@@ -75,7 +75,7 @@ pub fn guarded(policy: Policy) -> ConfigPolicy {
     }
 }
 
-/// Builds a group's policies from the defaults and the overrides in `own`.
+/// Builds a group's policies from the defaults and the group's overrides (`own`).
 fn policies(
     path: &str,
     defaults: Policies,
@@ -259,7 +259,8 @@ fn consortiums_group(channel: &Channel) -> Result<ConfigGroup, TreeError> {
     let by_orderers = |group: &mut ConfigGroup| ORDERER_ADMINS.clone_into(&mut group.mod_policy);
     let mut group = empty_group();
     by_orderers(&mut group);
-    // This policy needs no signatures. The child groups have no Admins policy to delegate to.
+    // Build an Admins policy that needs no signatures. This group cannot delegate to its child groups, because they have no Admins
+    // policy.
     let anyone = ConfigPolicy {
         mod_policy: ORDERER_ADMINS.to_owned(),
         ..guarded(parse_own(CONSORTIUMS, "Admins", "OutOf(0)")?)

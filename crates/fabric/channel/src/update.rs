@@ -1,7 +1,8 @@
 //! Creates, signs, merges, reviews and applies channel config updates.
 //!
 //! An update has a read set, which lists the versions that it depends on, and a write set, which holds the changes. Every organization
-//! signs the same bytes, so separately signed files can be merged. For the same reason, an update must never be re-encoded.
+//! signs the same bytes, so separately signed files can be merged. Never re-encode an update, because the signatures cover its exact
+//! bytes.
 //!
 //! The submitter also signs the enclosing envelope. That signature only proves permission to write to the channel, and does not approve
 //! the update.

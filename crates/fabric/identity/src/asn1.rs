@@ -90,7 +90,7 @@ impl Encode for Ignored {
     }
 }
 
-/// An element that has the tag of `T`, but whose content is not checked against the limits of `T`.
+/// A DER element with the same tag as `T`. Its content is not validated, so it may exceed the limits of `T`.
 pub struct Unchecked<T> {
     pub content: Vec<u8>,
     tag: PhantomData<T>,
@@ -169,7 +169,8 @@ pub fn sign(body: &[u8], key: &PrivateKey) -> der::Result<Vec<u8>> {
     document.to_der()
 }
 
-/// Unwraps the result of encoding a structure that is valid by construction, which only fails at a size of 4 GiB.
+/// Unwraps the result of a DER encoding. Use it only for structures that are valid by construction. Encoding such a structure fails only
+/// at a size of 4 GiB.
 #[expect(clippy::expect_used, reason = "a guest has less than 4 GiB of memory")]
 pub fn encoded<T, E: core::fmt::Debug>(result: Result<T, E>) -> T {
     result.expect("a valid structure can be encoded")

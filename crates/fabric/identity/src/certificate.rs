@@ -32,7 +32,7 @@ pub enum CertificateError {
     /// The text is not valid PEM, or contains no certificate.
     #[error("certificate: {0}")]
     Pem(#[from] pem::PemError),
-    /// The text contains this many certificates, but one was expected.
+    /// The text contains several certificates, but one was expected. The field is the number of certificates.
     #[error("certificate: expected one PEM block, found {0}")]
     Several(usize),
     /// The DER is not a valid certificate.
@@ -64,7 +64,7 @@ fn in_field(field: &'static str) -> impl Fn(der::Error) -> CertificateError {
     }
 }
 
-/// `TBSCertificate` of RFC 5280, 4.1. The `asn1` module explains why this is not the type from `x509-cert`.
+/// The `TBSCertificate` structure of RFC 5280, 4.1. The `asn1` module explains why this crate does not use the type from `x509-cert`.
 #[derive(Sequence)]
 pub(crate) struct TbsCertificate<'a> {
     #[asn1(context_specific = "0", optional = "true")]
@@ -414,7 +414,7 @@ mod tests {
             assert_eq!(leaf.authority_key_id(), Some(&id[..]));
             assert_eq!(leaf.subject_key_id(), None);
             assert_eq!(leaf.verify_issued_by(authority), Ok(()));
-            // One of the CA certificates has a high-S signature.
+            // Each CA certificate verifies with its own key, although one of them has a high-S signature.
             assert_eq!(authority.verify_issued_by(authority), Ok(()));
         }
         assert_eq!(tls.dns_names(), ["peer0.org1", "peer0", "localhost"]);

@@ -115,7 +115,7 @@ pub fn authority(certificate: &Certificate) -> Result<(), AuthorityError> {
 /// The reason why a certificate does not chain to a root CA.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ChainError {
-    /// None of the given CAs has the issuer's name.
+    /// The certificate's issuer name matches none of the given CAs.
     #[error("certificate of `{subject}` was issued by `{issuer}`, which is not a trusted CA")]
     Unknown {
         /// The subject of the certificate.
@@ -123,7 +123,7 @@ pub enum ChainError {
         /// The issuer name in the certificate.
         issuer: String,
     },
-    /// A CA has the issuer's name, but verification against that CA failed.
+    /// One of the given CAs matches the certificate's issuer name, but the certificate does not verify against that CA.
     #[error("certificate of `{subject}`: {source}")]
     Issuer {
         /// The subject of the certificate.

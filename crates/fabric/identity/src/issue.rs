@@ -95,7 +95,7 @@ pub struct CaProfile {
     pub place: Place,
     /// The `O` attribute, which is the organization's domain.
     pub organization: String,
-    /// The `OU` attribute, which the CA's identities repeat. Rarely used.
+    /// The `OU` attribute. Certificates that this CA issues get the same OU. Rarely used.
     pub organizational_unit: Option<String>,
     /// The `CN` attribute: `ca.<domain>` or `tlsca.<domain>`.
     pub common_name: String,
@@ -106,7 +106,8 @@ pub struct CaProfile {
 pub struct IdentityProfile {
     /// The organization's location.
     pub place: Place,
-    /// The `OU` attributes: the CA's OU if it has one, and the role (`client`, `peer`, `admin` or `orderer`) if the MSP uses `NodeOUs`.
+    /// The `OU` attributes. They include the CA's OU, if the CA has one. If the MSP uses `NodeOUs`, they also include the role: `client`,
+    /// `peer`, `admin` or `orderer`.
     pub organizational_units: Vec<String>,
     /// The `CN` attribute, such as `peer0.<domain>` or `Admin@<domain>`.
     pub common_name: String,
@@ -162,8 +163,8 @@ pub fn authority(
     )
 }
 
-/// Creates a root CA certificate with the name and extensions of `old`, but a new key. Fails if the validity period or the serial
-/// number is invalid.
+/// Creates a root CA certificate for a new key. The name and extensions are copied from the existing certificate (`old`). Fails if the
+/// validity period or the serial number is invalid.
 pub fn rekeyed_authority(
     old: &Certificate,
     key: &PrivateKey,
@@ -178,7 +179,7 @@ pub fn rekeyed_authority(
     issuer.rekey(old, key.public(), validity, serial)
 }
 
-/// The issuer of placeholders, `CN=placeholder`, in DER.
+/// The issuer name of placeholder certificates, `CN=placeholder`, in DER.
 const PLACEHOLDER_ISSUER: &[u8] =
     b"\x30\x16\x31\x14\x30\x12\x06\x03\x55\x04\x03\x13\x0bplaceholder";
 
@@ -197,8 +198,8 @@ pub struct Issuer<'a> {
 }
 
 impl<'a> Issuer<'a> {
-    /// Creates an untrusted issuer. A certificate from this issuer records the names and public key of an identity until an external CA
-    /// signs them.
+    /// Creates an untrusted issuer for placeholder certificates. A placeholder certificate stores the names and public key of an identity
+    /// until an external CA issues the real certificate.
     #[must_use]
     pub const fn placeholder(key: &'a PrivateKey) -> Self {
         Self {
@@ -293,7 +294,8 @@ impl<'a> Issuer<'a> {
         self.renew_with(old, None, None, validity, serial)
     }
 
-    /// Issues a certificate with the names and extensions of `old` for another key. Chaincode identifies a client by these names.
+    /// Issues a certificate for a new key. The names and extensions are copied from the existing certificate (`old`), because chaincode
+    /// identifies a client by these names.
     ///
     /// Fails if the validity period or the serial number is invalid.
     pub fn rekey(

@@ -61,8 +61,8 @@ impl From<der::Error> for KeyError {
     }
 }
 
-/// `OneAsymmetricKey` of RFC 5958, which extends PKCS#8. The `pkcs8` crate rejects a version that does not match the presence of
-/// the public key, and Go does not.
+/// The `OneAsymmetricKey` structure of RFC 5958, which extends PKCS#8. The `pkcs8` crate is not used because it is stricter than Go: it
+/// requires the version field to indicate correctly whether a public key is present.
 #[derive(Sequence)]
 struct PrivateKeyInfo<'a> {
     version: u8,
@@ -193,7 +193,7 @@ impl PrivateKey {
         if let Some(EcParameters::NamedCurve(curve)) = parameters {
             expect_oid(curve, SECP_256_R_1)?;
         }
-        // Some tools omit leading zeros.
+        // Pad the scalar to 32 bytes, because some tools omit leading zeros.
         let mut scalar = Zeroizing::new([0; 32]);
         let start = 32_usize
             .checked_sub(digits.len())
@@ -325,7 +325,8 @@ mod tests {
         let der = key.to_pkcs8();
         assert_eq!(der.len(), 138);
         assert_eq!(key.to_pem().len(), 241);
-        // The lengths, version, algorithm and curve, then the `ECPrivateKey` up to its scalar.
+        // The expected bytes are the lengths, the version, the algorithm and the curve. The start of the `ECPrivateKey` follows, up to
+        // its scalar.
         assert_eq!(
             hex::encode(&der[..36]),
             "308187020100301306072a8648ce3d020106082a8648ce3d030107046d306b0201010420"

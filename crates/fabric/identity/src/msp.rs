@@ -1,9 +1,11 @@
 //! Generates the files of an MSP, including `config.yaml`, in the directory layout of `cryptogen`.
 //!
 //! Paths are relative to the directory of the organization, node or user. `cryptogen` also creates empty directories, such as
-//! `admincerts` with `NodeOUs`. This module omits them, because Kubernetes volumes cannot contain them and nodes do not need them.
+//! `admincerts` with `NodeOUs`. This module omits them, because Kubernetes volumes cannot contain empty directories, and nodes do not
+//! need them.
 //!
-//! A Secret key cannot contain the `@` of a user name, so mount such files with `items`.
+//! The file name of a user's certificate contains `@`, which is not allowed in the data keys of a Secret. To mount such a file, map a
+//! valid data key to its path with the volume's `items` field.
 
 mod tree;
 mod units;

@@ -117,7 +117,7 @@ fn read_text(value: Raw<'_>) -> der::Result<Option<String>> {
     Ok(Some(text))
 }
 
-/// A `RelativeDistinguishedName` in its original order. `SetOfVec` would sort it.
+/// A `RelativeDistinguishedName` that keeps the original order of its attributes. The type `SetOfVec` would sort them.
 type UnsortedSet = Unchecked<SetOfVec<AttributeTypeAndValue>>;
 
 /// `AttributeTypeAndValue` of RFC 5280, 4.1.2.4.
@@ -131,7 +131,7 @@ struct AttributeFields<'a> {
 struct Attribute {
     /// The content of the object identifier, see [`oid`].
     kind: Vec<u8>,
-    /// The value. A value that is not a string is `#` and its DER in hex.
+    /// The attribute's value as text. A non-string value is written as `#`, followed by its DER in hex.
     text: String,
 }
 

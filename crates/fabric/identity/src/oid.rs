@@ -54,7 +54,7 @@ pub const ECDSA_WITH_SHA512: &[u8] = rfc5912::ECDSA_WITH_SHA_512.as_bytes();
 
 /// Formats an identifier in dotted notation, or as `#` and hex digits if it is malformed.
 ///
-/// `ObjectIdentifier` cannot do this for every certificate: it rejects 2.999 and has 32-bit arcs.
+/// The `ObjectIdentifier` type cannot format every identifier that certificates use. It rejects 2.999, and it limits each arc to 32 bits.
 pub(crate) fn dotted(content: &[u8]) -> String {
     let mut arcs: Vec<u64> = Vec::new();
     let mut arc = 0_u64;

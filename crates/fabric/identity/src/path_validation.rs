@@ -18,7 +18,7 @@ const POLICIES: &[u8] = rfc5280::ID_CE_CERTIFICATE_POLICIES.as_bytes();
 const POLICY_CONSTRAINTS: &[u8] = rfc5280::ID_CE_POLICY_CONSTRAINTS.as_bytes();
 const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
 
-/// The extensions that may be critical.
+/// The extensions that a certificate may mark as critical.
 const EXTENSIONS: [&[u8]; 10] = [
     oid::KEY_USAGE,
     oid::BASIC_CONSTRAINTS,
@@ -71,7 +71,8 @@ fn reject(certificate: &Certificate, reason: impl Into<String>) -> Result<(), Re
 pub fn authorities(chain: &[Certificate], is_tls: bool) -> Result<(), Rejection> {
     for (index, ca) in chain.iter().enumerate() {
         let parents = chain.split_at(index).0;
-        // Go ignores the signature of a root, but an MSP verifies it to normalize an ECDSA signature.
+        // Check the signature algorithm only where the signature is verified. Go ignores the signature of a root CA. But an MSP verifies
+        // an ECDSA signature on its root CA, in order to normalize that signature.
         if index > 0 || (!is_tls && ca.is_ecdsa_signed()) {
             signature_algorithm(ca)?;
         }
@@ -154,9 +155,10 @@ pub fn signature_algorithm(certificate: &Certificate) -> Result<(), Rejection> {
     )
 }
 
-/// The rules for every certificate that an MSP validates: identities and all CAs.
+/// Checks the rules that an MSP applies to every certificate, whether it belongs to an identity or to a CA.
 fn msp_rules(certificate: &Certificate, parents: &[Certificate]) -> Result<(), Rejection> {
-    // An MSP requests no key usage, and Go then defaults to serverAuth.
+    // The certificate must allow serverAuth. An MSP requests no extended key usage when it verifies a certificate, and Go then requires
+    // serverAuth by default.
     if !certificate.allows(oid::SERVER_AUTH) {
         return reject(
             certificate,
@@ -283,10 +285,10 @@ fn name_constraints(ca: &Certificate) -> Option<[Vec<GeneralName>; 2]> {
     }))
 }
 
-/// Returns a DNS name or IP address of the certificate that violates the name constraints of `ca`.
+/// Finds a name in the certificate that violates the name constraints of `ca`. The name is a DNS name or an IP address.
 fn forbidden_name(certificate: &Certificate, ca: &Certificate) -> Option<String> {
     let [permitted, excluded] = name_constraints(ca)?;
-    // `covers` returns `None` for a constraint on another type of name.
+    // The callback (`covers`) returns `None` if a constraint applies to a different type of name.
     let is_forbidden = |covers: &dyn Fn(&GeneralName) -> Option<bool>| {
         permitted.iter().filter_map(covers).max() == Some(false)
             || excluded.iter().filter_map(covers).max() == Some(true)
@@ -313,7 +315,7 @@ fn is_in_domain(host: &str, domain: &str) -> bool {
         || host.ends_with(&format!(".{}", domain.trim_start_matches('.')))
 }
 
-/// `range` is an address followed by a mask.
+/// Returns whether an IP address is in a range. `range` holds a network address followed by a mask.
 fn is_in_range(address: IpAddr, range: &[u8]) -> bool {
     let octets = match address {
         IpAddr::V4(address) => address.octets().to_vec(),
@@ -347,7 +349,7 @@ mod tests {
     #[test]
     fn only_a_tls_root_may_be_signed_with_ecdsa_and_a_weak_hash() {
         let der = hex::encode(crate::vectors::certificate("ca.org1-cert.pem").der());
-        // SHA-224 replaces SHA-256, because their identifiers have the same length.
+        // Change the hash algorithm from SHA-256 to SHA-224. Their identifiers have the same length, so the DER stays well formed.
         let der = hex::decode(der.replace("2a8648ce3d040302", "2a8648ce3d040301")).unwrap();
         let chain = [Certificate::parse_der(&der).unwrap()];
         assert_eq!(authorities(&chain, true), Ok(()));

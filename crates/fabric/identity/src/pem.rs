@@ -1,7 +1,8 @@
 //! Encodes and decodes PEM text.
 //!
-//! `pem-rfc7468` writes it, with 64-character lines as Fabric's tools do. The reader is hand-written, because that crate rejects
-//! files that Go accepts: several blocks, text after a block, lines of any length, and headers such as `Proc-Type`.
+//! The `pem-rfc7468` crate writes PEM, with 64-character lines as Fabric's tools do. The reader is hand-written, because that crate
+//! rejects some files that Go accepts. Such files have several blocks, text after a block, lines of any length, or headers such as
+//! `Proc-Type`.
 
 use base64ct::{Base64, Encoding};
 use der::Decode;

@@ -66,7 +66,8 @@ impl SigningRequest {
         pem::encode(LABEL, &asn1::encoded(Self::encode(common_name, key))).to_string()
     }
 
-    /// Returns a PEM request for the successor of a certificate, with the same subject and key usage, and valid for `hosts`.
+    /// Returns a PEM signing request for a certificate that will replace `certificate`. The request has the same subject and key usage,
+    /// and asks for the names in `hosts`.
     ///
     /// Fails if a host is neither a DNS name nor an IP address.
     pub fn for_successor(

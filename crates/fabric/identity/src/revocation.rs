@@ -39,7 +39,7 @@ impl From<der::Error> for RevocationError {
     }
 }
 
-/// `TBSCertList` of RFC 5280, 5.1. The `asn1` module explains why this is not the type from `x509-cert`.
+/// The `TBSCertList` structure of RFC 5280, 5.1. The `asn1` module explains why this crate does not use the type from `x509-cert`.
 #[derive(Sequence)]
 struct TbsCertList<'a> {
     version: Option<u8>,
@@ -161,7 +161,7 @@ impl RevocationList {
         if !authority.is_of(key.public()) || !self.is_of(authority) {
             return Err(IssueError::ForeignKey(authority.subject().to_string()));
         }
-        // No update is scheduled, so the list stays valid until the CA expires.
+        // The list stays valid until the CA expires, because no later update of the list is scheduled.
         let until = authority.validity().not_after.max(now);
         let time = |seconds: i64| {
             Time::from_unix(seconds).ok_or(IssueError::Validity {
@@ -178,7 +178,7 @@ impl RevocationList {
             });
         }
         let key_id = write_authority_key_id(&self.key_id)?;
-        // Entries are never removed, so their count is a valid CRL number.
+        // Use the number of entries as the CRL number. A CRL number must never decrease, and entries are never removed.
         let count = u64::try_from(entries.len()).unwrap_or(u64::MAX);
         let number = Extension::write(ID_CE_CRL_NUMBER.as_bytes(), false, &count.to_der()?)?;
         let fields = TbsCertList {

@@ -1,7 +1,7 @@
 //! ECDSA signatures on P-256. They are deterministic (RFC 6979), DER-encoded and low-S.
 //!
-//! Every signature has two valid forms, with `s` and with `n - s`. Fabric rejects the higher value in messages ("Invalid S. Must be
-//! smaller than half the order"), but accepts it in certificates.
+//! Every signature has two valid forms, with `s` and with `n - s`. In signatures on messages, Fabric rejects the higher value ("Invalid
+//! S. Must be smaller than half the order"). In certificates, Fabric accepts both values.
 
 use ecdsa::hazmat::{sign_prehashed_rfc6979, verify_prehashed};
 use p256::NistP256;
@@ -62,8 +62,8 @@ fn parse(signature: &[u8]) -> Result<Signature, SignatureError> {
     Signature::from_der(signature).map_err(|_| SignatureError::Malformed)
 }
 
-/// Precomputes the curve tables, which are otherwise computed on first use. Call this when a plugin's snapshot is created, so that
-/// later runs skip the work.
+/// Precomputes the elliptic curve tables, which are otherwise computed on first use. Call this while a plugin is being built. The tables
+/// are then saved in the plugin's memory snapshot, and later runs skip the work.
 pub fn warm() {
     let Ok(key) = PrivateKey::from_scalar(&[1; 32]) else {
         return;

@@ -10,15 +10,15 @@ use serde_json::Value;
 use crate::options::PodOptions;
 use crate::{CONTAINER, LEDGER, REPOSITORY};
 
-/// The variables of the pod that `env` may replace.
+/// The pod's environment variables that the user may override with the `env` setting.
 const PRESETS: [&str; 3] = [
     "GENERAL_BACKOFF_MAXDELAY",
     "GENERAL_CLUSTER_RPCTIMEOUT",
     "GENERAL_KEEPALIVE_SERVERMININTERVAL",
 ];
 
-/// Builds the descriptor of an orderer plugin, which provides chain facts and one pod per orderer. `options` is the schema of the
-/// plugin's specific options.
+/// Builds the descriptor of an orderer plugin. Such a plugin publishes facts about the chain, and renders one pod per orderer. `options`
+/// is the schema of the options that are specific to the plugin.
 pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value) -> Descriptor {
     let options = schema::merge([schema::of::<PodOptions>(), options]);
     Descriptor {
@@ -56,7 +56,7 @@ pub fn listeners(series: &[Release]) -> Vec<Port> {
         all.push(port(ports::ADMIN, 9443, "pod", "admin"));
     }
     for port in &mut all {
-        // The stack uses these ports to join channels and to check health.
+        // The stack plugin connects to these ports to join orderers to channels and to check their health.
         port.operators = vec![role::STACK.to_owned()];
     }
     all

@@ -21,7 +21,7 @@ pub(crate) struct PodOptions {
     pub logging: Option<String>,
 }
 
-/// Returns the schema of options that apply only to new channels, and adds a note about this to each description.
+/// Returns the schema for options that take effect only in new channels. Each option's description gets a note that states this limit.
 pub fn for_new_channels<T: JsonSchema>() -> Value {
     let mut schema = schema::of::<T>();
     if let Some(Value::Object(properties)) = schema.get_mut("properties") {
@@ -61,7 +61,8 @@ pub fn positive(name: &str, value: u64) -> Result<(), Diagnostics> {
     Ok(())
 }
 
-/// Fails if the option `less` is greater than the option `more`. Each tuple holds an option's name, value and display text.
+/// Fails if the first option (`less`) is greater than the second option (`more`). Each tuple holds an option's name, value and display
+/// text.
 pub fn not_above<T: PartialOrd>(
     less: (&str, T, &str),
     more: (&str, T, &str),

@@ -24,8 +24,8 @@ const GENESIS: &str = "/etc/hyperledger/genesis/genesis.block";
 const ROOTS: &str = "orderer-roots.pem";
 const ROOTS_PATH: &str = "/etc/hyperledger/orderers/roots.pem";
 
-/// The write-ahead log of a consensus protocol. It has a separate volume, because it grows with the number of channels, while the
-/// ledger grows with their age.
+/// The write-ahead log of a consensus protocol. The log has its own volume because it grows differently from the ledger. The log grows
+/// with the number of channels, and the ledger grows over time.
 #[derive(Debug, Clone, Copy)]
 pub struct Log {
     /// The name of the volume. Do not mount it inside the ledger volume, because the container runtime would create the intermediate
@@ -44,10 +44,11 @@ pub struct Pod<'a> {
     pub series: &'a [Release],
     /// The volume for the consensus log, if the protocol needs one.
     pub log: Option<Log>,
-    /// Whether orderers connect to each other. Fabric 1.4 then needs a client certificate to be configured. Later releases reuse the
-    /// server certificate.
+    /// Whether orderers connect to each other. If they do, Fabric 1.4 needs an explicitly configured TLS client certificate. Later
+    /// releases use the server certificate as the client certificate.
     pub cluster: bool,
-    /// Whether a stopping orderer waits for missing consenters. Only Raft reports which consenters are active.
+    /// Whether an orderer delays its shutdown while other consenters are down. This works only with Raft, because only Raft reports which
+    /// consenters are active.
     pub waits_for_consenters: bool,
     /// The HTTP path for probes. Defaults to `/healthz`.
     pub probe_path: Option<&'static str>,
@@ -56,7 +57,7 @@ pub struct Pod<'a> {
 }
 
 impl Pod<'_> {
-    /// Renders the pod of the orderer that is the subject of the call.
+    /// Renders the pod of one orderer. The call's subject identifies the orderer.
     pub fn render(
         &self,
         network: &Network,
@@ -105,7 +106,7 @@ impl Pod<'_> {
                 grace_seconds += lifecycle::STOP_SECONDS;
             }
         } else if let Some(own) = own.as_object_mut() {
-            // Keep the original hook for Fabric 1.4, so that its existing pods do not change.
+            // For Fabric 1.4, keep the `preStop` hook that earlier versions of this plugin rendered, so that existing pods do not change.
             own.insert(
                 "lifecycle".to_owned(),
                 json!({"preStop": {"sleep": {"seconds": 6}}}),
@@ -215,12 +216,13 @@ impl Pod<'_> {
             }
         }
         if self.cluster && release > Release::V1_4 {
-            // A follower holds a transaction for this long while its leader is down. A Raft election takes up to 10 seconds
-            // by default, so the next orderer that a Gateway tries knows the new leader.
+            // While the Raft leader is down, a follower holds a transaction for this timeout. An election takes up to 10 seconds by
+            // default. So when the timeout expires and the Gateway tries the next orderer, that orderer already knows the new leader.
             set("ORDERER_GENERAL_CLUSTER_RPCTIMEOUT", "11s".to_owned());
         }
         if self.cluster && release >= Release::V3_1 {
-            // The leader must reach a restarted orderer before the orderer starts an election. Fabric 2.5 has no such setting.
+            // Limit the delay between reconnection attempts. The leader must reach a restarted orderer before that orderer starts an
+            // election. Fabric 2.5 has no such setting.
             set("ORDERER_GENERAL_BACKOFF_MAXDELAY", "1s".to_owned());
         }
         all.extend(self.variables.iter().cloned());
@@ -228,10 +230,10 @@ impl Pod<'_> {
     }
 }
 
-/// Returns the TLS CA certificates of the ordering organizations that have renewed or replaced their TLS CA.
+/// Returns the TLS CA certificates of each ordering organization whose TLS CA was renewed or replaced.
 ///
-/// Orderers trust these in addition to a channel's CAs. Otherwise they could neither update an expired CA in that channel, nor fetch
-/// the blocks from before that update.
+/// Orderers trust these certificates in addition to the CAs in a channel's config. Without them, orderers could not update an expired CA
+/// in that channel. They also could not fetch the blocks from before that update.
 fn changed_roots(network: &Network, at: &CallContext<'_>) -> Result<String, Diagnostics> {
     let orgs = network
         .of_kind(kind::ORDERER)
@@ -245,8 +247,8 @@ fn changed_roots(network: &Network, at: &CallContext<'_>) -> Result<String, Diag
     Ok(roots)
 }
 
-/// Returns the number of orderers across all parties. Returns 0 if this party has no orderers, because it then cannot change the
-/// number.
+/// Returns the number of orderers across all parties. Returns 0 if the local party has no orderers, because such a party cannot change
+/// the number of orderers.
 pub fn count(network: &Network) -> usize {
     if network
         .of_kind(kind::ORDERER)

@@ -13,7 +13,7 @@ pub struct Signed {
     pub signature: Vec<u8>,
 }
 
-/// Queries of one client.
+/// A discovery request, which holds the queries of one client.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Request {
     /// The identity of the client.
@@ -41,7 +41,7 @@ pub struct Query {
     /// The name of the channel.
     #[prost(string, tag = "1")]
     pub channel: String,
-    /// The request for the running peers. It has no filter.
+    /// If set, the query asks for the running peers. It has no filter, so it matches all peers.
     #[prost(message, optional, tag = "3")]
     pub peer_query: Option<()>,
     /// The request for endorsement plans.
@@ -52,7 +52,7 @@ pub struct Query {
 /// A request for endorsement plans.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ChaincodeQuery {
-    /// One entry for each plan.
+    /// The transactions to plan for. The response has one endorsement plan for each entry.
     #[prost(message, repeated, tag = "1")]
     pub interests: Vec<ChaincodeInterest>,
 }
@@ -81,7 +81,7 @@ pub struct Response {
     pub results: Vec<QueryResult>,
 }
 
-/// An error, the plans or the peers.
+/// The result of one query: an error, a list of endorsement plans, or a list of running peers.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct QueryResult {
     /// Set if the query failed.
@@ -114,7 +114,7 @@ pub struct QueryError {
 /// The result of a [`ChaincodeQuery`].
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ChaincodeQueryResult {
-    /// One plan for each interest.
+    /// One endorsement plan for each entry in the query's `interests`.
     #[prost(message, repeated, tag = "1")]
     pub content: Vec<EndorsementDescriptor>,
 }
@@ -149,10 +149,10 @@ pub struct Peers {
 /// An endorser.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Peer {
-    /// The peer's last announcement in the channel.
+    /// The peer's latest gossip message about its state in the channel.
     #[prost(message, optional, tag = "1")]
     pub state_info: Option<Signed>,
-    /// The peer's last announcement.
+    /// The peer's latest gossip "alive" message, which contains its endpoint.
     #[prost(message, optional, tag = "2")]
     pub membership_info: Option<Signed>,
 }
@@ -160,15 +160,15 @@ pub struct Peer {
 /// A message between peers.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GossipMessage {
-    /// Set in an announcement.
+    /// Set if this message announces that a peer is alive.
     #[prost(message, optional, tag = "5")]
     pub alive_msg: Option<AliveMessage>,
-    /// Set in an announcement in a channel.
+    /// Set if this message announces a peer's state in a channel.
     #[prost(message, optional, tag = "15")]
     pub state_info: Option<StateInfo>,
 }
 
-/// The announcement of a peer in a channel.
+/// A gossip message in which a peer announces its state in a channel.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StateInfo {
     /// The peer's state.
@@ -187,10 +187,10 @@ pub struct Properties {
     pub chaincodes: Vec<ChaincodeCall>,
 }
 
-/// The announcement of a running peer.
+/// A gossip message in which a peer announces that it is alive.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AliveMessage {
-    /// The peer that sent the announcement.
+    /// The peer that sent this gossip message.
     #[prost(message, optional, tag = "1")]
     pub membership: Option<Member>,
 }

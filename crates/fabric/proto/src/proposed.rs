@@ -1,4 +1,4 @@
-//! Messages that parties exchange, and that Fabric does not define.
+//! Messages that the parties of a network exchange. This project defines them; they are not part of Fabric.
 
 use crate::configuration::ConfigUpdateEnvelope;
 use crate::peer::{ProposalResponse, SignedProposal};
@@ -20,8 +20,8 @@ pub struct ProposedTransaction {
     pub sequence: i64,
 }
 
-/// An extension that is appended to an encoded `ConfigUpdate`. Fabric stores it in the block, and ignores it. The field `isolated_data`
-/// cannot be used instead, because `configtxlator` cannot decode a block that uses it.
+/// Extra data that this project appends to an encoded `ConfigUpdate`. Fabric stores the data in the block, but does not interpret it. The
+/// update's own field `isolated_data` is not an option, because `configtxlator` cannot decode a block in which that field is set.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct UpdateAttachment {
     /// A signed update that another party submits later.

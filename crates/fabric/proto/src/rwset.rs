@@ -14,21 +14,21 @@ pub struct TxReadWriteSet {
     pub ns_rwset: Vec<NsReadWriteSet>,
 }
 
-/// The public result in one chaincode.
+/// The public part of a simulation result, for one chaincode.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NsReadWriteSet {
     /// The name of the chaincode.
     #[prost(string, tag = "1")]
     pub namespace: String,
-    /// The access to the public state.
+    /// The reads and writes of the chaincode's public state.
     #[prost(message, optional, tag = "2")]
     pub rwset: Option<KvRwSet>,
-    /// The access to collections.
+    /// The hashed reads and writes of each private data collection.
     #[prost(message, repeated, tag = "3")]
     pub collection_hashed_rwset: Vec<CollectionHashedReadWriteSet>,
 }
 
-/// The access to the public state.
+/// The writes of a transaction to a chaincode's public state.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct KvRwSet {
     /// One entry for each written value.
@@ -39,7 +39,7 @@ pub struct KvRwSet {
     pub metadata_writes: Vec<Empty>,
 }
 
-/// The access to one collection.
+/// The hashed reads and writes of a transaction in one private data collection.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CollectionHashedReadWriteSet {
     /// The name of the collection.
@@ -85,13 +85,13 @@ pub struct PrivateDeliverResponse {
     pub block_and_private_data: Option<BlockAndPrivateData>,
 }
 
-/// A block, and the private data that the peer has and the client may read.
+/// A block with its private data. The peer includes only the private data that it has and that the client may read.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct BlockAndPrivateData {
     /// The full block.
     #[prost(message, optional, tag = "1")]
     pub block: Option<Block>,
-    /// The private data by the transaction's index in the block.
+    /// The private data of each transaction, keyed by the transaction's index in the block.
     #[prost(btree_map = "uint64, message", tag = "2")]
     pub private_data_map: BTreeMap<u64, TxPvtReadWriteSet>,
 }

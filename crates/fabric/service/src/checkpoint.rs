@@ -1,11 +1,12 @@
-//! Rules that describe how Fabric and its databases write their files, so that a backup can link the files while a node runs.
+//! Checkpoint rules, which describe how Fabric and its databases write their files. A backup uses the rules to hard-link files while a
+//! node is running.
 
 use chain_plugin_sdk::RenderedBuilder;
 use chain_plugin_sdk::checkpoint::{Rule, pod_fragment};
 
 use crate::Release;
 
-/// Declares the checkpoint rules of a volume. Fabric 1.4 gets none, so that its existing pods do not change.
+/// Declares the checkpoint (backup) rules of a volume. Declares no rules for Fabric 1.4, so that existing Fabric 1.4 pods do not change.
 pub fn declare(
     builder: RenderedBuilder,
     release: Release,
@@ -21,7 +22,8 @@ pub fn declare(
 /// Returns the rules for the ledger of a peer or an orderer.
 pub fn ledger() -> [Rule; 4] {
     [
-        // On startup, goleveldb may overwrite a table that is not in its manifest.
+        // Hard-link only the tables that are older than the manifest. On startup, goleveldb may overwrite a table that its manifest does
+        // not list.
         Rule::link("*.ldb").older_than("MANIFEST-*"),
         Rule::link("*/blockfile_*").older_than("blockfile_*"),
         Rule::link("lifecycle/chaincodes/*.tar.gz"),

@@ -18,8 +18,8 @@ pub fn environment<N: AsRef<str>, V: AsRef<str>>(all: &[(N, V)]) -> Vec<Value> {
         .collect()
 }
 
-/// Adds the rules for the `env` of a peer or an orderer to its schema of options. `prefix` starts the names of the program's
-/// variables, and `presets` are the limits and timeouts that the user may replace.
+/// Adds rules for the user's `env` setting to the options schema of a peer or an orderer. `prefix` is the common prefix of the program's
+/// environment variables. `presets` names the variables for limits and timeouts, which the user may override.
 #[doc(hidden)]
 pub fn with_variable_rules(mut options: Value, prefix: &str, presets: &[&str]) -> Value {
     let mut rules = json!({
@@ -49,21 +49,23 @@ pub fn probe(path: &str, port: &str, period: u32, failures: u32) -> Value {
     })
 }
 
-/// How long a container keeps running after its node has exited: two failed readiness probes, and time for the cluster to
-/// update its routes.
+/// How long a container keeps running after the orderer or peer process has exited. This time covers two failed readiness probes, plus
+/// the time that the cluster needs to update its routes.
 const LINGER_SECONDS: u32 = 7;
 
-/// A script that runs `start`, and on `SIGTERM` stops it and then waits before it exits.
+/// Returns a shell script that runs the given command (`start`). On `SIGTERM`, the script stops the command, waits for the given number
+/// of seconds, and exits.
 fn lingering_script(start: &str, seconds: u32) -> String {
     format!("trap 'kill $!; wait $!; sleep {seconds}; exit' TERM; {{ {start}; }} & wait $!")
 }
 
-/// Sets the command and the readiness probe of an orderer or a peer so that the pod keeps its address briefly after the node exits.
-/// `start` is a shell command that ends with `exec`, or forwards `SIGTERM` to the node.
+/// Makes the pod of an orderer or a peer keep its IP address briefly after the node process exits. To do this, sets the container's
+/// command and readiness probe. `start` is the shell command that starts the node. It must end with `exec`, or forward `SIGTERM` to the
+/// node.
 ///
-/// A Service without a ready pod keeps routing to its terminating pod until the readiness probe fails, so a `preStop` delay
-/// does not help. If the pod's address disappears before the route, new connections hang for 20 seconds. That blocks a Raft
-/// leader, and every transaction of a Gateway. While the container lingers, connections are refused at once.
+/// A Service without a ready pod keeps routing to its terminating pod until the readiness probe fails, so a `preStop` delay does not
+/// help. If the pod's address disappears before the route, new connections hang for 20 seconds. Hanging connections block a Raft leader,
+/// and every transaction of a Gateway. As long as the container keeps running, new connections are refused at once instead.
 pub fn linger_after_stop(container: &mut Value, start: &str) {
     let script = lingering_script(start, LINGER_SECONDS);
     if let Some(container) = container.as_object_mut() {
@@ -75,8 +77,8 @@ pub fn linger_after_stop(container: &mut Value, start: &str) {
     }
 }
 
-/// Mounts the identity of `subject`, a member of `org`, under [`IDENTITY`] in the layout that `peer`, `orderer` and the CLI read. Keys
-/// are bound by reference.
+/// Mounts the certificates and private keys of `subject`, a member of `org`, under [`IDENTITY`]. The layout is the one that `peer`,
+/// `orderer` and the CLI expect. The plugin refers to the private keys by name, and does not read them.
 ///
 /// Without `NodeOUs`, the MSP lists its administrators by certificate. `administrators` holds their subject IDs.
 pub fn identity(
@@ -98,8 +100,8 @@ pub fn identity(
     if msp.trusted_cas.is_empty() {
         bind("msp/cacerts/ca.pem", of(org, item::CA_CERT));
     } else {
-        // An MSP reads only the first certificate of a file. Neither item changes when the new CA is activated, so the activation needs
-        // no restart.
+        // Mount the old CA and the new CA as separate files, because an MSP reads only the first certificate of a file. Neither file
+        // changes when the new CA is activated, so the activation needs no restart.
         bind("msp/cacerts/ca.pem", of(org, item::TRUSTED_CAS));
         bind(
             "msp/cacerts/next.pem",
@@ -156,7 +158,7 @@ mod tests {
             .status()
             .unwrap();
         assert_eq!(lines.next().unwrap().unwrap(), "stopped");
-        // Do not check the exit code, because shells differ in the code that a trap passes on.
+        // Do not check the exit code, because shells return different codes after a trap.
         container.wait().unwrap();
         assert!(signaled.elapsed() >= Duration::from_secs(1));
     }

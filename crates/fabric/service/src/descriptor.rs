@@ -28,7 +28,7 @@ pub fn kinds(kinds: &[&str]) -> Vec<String> {
     kinds.iter().map(|kind| (*kind).to_owned()).collect()
 }
 
-/// Declares an item that the plugin stores for subjects of the given kinds.
+/// Declares a stored item, such as a key or a certificate. The plugin stores one such item for each subject of the given kinds.
 pub fn kept(name: &str, of_kinds: &[&str], secret: bool) -> KeptSpec {
     KeptSpec {
         name: name.to_owned(),

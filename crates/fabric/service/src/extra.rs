@@ -43,7 +43,8 @@ pub struct Node {
     pub host: String,
     /// Additional subject alternative names for the TLS certificate.
     pub sans: Vec<String>,
-    /// Names that new and renewed TLS certificates get, but that an existing certificate may lack.
+    /// Subject alternative names that are added when a TLS certificate is issued or renewed. An existing certificate may lack these
+    /// names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub optional_sans: Vec<String>,
     /// Whether the node is an anchor peer, which other organizations in the channel contact for gossip.
@@ -68,7 +69,7 @@ pub struct Channel {
     pub ordering: Vec<String>,
     /// The policies that override the defaults, by name. For example, `Endorsement: "MAJORITY Endorsement"`.
     pub policies: BTreeMap<String, String>,
-    /// A config block in base64, while the channel has nodes that other tools manage.
+    /// A config block of the channel, in base64. It is set only while other tools manage some of the channel's nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub block: Option<String>,
     /// The names of the peers that join from a ledger snapshot instead of block 0.
@@ -91,8 +92,8 @@ pub struct Chaincode {
     /// The source directory from which the servers build the chaincode.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<Source>,
-    /// The keys of the chaincode's spec entry that refer to local files, and the keys that those files extend. Absent if the entry
-    /// refers to no files.
+    /// The fields of the chaincode's spec entry that refer to local files, plus the fields that those files add to. They are used to
+    /// rebuild the entry when an operation changes the spec. Absent if the entry refers to no files.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file_keys: Option<Value>,
     /// The endorsement policy, such as `OR('Org1MSP.peer','Org2MSP.peer')`. If empty, the channel's policy applies.
@@ -110,8 +111,8 @@ pub struct Chaincode {
     /// Whether peers connect to the chaincode's servers over TLS.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tls: bool,
-    /// The environment variables for the servers. They may contain passwords, so they are stored under the `private` key, which
-    /// `export` omits.
+    /// The environment variables for the chaincode servers. They may contain passwords, so they are serialized as the field `private`.
+    /// The `export` command omits that field.
     #[serde(rename = "private", skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
     /// The variables whose values are in the user's Secrets.
@@ -126,7 +127,7 @@ pub struct Chaincode {
     /// The command that replaces the image's entrypoint.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
-    /// A hash of everything that must be approved. When it changes, the host calls the hook `after-ready`.
+    /// A hash of all settings that the organizations must approve. When the hash changes, the host calls the plugin hook `after-ready`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub digest: String,
 }
@@ -155,7 +156,7 @@ impl Chaincode {
 pub struct Source {
     /// The programming language.
     pub language: Language,
-    /// The digest under which the host stores the folder.
+    /// The digest of the source folder. The host stores the packed folder under this digest.
     pub digest: String,
 }
 
@@ -167,7 +168,7 @@ pub enum Language {
     Go,
     /// A JavaScript or TypeScript package.
     Node,
-    /// Go, packed with the modules around the package.
+    /// A Go package that is packed together with its enclosing module or workspace.
     #[serde(rename = "go-project")]
     GoProject,
     /// Java with `pom.xml`.
@@ -176,7 +177,7 @@ pub enum Language {
     Gradle,
 }
 
-/// A private data collection. The keys match the file that `peer` reads with `--collections-config`.
+/// A private data collection. The field names match the JSON file that the `peer` command reads with `--collections-config`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Collection {
@@ -258,7 +259,7 @@ impl From<&Index> for package::Index {
 pub struct SecretKey {
     /// The name of the Secret.
     pub name: String,
-    /// The key of the value.
+    /// The key in the Secret's `data` that holds the value.
     pub key: String,
 }
 
@@ -295,7 +296,8 @@ pub struct Server {
     /// Whether peers connect to the server over TLS.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tls: bool,
-    /// Additional environment variables. They may contain passwords, so they are stored under the `private` key, which `export` omits.
+    /// Additional environment variables. They may contain passwords, so they are serialized as the field `private`. The `export` command
+    /// omits that field.
     #[serde(rename = "private", skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
     /// The variables whose values are in the user's Secrets.
@@ -313,7 +315,7 @@ pub struct Server {
     /// The TLS CA certificate in the package, as PEM. Absent if the organization's TLS CA certificate has never changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_root: Option<String>,
-    /// A hash of the settings that determine the package ID. The host records subjects that have a digest.
+    /// A hash of the settings that determine the package ID. The host keeps a record of each subject that has a `digest` field.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub digest: String,
     /// Whether the server runs an earlier package, and is kept only until the peers have switched to the new package.

@@ -30,7 +30,8 @@ pub struct OrgIdentity {
     /// The certificates of the intermediate CAs, from the root down, PEM.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub intermediates: Vec<String>,
-    /// The items (`cert` or `tls-cert`) that an external CA signs, because the chain does not have that CA's key.
+    /// The certificates that an external CA must sign, by item name (`cert` or `tls-cert`). The chain cannot issue them, because it does
+    /// not have that CA's private key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub signed_externally: Vec<String>,
     /// The imported revocation lists, PEM.
@@ -151,8 +152,8 @@ pub struct Builder {
     pub name: String,
     /// The directory in the peer's container that contains the builder's `bin/`.
     pub path: String,
-    /// The volume that the peer mounts at `path`. The `chaincode` plugin declares it, and fills it from an init container. `None` if
-    /// the peer's image includes the builder.
+    /// The volume that the peer mounts at `path`. The `chaincode` plugin declares this volume, and an init container copies the builder
+    /// into it. `None` if the peer's image includes the builder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume: Option<String>,
     /// The environment variables for the builder.
@@ -163,7 +164,8 @@ pub struct Builder {
     pub passed: Vec<String>,
 }
 
-/// The facts that the `chaincode` role publishes about a chaincode server, or about a chaincode whose pods this tool does not manage.
+/// The facts that the `chaincode` role publishes about a chaincode package. The subject is either a chaincode server, or a chaincode
+/// whose pods `kubectl chain` does not manage.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Package {
@@ -204,7 +206,7 @@ pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     }
 }
 
-/// Returns the facts about `subject` from the plugin that fills `role`, or `None` if there are none.
+/// Returns the facts about `subject` from the plugin that implements `role`, or `None` if there are none.
 pub fn optional<T: DeserializeOwned>(
     at: &CallContext<'_>,
     subject: &str,
@@ -367,20 +369,21 @@ fn package() -> Value {
     })
 }
 
-/// The stack's facts about the chain.
+/// The facts that the stack plugin publishes about the chain. They record which administrators were revoked.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RevokedAdministrators {
-    /// By organization ID, the revocation list from the last revocation of an administrator, PEM.
+    /// For each organization ID, the certificate revocation list that was issued when an administrator was last revoked, as PEM.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub revocation_lists: BTreeMap<String, String>,
 }
 
-/// The stack's facts about the past configurations of a channel.
+/// The facts that the stack plugin publishes about a channel. They record the orderer endpoints of the channel's past configs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct EndpointHistory {
-    /// Sets of `host:port`. To catch up, a peer must reach one address of each set, and one address of block 0.
+    /// The orderer endpoints of past configs. Each set holds the `host:port` addresses of one config. To catch up, a peer must reach at
+    /// least one address in each set. It must also reach one of the addresses in block 0.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub orderer_endpoints: BTreeSet<BTreeSet<String>>,
 }

@@ -193,7 +193,7 @@ pub fn subjects(size: Size) -> Vec<Subject> {
     all
 }
 
-/// Creates an extra subject with a pod, for tests that need a kind that [`subjects`] does not include.
+/// Creates an additional subject that has a pod. Use it in tests that need a subject kind that [`subjects`] does not create.
 pub fn another(
     (kind, name): (&str, &str),
     parent: &str,
@@ -205,7 +205,7 @@ pub fn another(
     pod(base, service, ports)
 }
 
-/// Builds the topology of a network. `roles` pairs each role with the plugin that fills it.
+/// Builds the topology of a network. `roles` pairs each role with the plugin that implements it.
 pub fn topology(release: Release, size: Size, roles: &[(&str, &str)]) -> Topology {
     let services: Vec<Value> = roles
         .iter()

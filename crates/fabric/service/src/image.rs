@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 
 use crate::Release;
 
-/// Declares the images of `repository`: `orderer` for release 2.5, `orderer-1.4` and `orderer-3.1`.
+/// Declares one image from `repository` for each release. For the container `orderer`, the images are named `orderer` (release 2.5),
+/// `orderer-1.4` and `orderer-3.1`.
 pub fn images(container: &str, repository: &str) -> Vec<Image> {
     let image = |name, release: Release| Image {
         name,
@@ -18,10 +19,12 @@ pub fn images(container: &str, repository: &str) -> Vec<Image> {
     ]
 }
 
-/// Adds a keyword to an options schema. The keyword makes the host pass the image for the chain's release under the container's name.
+/// Adds the keyword `x-chain-release-images` to an options schema. With this keyword, the host selects the image that matches the chain's
+/// release. The plugin finds that image under the container's name.
 pub fn by_release(mut options: Value, repository: &str) -> Value {
     if let Some(keywords) = options.as_object_mut() {
-        // Files from kubectl-chain 0.3.0 and earlier use this tag for every release. Keep it unchanged when the default changes.
+        // Chain files that kubectl-chain 0.3.0 or earlier wrote use this image tag for every release. Do not update this tag when the
+        // default image changes.
         let former = json!({"formerDefault": format!("{repository}:2.5.16")});
         keywords.insert("x-chain-release-images".to_owned(), former);
     }

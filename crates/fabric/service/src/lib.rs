@@ -2,7 +2,7 @@
 //!
 //! Every identity is a subject: an organization, an orderer, a peer, a user or a chaincode pod. Roles exchange data as [`facts`].
 //! [`network`] gives access to the topology, and [`extra`] holds the stack's settings for each subject. This crate does not depend on
-//! which plugin fills a role.
+//! which plugin implements a role.
 
 pub mod checkpoint;
 pub mod container;
@@ -52,7 +52,7 @@ pub mod role {
 /// Orderers, peers, users, chaincode servers, CA servers and Docker daemons belong to their organization. A `cli` pod belongs to the
 /// user whose identity it uses, and a chaincode belongs to its channel.
 pub mod kind {
-    /// An organization, such as `org/org1`. Everything that it owns is in its namespace.
+    /// An organization, such as `org/org1`. Everything that the organization owns is in the organization's namespace.
     pub const ORG: &str = "org";
     /// An orderer: `orderer/orderer0.org`.
     pub const ORDERER: &str = "orderer";
@@ -64,12 +64,13 @@ pub mod kind {
     pub const CHANNEL: &str = "channel";
     /// A chaincode in a channel: `chaincode/basic`.
     pub const CHAINCODE: &str = "chaincode";
-    /// The pod of a chaincode for one organization: `server/basic.org1`. Its replica, `server/basic--2.org1`, is its child.
+    /// The chaincode server pod of one organization, such as `server/basic.org1`. A replica of the server, such as
+    /// `server/basic--2.org1`, is a child subject of the server.
     pub const SERVER: &str = "server";
     /// An organization's CA server: `ca/ca.org1`.
     pub const CA: &str = "ca";
-    /// An organization's command-line pod: `cli/cli.org1`. Its parent is a user, such as `user/Admin@org1`, because a pod only receives
-    /// the keys of its own subject and its ancestors.
+    /// An organization's command-line pod, such as `cli/cli.org1`. Its parent subject is a user, such as `user/Admin@org1`. The pod needs
+    /// that user's private keys, and a pod receives only the keys of its own subject and of that subject's ancestors.
     pub const CLI: &str = "cli";
     /// A Kafka broker: `kafka/kafka0`.
     pub const KAFKA: &str = "kafka";
@@ -95,8 +96,8 @@ pub mod port {
     pub const PEER: &str = "peer";
     /// A peer's port for health checks and metrics.
     pub const PEER_OPS: &str = "peer-ops";
-    /// The port on which a peer listens for chaincode started by a Docker daemon or an external builder. With chaincode as a service,
-    /// the peer connects to the chaincode instead, and has no such port.
+    /// The port on which a peer accepts connections from chaincode. It is used when a Docker daemon or an external builder starts the
+    /// chaincode. With chaincode as a service, the peer connects to the chaincode instead, and has no such port.
     pub const PEER_CHAINCODE: &str = "peer-chaincode";
     /// The port of a chaincode server.
     pub const CHAINCODE: &str = "chaincode";
@@ -106,7 +107,8 @@ pub mod port {
     pub const COUCHDB: &str = "couchdb";
     /// A Kafka broker's port.
     pub const KAFKA: &str = "kafka";
-    /// The `ZooKeeper` port for clients. The stack recognizes the other `ZooKeeper` ports because their names start with this name.
+    /// The `ZooKeeper` port for clients. The names of the other `ZooKeeper` ports must start with this name, because the stack plugin
+    /// recognizes them by that prefix.
     pub const ZOOKEEPER: &str = "zookeeper";
     /// The `ZooKeeper` port that followers connect to.
     pub const ZOOKEEPER_QUORUM: &str = "zookeeper-peers";
@@ -116,7 +118,8 @@ pub mod port {
     pub const DOCKER: &str = "docker";
 }
 
-/// The names of the items that the `msp` role and others store or render. [`container`] defines their paths in a container.
+/// The names of the certificates, keys and files that the plugins store or render. Most belong to the `msp` role. [`container`] defines
+/// their paths in a container.
 pub mod item {
     /// An organization's CA certificate, as PEM.
     pub const CA_CERT: &str = "ca-cert";
@@ -128,7 +131,8 @@ pub mod item {
     pub const TLS_CA_CERT: &str = "tlsca-cert";
     /// The private key of an organization's TLS CA. Secret.
     pub const TLS_CA_KEY: &str = "tlsca-key";
-    /// The old and the new CA while the CA is being replaced, and blank afterward. A renewal updates this item.
+    /// The certificates of the old and the new CA, while the CA is being replaced. The item is blank afterward. Renewing the CA
+    /// certificate also updates this item.
     pub const TRUSTED_CAS: &str = "trusted-cas";
     /// Like [`TRUSTED_CAS`], but for the TLS CA.
     pub const TRUSTED_TLS_CAS: &str = "trusted-tlscas";
@@ -156,7 +160,7 @@ pub mod item {
     pub const IMPORTED: &str = "imported";
 }
 
-/// The names of the keys that `rotate` replaces.
+/// The names by which the `rotate` command refers to the private keys and certificates that it can replace.
 pub mod rotated {
     /// The signing key and the TLS key of a node or user.
     pub const IDENTITY: &str = "identity";
@@ -164,6 +168,6 @@ pub mod rotated {
     pub const CA: &str = "ca";
     /// An organization's TLS CA.
     pub const TLS_CA: &str = "tls-ca";
-    /// The certificates of both CAs, which keep their keys.
+    /// The certificates of the signing CA and the TLS CA. Only the certificates are replaced, and the private keys stay the same.
     pub const CA_CERTIFICATES: &str = "ca-certificates";
 }

@@ -1,7 +1,8 @@
-//! The probe and the hook that make a drain wait until a restarted node works again, before it stops the next node.
+//! Probes and a `preStop` hook that slow down `kubectl drain`. They make the drain wait until a restarted orderer or peer works again,
+//! before the drain evicts the next one.
 //!
-//! A drain trusts pod readiness, but `/healthz` succeeds before a node has opened its ledgers. The scripts read the node's
-//! metrics instead. Each wait has a time limit, so that a damaged node cannot block a start, a drain or its own repair.
+//! A drain trusts pod readiness, but `/healthz` succeeds before a node has opened its ledgers. The probe and hook scripts therefore read
+//! the node's metrics. Each wait has a time limit, so that a damaged node cannot block a start, a drain or its own repair.
 
 use serde_json::{Value, json};
 
@@ -16,7 +17,8 @@ const STARTUP_SECONDS: u32 = 60;
 /// The maximum duration of [`wait_for_consenters`], which counts against the pod's grace period.
 pub const STOP_SECONDS: u32 = 30;
 
-/// A peer's file with a line `CHANNEL BLOCK` for each block from which the peer caught up without waiting for private data.
+/// The file in which a peer records where it skipped private data. A line `CHANNEL BLOCK` means that the peer caught up from that block
+/// without waiting for private data.
 pub const SKIPPED_PRIVATE_DATA: &str = "/var/hyperledger/production/skipped-private-data";
 
 /// Joins scripts, without their comments and indentation.
@@ -26,12 +28,13 @@ fn script(parts: &[&str]) -> String {
     lines.join("\n")
 }
 
-/// Returns a shell command that runs a peer. The command keeps the peer from stalling at blocks whose private data no peer has.
+/// Returns a shell command that runs a peer. The command prevents the peer from stalling at a block when no peer has the block's private
+/// data.
 ///
-/// A peer waits a minute at each such block, and reads that timeout only when it starts. A permanent timeout of zero would disable
-/// fetching private data at commit time. So the script restarts a stalled peer with zero, and again with the normal timeout when the
-/// peer has caught up. Fabric's reconciler then fetches the skipped data that other peers have. A peer that started without ledgers
-/// gets three seconds instead of zero, because it lacks all private data.
+/// A peer waits one minute at each such block. It reads this timeout only at startup. The timeout cannot always be zero, because the peer
+/// would then never fetch private data at commit time. So the script restarts a stalled peer with a timeout of zero. When the peer has
+/// caught up, the script restarts it again with the normal timeout. Fabric's reconciler then fetches any skipped data that other peers
+/// have. A peer that started without ledgers lacks all private data, so it gets a timeout of three seconds instead of zero.
 pub fn run_peer() -> String {
     format!(
         "{{ {}\nrun_peer {SKIPPED_PRIVATE_DATA}; }}",
@@ -56,8 +59,9 @@ fn command(check: &str, seconds: u32, arguments: &[&str]) -> Vec<String> {
 
 /// Returns a startup probe that waits until the node has opened each ledger in the directory `channels`.
 ///
-/// A peer must also catch up with the peer at the host `sibling`, and discover at least as many peers. A sibling that is not ready is
-/// unreachable through its Service and is ignored, so two peers never wait for each other.
+/// For a peer, the probe also compares the peer with another peer, whose host name is `sibling`. The peer must catch up with that
+/// sibling, and must discover at least as many peers as the sibling. The probe ignores a sibling that is not ready, because such a
+/// sibling is unreachable through its Service. So two peers never wait for each other.
 pub fn startup_probe(metrics_port: &str, channels: &str, sibling: Option<&str>) -> Value {
     let mut arguments = vec![metrics_port, channels];
     arguments.extend(sibling.into_iter().flat_map(|host| [host, metrics_port]));
@@ -69,8 +73,8 @@ pub fn startup_probe(metrics_port: &str, channels: &str, sibling: Option<&str>) 
     })
 }
 
-/// Returns a readiness probe that keeps a peer out of its organization's Service while it is far behind the peer at the host `sibling`.
-/// A client of such a peer would not learn that its transaction has committed.
+/// Returns a readiness probe that fails while a peer is far behind another peer, whose host name is `sibling`. This keeps the lagging
+/// peer out of its organization's Service. A client of a lagging peer would not learn that its transaction has committed.
 pub fn readiness_probe(metrics_port: &str, sibling: &str) -> Value {
     let script = script(&[METRICS, SERVES]);
     let arguments = ["/tmp/sibling", metrics_port, sibling, metrics_port];
@@ -83,9 +87,10 @@ pub fn readiness_probe(metrics_port: &str, sibling: &str) -> Value {
     })
 }
 
-/// Returns a `preStop` hook that keeps a Raft orderer running while its channels need it for a quorum.
+/// Returns a `preStop` hook that delays the shutdown of a Raft orderer while its channels would lose quorum without it.
 ///
-/// Readiness cannot wait for Raft, because the leader reaches a restarted orderer only after its pod is ready.
+/// A readiness probe cannot do this job. It cannot wait for a restarted orderer to rejoin Raft, because the leader reaches that orderer
+/// only after its pod is ready.
 pub fn wait_for_consenters(metrics_port: &str) -> Value {
     json!({"exec": {"command": command(KEEPS_QUORUM, STOP_SECONDS, &[metrics_port])}})
 }
@@ -181,9 +186,10 @@ mod tests {
         assert!(!serves("dead", 100, down, sibling));
     }
 
-    /// Runs the start script with a fake peer, which exits with code 7 after its metrics were read 20 times. `busy` is a shell
-    /// expression for the seconds that the peer has spent in commits at read number `$n`. Returns the timeout of each start, and the
-    /// record of skipped blocks.
+    /// Runs the peer's start script with a fake peer. The fake peer exits with code 7 after the script has read its metrics 20 times.
+    /// `busy` is a shell expression for the total seconds that the peer has spent committing blocks. In that expression, `$n` is the
+    /// number of metrics reads so far. Returns the private data timeout that the peer had at each start, and the record of skipped
+    /// blocks.
     fn starts(busy: &str, channel: &str) -> (String, String) {
         let fakes = r#"
 sleep() { until [ -e running ]; do [ -e starts ] && command sleep 0.01 || exit; done; [ ! -e done ]; }

@@ -11,11 +11,11 @@ use serde_json::Value;
 use crate::fault::{refuse, refuse_with};
 use crate::{CHAIN, Release, kind};
 
-/// The chain-wide part of a session's input.
+/// The chain-wide settings that the host passes to a plugin when it opens a session.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct SessionInput {
-    /// The plugin that fills each role, with its ports.
+    /// The plugin that implements each role, with its ports.
     pub services: Vec<ServiceSpec>,
     /// The stack's options.
     pub options: Value,
@@ -23,7 +23,7 @@ pub struct SessionInput {
     pub expose: Value,
 }
 
-/// A topology that is indexed by subject ID, with its release and the session's options.
+/// The topology of a chain, indexed by subject ID. It also holds the Fabric release and the chain-wide options.
 #[derive(Debug)]
 pub struct Network {
     /// The complete topology.
@@ -97,7 +97,7 @@ impl Network {
     /// Returns the subject itself if it is an organization, or else the nearest organization among its ancestors.
     pub fn org<'a>(&'a self, of: &'a Subject) -> Result<&'a Subject, Diagnostics> {
         let mut at = of;
-        // The limit exceeds the depth of the stack's hierarchy, and guards against a cycle of parents.
+        // Limit the loop, in case the parents form a cycle. The real hierarchy of subjects has fewer levels than this limit.
         for _ in 0..8 {
             if at.kind == kind::ORG {
                 return Ok(at);
@@ -108,14 +108,14 @@ impl Network {
         Err(refuse("subject", "", message))
     }
 
-    /// If the subject is the replica of a chaincode server, returns the ID of that server. The two share a Service, a package
-    /// and a TLS certificate.
+    /// If the subject is a replica of a chaincode server, returns the ID of that server. A replica shares the server's Service, package
+    /// and TLS certificate.
     pub fn replica_of(subject: &Subject) -> Option<&str> {
         let parent = subject.parent.as_deref()?;
         (parent.split_once('/')?.0 == kind::SERVER).then_some(parent)
     }
 
-    /// Returns the plugin that fills a role.
+    /// Returns the plugin that implements a role.
     pub fn service(&self, role: &str) -> Option<&ServiceSpec> {
         self.session
             .services
@@ -123,7 +123,7 @@ impl Network {
             .find(|service| service.role == role)
     }
 
-    /// Returns the ports of the plugin that fills a role.
+    /// Returns the ports of the plugin that implements a role.
     pub fn ports(&self, role: &str) -> &[Port] {
         self.service(role).map_or(&[], |service| &service.ports)
     }
@@ -137,13 +137,13 @@ impl Network {
 
     /// Returns the host and port that a subject advertises to all members of a channel, in any cluster.
     ///
-    /// This is the external address if there is one, and [`address`](Self::address) otherwise. It is used for orderer endpoints,
-    /// consenters, anchor peers and gossip endpoints.
+    /// This is the subject's external address. A subject without an external address uses [`address`](Self::address). The result is used
+    /// for orderer endpoints, consenters, anchor peers and gossip endpoints.
     pub fn published(&self, to: &Subject, port: &str) -> Result<(String, u16), Diagnostics> {
         Self::outside(to, port).map_or_else(|| self.address(to, port), Ok)
     }
 
-    /// Returns the host and port for connecting to a subject's named port from this cluster.
+    /// Returns the host and port at which pods in this cluster reach a named port of a subject.
     ///
     /// The host is `<service>.<namespace>`, which is also the name in the subject's certificate. For a subject of another party or
     /// cluster, returns the external address.

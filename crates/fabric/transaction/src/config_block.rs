@@ -31,7 +31,7 @@ pub enum ConfigBlockError {
     },
 }
 
-/// Returns the number of the latest config block as of `block`, which may be `block` itself.
+/// Returns the number of the latest config block at the height of `block`. If `block` is a config block, this is its own number.
 ///
 /// Fails if the metadata is malformed or missing, as in a block that was copied without its metadata.
 pub fn last_config(block: &Block) -> Result<u64, ConfigBlockError> {
@@ -41,7 +41,8 @@ pub fn last_config(block: &Block) -> Result<u64, ConfigBlockError> {
     let index = if signatures.value.is_empty() {
         let slot = BlockMetadataIndex::LastConfig as usize;
         let last = metadata(block, number, slot)?;
-        // Index 0 is encoded as an empty value, but the slot still has signatures. A completely empty slot is only valid in block 0.
+        // Detect missing metadata. A config block number of 0 is encoded as an empty value, but such a slot still has signatures. A
+        // completely empty slot is valid only in block 0.
         if last.encoded_len() == 0 && number != 0 {
             return Err(ConfigBlockError::Missing {
                 block: number,

@@ -44,7 +44,7 @@ pub enum EndorsementPolicy {
     Channel(String),
     /// An inline signature policy.
     Signature(SignaturePolicyEnvelope),
-    /// Raw bytes, either for a validation plugin other than `vscc` or in an unknown format.
+    /// The policy as raw bytes. This is used if the validation plugin is not `vscc`, or if the policy has an unknown format.
     Other(Vec<u8>),
 }
 
@@ -95,7 +95,8 @@ pub struct Definition {
     pub name: String,
     /// The version, as free-form text. It is informational only.
     pub version: String,
-    /// The sequence number, starting at 1. In a requested definition, 0 selects the next number if anything has changed.
+    /// The sequence number, starting at 1. In a requested definition, 0 means that the number is chosen automatically. The number then
+    /// increases only if the definition differs from the committed definition.
     pub sequence: i64,
     /// The name of the endorsement plugin.
     pub endorsement_plugin: String,

@@ -43,8 +43,8 @@ fn number(number: u64) -> SeekPosition {
 }
 
 impl Seek {
-    /// Builds a request that waits for blocks that do not exist yet. With `best_effort`, an orderer delivers the blocks that it has
-    /// even while it cannot order.
+    /// Builds a request that waits for blocks that do not exist yet. With `best_effort`, an orderer delivers its existing blocks even
+    /// while consensus is unavailable.
     pub fn info(self, best_effort: bool) -> SeekInfo {
         let newest = || position(SeekPositionKind::Newest(Empty {}));
         let oldest = || position(SeekPositionKind::Oldest(Empty {}));
@@ -217,7 +217,7 @@ mod tests {
 
     #[test]
     fn positions_are_encoded_although_they_are_empty_or_zero() {
-        // start {newest {}}, stop {newest {}}. The behavior is 0, so it is omitted.
+        // The expected bytes encode `start {newest {}}` and `stop {newest {}}`. The `behavior` field is 0, so it is omitted.
         assert_eq!(
             Seek::Newest.info(false).encode_to_vec(),
             [0x0a, 2, 0x0a, 0, 0x12, 2, 0x0a, 0]

@@ -61,7 +61,7 @@ pub enum EndorsementError {
     Differs {
         /// The peer whose result differs.
         peer: String,
-        /// The peer that replied first in the list.
+        /// The peer of the first reply in the list. The other results are compared with its result.
         other: String,
         /// The parts of the result that differ.
         parts: String,
@@ -72,8 +72,8 @@ pub enum EndorsementError {
 }
 
 impl EndorsementError {
-    /// Returns how the caller should handle the error. Results differ temporarily while peers have different ledger heights, but a
-    /// nondeterministic chaincode differs on every retry.
+    /// Returns how the caller should handle the error. Differing results can be temporary, because peers may have different ledger
+    /// heights. With a nondeterministic chaincode, however, the results differ on every retry.
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Refused { source, .. } => source.verdict(),
@@ -83,7 +83,8 @@ impl EndorsementError {
     }
 }
 
-/// Checks that all replies endorse `prepared` with the same result and a valid signature. The error names the first peer that fails.
+/// Checks that all replies endorse the proposal (`prepared`) with the same result and a valid signature. The error names the first peer
+/// whose reply fails the check.
 ///
 /// `verify` receives an endorser's encoded identity, the message and the signature. It returns whether that identity signed the
 /// message.

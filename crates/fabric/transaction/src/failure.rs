@@ -7,7 +7,7 @@
 /// How a caller should handle a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Verdict {
-    /// No action is needed, because the requested state already holds.
+    /// No action is needed, because the network is already in the requested state.
     Done,
     /// Retry later, perhaps at another node, for a limited time.
     TryAgain,
@@ -46,7 +46,7 @@ pub fn lacks_private_data(text: &str) -> bool {
 pub fn verdict(status: i32, text: &str) -> Verdict {
     let by_status = match status {
         200 => Verdict::Done,
-        // An orderer returns 404 for a channel that it is about to start.
+        // Retry on 404 too, because an orderer returns 404 for a channel that it has not started yet.
         404 | 503 => Verdict::TryAgain,
         _ => Verdict::GiveUp,
     };
@@ -59,7 +59,7 @@ pub fn verdict(status: i32, text: &str) -> Verdict {
 /// The known errors. An entry matches if the message contains all of its fragments. The first match wins, so specific entries come
 /// before general entries.
 const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
-    // The requested state already holds.
+    // Errors which mean that the network is already in the requested state.
     (
         &["chaincode already successfully installed"],
         Verdict::Done,
@@ -116,7 +116,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
         Verdict::Done,
         "the transaction is already in a block",
     ),
-    // The queried object does not exist.
+    // Errors which mean that the queried object does not exist.
     (
         &["namespace ", " is not defined"],
         Verdict::Absent,

@@ -27,8 +27,8 @@ pub struct MetricsError {
 pub struct Metrics {
     /// The state of each channel, by name.
     pub channels: BTreeMap<String, Channel>,
-    /// The number of pending requests in a BFT orderer's pool, if the metric has no channel label. If it stays above 0 while the other
-    /// orderers report 0, the orderer is stuck and needs a restart.
+    /// The number of pending requests in a BFT orderer's pool. It is set only if the metric has no channel label. If the number stays
+    /// above 0 while the other orderers report 0, this orderer is stuck and needs a restart.
     pub pool: Option<u64>,
 }
 
@@ -66,8 +66,8 @@ pub struct Channel {
 }
 
 impl Channel {
-    /// Returns whether the orderer is an active consenter of the channel. If an expected consenter is a follower instead, its TLS key
-    /// is missing from the channel config.
+    /// Returns whether the orderer is an active consenter of the channel. An orderer that should be a consenter becomes a follower if its
+    /// TLS key is missing from the channel config.
     pub fn takes_part(&self) -> bool {
         self.relation == Some(Relation::Consenter) && self.status == Some(State::Active)
     }

@@ -104,7 +104,7 @@ pub enum Relation {
 pub enum State {
     /// The channel is running.
     Active,
-    /// The orderer is fetching the blocks up to the block that it joined with.
+    /// The orderer is catching up. It fetches all blocks up to the config block from its join request.
     Onboarding,
     /// The channel is not running, because the orderer was removed from the consenter set.
     Inactive,
@@ -186,8 +186,8 @@ pub enum ParticipationError {
 }
 
 impl ParticipationError {
-    /// Returns how the caller should handle the error. After [`Verdict::Done`], verify that the orderer has the intended channel,
-    /// because the orderer only compares names.
+    /// Returns how the caller should handle the error. [`Verdict::Done`] only means that the orderer has a channel with the same name. In
+    /// that case, verify that it is the intended channel.
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Exists(_) => Verdict::Done,

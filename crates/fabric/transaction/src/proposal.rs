@@ -34,7 +34,7 @@ pub const NONCE: usize = 24;
 /// A call to a chaincode.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// The name of the channel. Empty for calls that only concern the peer, which are not endorsed.
+    /// The name of the channel. It is empty for a call that concerns only the peer itself. Peers do not endorse such calls.
     pub channel: String,
     /// The name of the chaincode.
     pub chaincode: String,
@@ -70,8 +70,8 @@ impl Call {
 pub struct Stamp {
     /// Random bytes that must never be reused.
     pub nonce: [u8; NONCE],
-    /// The current time. Nodes reject Deliver requests if it is off by more than 15 minutes. Since Fabric 3.1, they also reject
-    /// proposals.
+    /// The current time. Nodes reject a Deliver request if this time differs from their clock by more than 15 minutes. Since Fabric 3.1,
+    /// the same limit applies to proposals.
     pub time: Timestamp,
     /// The SHA-256 hash of the client's DER-encoded TLS certificate. Only Deliver requests over mutual TLS need it.
     pub tls_cert_hash: Option<[u8; 32]>,
@@ -263,8 +263,8 @@ pub fn read_answer(body: &[u8]) -> Result<ProposalResponse, AnswerError> {
     decode("ProposalResponse", message)
 }
 
-/// Returns the chaincode's response if its status is a success, and fails otherwise. Success is 200 to 399, or the 0 that Fabric 1.x
-/// returns for a join.
+/// Returns the chaincode's response, or fails if its status is an error. A status from 200 to 399 means success. So does status 0, which
+/// Fabric 1.x returns for a channel join.
 pub fn success(answer: &ProposalResponse) -> Result<&Response, AnswerError> {
     let response = answer.response.as_ref().ok_or(AnswerError::Empty)?;
     if response.status == 0 || (200..400).contains(&response.status) {

@@ -42,7 +42,8 @@ pub fn is_read_only(response: &ProposalResponse) -> bool {
         .is_some_and(|namespaces| namespaces.iter().all(only_reads))
 }
 
-/// Returns the chaincode and collection of each valid private write whose data was not delivered with the block.
+/// Finds the private data that is missing from a delivered block. Returns the chaincode and collection of each affected write. Only valid
+/// transactions count.
 pub fn missing_private_data(delivered: &BlockAndPrivateData) -> Vec<(String, String)> {
     let block = delivered.block.iter();
     let codes = block

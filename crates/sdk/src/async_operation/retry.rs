@@ -31,7 +31,7 @@ pub struct Retry {
     pause_ms: u32,
     next_pause: fn(u32) -> u32,
     messages: Messages,
-    /// The reason in the last call of `wait_unless_stalled`.
+    /// The reason that was passed to the last call of `wait_unless_stalled`.
     reason: Option<String>,
 }
 
@@ -57,7 +57,7 @@ impl Retry {
         }
     }
 
-    /// Computes each pause from the previous one, in milliseconds.
+    /// Sets the function that computes the length of each pause from the length of the previous pause, in milliseconds.
     pub fn backoff(self, next_pause: fn(u32) -> u32) -> Self {
         Self { next_pause, ..self }
     }
@@ -98,7 +98,8 @@ impl Retry {
         self.deadline_ms = self.runner.now_ms().saturating_add(timeout_ms);
     }
 
-    /// Pauses even if the timeout has expired. `says` is the progress message of the subject `on`, and may be empty.
+    /// Pauses, even if the timeout has expired. Meanwhile, shows a progress message (`says`) for the given subject (`on`). The message
+    /// may be empty.
     pub async fn pause(&mut self, on: &str, says: &str) {
         let now_ms = self.runner.now_ms();
         let is_shown = match &mut self.messages {
@@ -130,8 +131,8 @@ impl Retry {
         true
     }
 
-    /// [Waits](Self::wait) with the message `waiting: REASON`. A new reason counts as progress: it restarts the
-    /// timeout with `timeout_ms`.
+    /// [Waits](Self::wait) with the message `waiting: REASON`. If the reason differs from the previous call, this counts as progress, and
+    /// the timeout restarts with `timeout_ms`.
     #[must_use]
     pub async fn wait_unless_stalled(&mut self, on: &str, reason: &str, timeout_ms: u64) -> bool {
         if self.reason.replace(reason.to_owned()).as_deref() != Some(reason) {

@@ -1,4 +1,4 @@
-//! Consensus groups with voting weights and with every quorum rule.
+//! Consensus groups whose voters can have weights. Unlike the older `Quorum` type, they support every quorum rule.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Needed, Quorum};
 
-/// The result of the hook `quorum`, returned as the table of its report. It accepts every [`Answer`](super::Answer).
+/// The result of the hook `quorum`, returned as the table of its report. The JSON of the older [`Answer`](super::Answer) also
+/// deserializes into this type.
 ///
 /// ```
 /// use chain_plugin_sdk::quorum::{Group, Groups, Rule};
@@ -29,25 +30,26 @@ pub struct Groups {
     pub quorums: Vec<Group>,
 }
 
-/// The voters of one consensus group, their weights, and how much weight must run.
+/// One consensus group: its voters, their weights, and the total weight that the running voters must have.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Group {
-    /// The plural noun for the voters in messages, such as `validators`.
+    /// The plural noun that messages use for the voters, such as `validators`.
     pub called: String,
     /// The subject IDs of all voters. Use any other name for a voter that is not a subject of the chain.
     pub voters: Vec<String>,
-    /// Voters that are down and that the host cannot observe, because they belong to another party or have no node.
+    /// The voters that are down, among the voters that the host cannot observe itself. The host cannot observe a voter that belongs to
+    /// another party or has no node.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub away: Vec<String>,
-    /// The share of the total weight that must run.
+    /// The share of the total voting weight that the running voters must have.
     pub needed: Rule,
-    /// The voting weight of each voter, such as its stake. A voter without an entry has weight 1. With `follows`, also
+    /// The voting weight of each voter, such as its stake. A voter without an entry has weight 1. If the field `follows` is true, also
     /// list the nodes that are about to become voters.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub weights: BTreeMap<String, u64>,
-    /// Whether the plugin's hooks manage the voter set: they add a node before it starts, and remove it before the node
-    /// is deleted.
+    /// Whether the plugin's hooks manage the voter set. If so, the hooks make a node a voter before the node starts, and remove the voter
+    /// before the node is deleted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub follows: bool,
     /// What the user must do before removing a voter, usually a `kubectl chain run` command. The host replaces `{name}`
@@ -71,7 +73,7 @@ impl Group {
         self.weight(&self.voters)
     }
 
-    /// Returns the weight that must run.
+    /// Returns the total weight that the running voters must have for a quorum.
     #[must_use]
     pub fn threshold(&self) -> u128 {
         self.needed.of(self.total())
@@ -98,7 +100,7 @@ impl From<Quorum> for Group {
     }
 }
 
-/// The weight that must run, out of a total weight n.
+/// A rule for the voting weight that a quorum needs, where n is the total weight of all voters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     rename_all = "kebab-case",
@@ -111,7 +113,7 @@ pub enum Rule {
     Majority,
     /// At least two thirds: 2n/3, rounded up. Two of three voters are enough.
     TwoThirds,
-    /// More than two thirds: 2n/3 + 1. All of three voters must run.
+    /// More than two thirds: 2n/3 + 1. With three voters, all three must run.
     MoreThanTwoThirds,
     /// A fixed weight, independent of n.
     #[serde(untagged)]
@@ -119,7 +121,7 @@ pub enum Rule {
 }
 
 impl Rule {
-    /// Returns the weight that must run, out of `total`.
+    /// Returns the voting weight that a quorum needs, if all voters together have the weight `total`.
     #[must_use]
     pub fn of(self, total: u128) -> u128 {
         match self {

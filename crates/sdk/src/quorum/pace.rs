@@ -1,6 +1,6 @@
 //! The speed at which a node catches up.
 
-/// A shorter observation gives no useful rate.
+/// The minimum observation time for computing a catch-up rate. A shorter observation gives no useful rate.
 const MIN_SPAN_MS: u64 = 10_000;
 
 #[derive(Debug, Clone, Copy)]
@@ -10,7 +10,7 @@ struct Sample {
     lag: u64,
 }
 
-/// Measures how fast a node catches up, so that a wait can last as long as blocks arrive.
+/// Measures how fast a node catches up. A caller can use it to keep waiting for as long as the node receives new blocks.
 ///
 /// ```
 /// use chain_plugin_sdk::quorum::Pace;
@@ -22,7 +22,7 @@ struct Sample {
 /// ```
 #[derive(Debug, Clone, Default)]
 pub struct Pace {
-    /// The first sample, and the last one with a new block.
+    /// Two samples of the node's height: the first sample, and the latest sample in which the height increased.
     samples: Option<(Sample, Sample)>,
 }
 
@@ -42,7 +42,8 @@ impl Pace {
         has_advanced
     }
 
-    /// Returns the rate and the remaining time in parentheses after a space, or nothing during the first ten seconds.
+    /// Returns a suffix for a progress message: a space, followed by the rate and the remaining time in parentheses. Returns an empty
+    /// string during the first ten seconds.
     pub fn suffix(&self) -> String {
         let Some((first, last)) = self.samples else {
             return String::new();

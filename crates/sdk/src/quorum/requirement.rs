@@ -1,4 +1,4 @@
-//! What must run, besides the voters, for a transaction to commit.
+//! Requirements on non-voting nodes, such as endorsers, that must run for a transaction to commit.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,8 +6,9 @@ use serde::{Deserialize, Serialize};
 /// default value is the subject's kind. Requires the host feature `spread-groups`.
 pub const SPREAD_GROUP: &str = "chain.dev/spread-group";
 
-/// An entry of `requirements`, an optional list beside `quorums` in the result of the hook `quorum`. The host uses it to
-/// report which failures a chain survives. Unlike a quorum, a requirement never blocks a change.
+/// A condition that must hold, in addition to the quorums, for transactions to commit. The hook `quorum` can return these in an optional
+/// list `requirements`, next to `quorums`. The host uses them to report which failures a chain survives. Unlike a quorum, a requirement
+/// never blocks a change.
 ///
 /// ```
 /// use chain_plugin_sdk::quorum::{Condition, Requirement};
@@ -29,7 +30,7 @@ pub struct Requirement {
     pub needs: Condition,
 }
 
-/// A condition on which subjects run.
+/// A condition that states which subjects must be running.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     untagged,
@@ -40,7 +41,7 @@ pub struct Requirement {
 pub enum Condition {
     /// The subject with this ID runs. The host assumes that the subjects of other parties run.
     Running(String),
-    /// Some of several conditions hold.
+    /// At least a given number of the nested conditions hold.
     Threshold {
         /// How many conditions must hold.
         at_least: usize,
@@ -67,7 +68,7 @@ impl Condition {
         }
     }
 
-    /// Evaluates the condition. `runs` receives a subject ID.
+    /// Evaluates the condition. The callback (`runs`) receives a subject ID, and returns whether that subject is running.
     pub fn holds(&self, runs: &dyn Fn(&str) -> bool) -> bool {
         match self {
             Self::Running(id) => runs(id),

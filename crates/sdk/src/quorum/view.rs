@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// An entry of `members`, an optional list beside `quorums` in the result of the hook `quorum`. List every node of
-/// another party, whether or not it votes, and every voter in `ready`. A ready node without an entry counts as alive.
+/// The state of one member of the network. The hook `quorum` can return these in an optional list `members`, next to `quorums`. List
+/// every node of another party, whether or not it votes. Also list every voter that is in the hook's `ready` argument. A ready node
+/// without an entry counts as alive.
 ///
 /// ```
 /// use chain_plugin_sdk::quorum::{Liveness, Member};
@@ -22,13 +23,14 @@ use serde::{Deserialize, Serialize};
 pub struct Member {
     /// The subject ID, or any other name for a node that is not a subject. A voter has the same ID as in `voters`.
     pub id: String,
-    /// The party that runs the node. The host knows the party of a subject from its bundle.
+    /// The party that runs the node. For a subject of the chain, the host already knows the party from the bundle that imported the
+    /// subject.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub party: String,
-    /// Whether the node takes part.
+    /// Whether the node takes part in the network.
     #[serde(default)]
     pub state: Liveness,
-    /// The node's block height by ledger, with the ledger names and the unit of the hook `observe`.
+    /// The node's block height, by ledger name. Use the same ledger names and the same way of counting as in the hook `observe`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub heights: BTreeMap<String, u64>,
     /// Why the node does not take part, such as `not connected to node0`.
@@ -72,14 +74,15 @@ pub enum Liveness {
     CatchingUp,
 }
 
-/// An entry of `waits`, an optional list beside `quorums`: a change that another party must continue.
+/// A change that cannot continue until another party acts. The hook `quorum` can return these in an optional list `waits`, next to
+/// `quorums`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Wait {
     /// Who must act, such as `beta` or `one of beta, gamma`.
     pub party: String,
-    /// What they must do, starting with a verb, such as `approve chaincode kv 2.0 on channel trade`.
+    /// What the party must do, starting with a verb, such as `approve chaincode kv 2.0 on channel trade`.
     pub action: String,
     /// The command that the party must run, if there is one.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -87,7 +90,7 @@ pub struct Wait {
 }
 
 impl Wait {
-    /// Creates a wait, which `status` prints as `waiting for PARTY to ACTION`.
+    /// Creates a `Wait` entry. The `status` command prints it as `waiting for PARTY to ACTION`.
     pub fn new(
         party: impl Into<String>,
         action: impl Into<String>,
@@ -101,7 +104,7 @@ impl Wait {
     }
 }
 
-/// The [`Arguments`](super::Arguments) of the hook, with the request for details about other parties.
+/// The [`Arguments`](super::Arguments) of the hook `quorum`, extended by a flag that requests details about other parties.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -109,7 +112,7 @@ pub struct ViewArguments {
     /// IDs of the running nodes, as in [`Arguments`](super::Arguments).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready: Option<Vec<String>>,
-    /// Whether the host also needs the heights, the members without a vote, and the waits. Only then does the operation
-    /// get the secrets that it declares, and only if the user may read them.
+    /// Whether the host also needs details: the block heights, the non-voting members, and the list `waits`. The operation gets its
+    /// declared secrets only if this is true. The user must also have permission to read those secrets.
     pub details: bool,
 }

@@ -114,7 +114,7 @@ fn a_decoded_block_encodes_to_an_equal_one() {
         let block = decode_config_block(bytes).unwrap();
         // The outer block contains no maps, so its encoding must be identical.
         assert!(block.block.encode_to_vec() == bytes, "{name}");
-        // Go writes map entries in random order, so compare only the length and the decoded value.
+        // Go writes map entries in random order, so the bytes can differ. Compare only the length and the decoded value.
         let again = block.config_envelope.encode_to_vec();
         if name == "scratch" {
             assert!(again == block.envelope.data);
@@ -139,7 +139,7 @@ fn a_truncated_block_is_an_error() {
     for (name, bytes) in vectors::BLOCKS {
         for end in (0..bytes.len()).step_by(7) {
             let cut = decode_config_block(&bytes[..end]);
-            // Only metadata follows the data, and a block without metadata still decodes.
+            // Only metadata follows the block's data. A block that is truncated after its data therefore still decodes.
             let whole = decode_block(bytes).unwrap();
             let needed = bytes.len() - whole.metadata.unwrap().encoded_len() - 2;
             assert!(cut.is_err() || end >= needed, "{name} cut at {end}");

@@ -7,8 +7,8 @@ use super::{EditError, decode, group, set};
 use crate::model::{BftConsenter, BftOptions, Consensus, RaftConsenter, RaftOptions};
 use crate::tree::{CHANNEL, ORDERER, bft_block_validation, consensus_values, guarded};
 
-/// Returns the `Orderer` group. Fails unless the consensus type is `expected` and the channel is in maintenance mode, which orderers
-/// require for a migration.
+/// Returns the `Orderer` group for a consensus migration. Fails if the consensus type is not `expected`. Also fails if the channel is not
+/// in maintenance mode, because orderers require that mode for a migration.
 fn in_maintenance<'a>(
     root: &'a mut ConfigGroup,
     expected: &'static str,

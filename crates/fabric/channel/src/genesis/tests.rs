@@ -45,7 +45,7 @@ fn an_application_channel_of_2_5_is_reproduced() {
 
 #[test]
 fn an_application_channel_of_3_1_is_reproduced() {
-    // The Fabric 3.1 tool writes "" where earlier versions write null.
+    // In the JSON of this fixture, Fabric 3.1 wrote "" for empty byte fields. Earlier versions write null.
     let mut expected = vectors::bft_json();
     expected["header"]["previous_hash"] = Value::Null;
     let envelope = &mut expected["data"]["data"][0];

@@ -1,6 +1,7 @@
 //! Reads an organization's group from the JSON of `configtxgen -printOrg` and `configtxlator`.
 //!
-//! The readers use defaults for invalid fields. The result is then converted back and compared, so no field is silently lost.
+//! The parsing functions replace invalid fields with defaults. To ensure that no field is silently lost, the result is converted back to
+//! JSON and compared with the input.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -45,7 +46,8 @@ pub fn organization_from_json(json: &Value) -> Result<ConfigGroup, UnsupportedFi
     }
 }
 
-/// Returns the pointer of the first field of `given` that `encoded` lacks.
+/// Finds the first field that was lost in encoding, and returns its JSON pointer. Compares the input JSON (`given`) with the JSON of the
+/// encoded result (`encoded`).
 fn lost_field(given: &Value, encoded: &Value) -> Option<String> {
     let compare = |key: &str, given: &Value, encoded: Option<&Value>| {
         lost_field(given, encoded.unwrap_or(&Value::Null)).map(|rest| format!("/{key}{rest}"))

@@ -202,7 +202,8 @@ impl Linter<'_> {
                 ),
             }
         }
-        // The SmartBFT library enforces this order in `Configuration.Validate`.
+        // Check pairs of options in which the first must not exceed the second. The SmartBFT library enforces the same in
+        // `Configuration.Validate`.
         for (less, more) in [
             ("request_forward_timeout", "request_complain_timeout"),
             ("request_complain_timeout", "request_auto_remove_timeout"),

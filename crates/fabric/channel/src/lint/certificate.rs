@@ -1,7 +1,7 @@
 //! Checks the CA and admin certificates in an MSP. This covers the checks that nodes run when they load a channel, and problems that
 //! only appear later as failed connections.
 //!
-//! An MSP checks a CA's validity as of the time when it issued a certificate. TLS uses the current time instead. Keys and signatures
+//! An MSP checks that a CA was valid at the time when the CA issued a certificate. TLS uses the current time instead. Keys and signatures
 //! other than P-256 are not errors, but the linter cannot verify them.
 
 use std::collections::BTreeSet;
@@ -33,7 +33,8 @@ impl Authorities {
         self.roots.iter().chain(&self.intermediates)
     }
 
-    /// Returns the error in a certificate's chain, or `None` if the chain is valid or uses an unsupported algorithm.
+    /// Verifies a certificate's chain, and returns the error if there is one. Returns `None` if the chain is valid. Also returns `None`
+    /// if the chain uses an algorithm that the linter cannot verify.
     pub(super) fn chain_error(&self, certificate: &Certificate) -> Option<ChainError> {
         match check::chain(certificate, &self.roots, &self.intermediates) {
             Ok(_) => None,
@@ -149,7 +150,8 @@ impl Linter<'_> {
             self.check_self_signature(path, root);
         }
         self.duplicate_authorities(path, &own);
-        // Without a root CA, every membership check would fail. A separate rule reports the missing root.
+        // Check membership only if the MSP has a root CA, because otherwise every check would fail. A separate rule reports the missing
+        // root CA.
         if !own.roots.is_empty() {
             self.units(path, config, &own);
             for admin in &admins {
@@ -178,7 +180,8 @@ impl Linter<'_> {
                     .key_usage()
                     .is_some_and(|usage| !usage.contains(KeyUsage::KEY_CERT_SIGN))
             {
-                // For an identity root CA, `check_self_signature` reports this instead, because nodes reject the CA outright.
+                // Report the missing key usage only for TLS CAs. Nodes completely reject an identity root CA that lacks it, and
+                // `check_self_signature` reports that case.
                 self.add(
                     Severity::Broken,
                     "authority-usage",
@@ -243,7 +246,8 @@ impl Linter<'_> {
         }
     }
 
-    /// Checks that a root CA is self-signed. Nodes normalize the signature of each CA certificate, and need the issuer's key to do so.
+    /// Checks that a root CA is self-signed. Nodes normalize the signature of each CA certificate. To do that, they need the public key
+    /// of the certificate's issuer.
     fn check_self_signature(&mut self, path: &str, root: &Certificate) {
         if !root.is_ecdsa_signed() || check::authority(root).is_err() {
             return;
@@ -264,8 +268,8 @@ impl Linter<'_> {
         }
     }
 
-    /// Reports CAs that have two certificates with the same name and key. Each identity then has two chains, but nodes require exactly
-    /// one.
+    /// Reports each CA that is listed with two certificates that share a name and a key. An identity from such a CA has two valid
+    /// certificate chains, but nodes require exactly one chain.
     fn duplicate_authorities(&mut self, path: &str, own: &Authorities) {
         let all: Vec<&Certificate> = own.all().collect();
         for (number, one) in all.iter().enumerate() {
@@ -362,7 +366,8 @@ impl Linter<'_> {
         }
     }
 
-    /// Checks that a listed admin certificate is a member of the MSP, and has a suitable OU if `NodeOUs` is enforced.
+    /// Checks that a listed admin certificate is a member of the MSP. If `NodeOUs` is enforced, also checks that the certificate has a
+    /// suitable OU.
     fn administrator(
         &mut self,
         path: &str,

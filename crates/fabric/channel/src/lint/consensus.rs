@@ -318,7 +318,8 @@ impl Linter<'_> {
             .now
             .is_some_and(|now| read.validity().at(now) == ValidityState::Expired)
         {
-            // Orderers compare only the key, so the consenter works if it serves a renewed certificate.
+            // An expired certificate is only a warning. Orderers compare only the public key, so the consenter still works if it serves a
+            // renewed certificate.
             self.add(
                 Severity::Warning,
                 "consenter-expired",
@@ -353,7 +354,7 @@ impl Linter<'_> {
         }
     }
 
-    /// Checks that a consenter's TLS certificate is valid for the host that other consenters connect to.
+    /// Checks that a consenter's TLS certificate is valid for the consenter's host name. Other consenters connect to that name.
     fn check_server_certificate(&mut self, path: &str, name: &str, member: &ConsenterEntry) {
         let [_, server] = &member.certificates;
         let Some(certificate) = first(server) else {
@@ -374,7 +375,7 @@ impl Linter<'_> {
         self.servers.push(certificate);
     }
 
-    /// Returns the TLS CAs of the orderer organizations, and the names of the organizations that have no TLS root CA.
+    /// Returns two things: the TLS CAs of all orderer organizations, and the names of the orderer organizations without a TLS root CA.
     fn tls_authorities(&self) -> (Authorities, Vec<String>) {
         let mut all = Authorities::default();
         let mut without = Vec::new();

@@ -10,7 +10,8 @@ use crate::tree::{APPLICATION, CHANNEL, CONSORTIUMS, ORDERER};
 /// The maximum length of an element name.
 const MAX_NAME: usize = 249;
 
-/// Returns the values allowed in the group at `path`, and whether that group may have child groups. `path` excludes the root.
+/// Returns the value names that the group at `path` may contain, and whether the group may have child groups. `path` does not include the
+/// root group.
 fn allowed(path: &[&str]) -> (&'static [&'static str], bool) {
     match path {
         [] => (

@@ -144,7 +144,7 @@ fn administrators_by_unit_need_a_capability() {
         has(&found, "node-ous-capability", Severity::Broken),
         "{found:#?}"
     );
-    // The same profile works if it lists the admin certificates.
+    // The same channel description works once its MSPs list the admin certificates.
     let all = channel.consortiums.values_mut().flatten();
     let [root, admin] = certificates::root_and_administrator();
     for organization in channel.organizations.iter_mut().chain(all) {
@@ -263,7 +263,8 @@ fn roles_need_units() {
             .find(|one| one.path == path && one.code == "policy-role")
             .map(|one| one.severity)
     };
-    // Endorsement requires the peer role, which no identity has now. Admins can still satisfy Readers.
+    // The Endorsement policy requires the peer role, and no identity has that role now. The Readers policy still works, because admins
+    // satisfy it.
     assert_eq!(
         severity("/Channel/Application/Org1MSP/Endorsement"),
         Some(Severity::Broken)
@@ -273,7 +274,7 @@ fn roles_need_units() {
         Some(Severity::Warning)
     );
     assert_eq!(severity("/Channel/Application/Org1MSP/Admins"), None);
-    // The default policies for an organization without NodeOUs require the member role instead.
+    // For an organization without NodeOUs, the default policies require the member role instead of the peer role.
     let mut channel = vectors::raft_channel();
     let [root, admin] = certificates::root_and_administrator();
     let msp = &mut channel.organizations[1].msp;

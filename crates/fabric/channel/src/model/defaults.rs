@@ -80,8 +80,8 @@ pub fn application_organization_policies(
 impl Release {
     /// Returns the default capability of the root group.
     ///
-    /// Fabric 3.x needs `V3_0` only for BFT. It is also the default for Raft, because it requires the per-organization orderer
-    /// endpoints that peers use.
+    /// Fabric 3.x needs `V3_0` only for BFT, but Raft channels get it by default too. The reason is that `V3_0` makes per-organization
+    /// orderer endpoints mandatory, and peers use those endpoints.
     pub fn channel_capability(self) -> &'static str {
         match self {
             Self::V1_4 => "V1_4_3",

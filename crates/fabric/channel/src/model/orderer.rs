@@ -25,8 +25,8 @@ pub struct Orderer {
     /// value from the encoding, as Fabric's tools do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_channels: Option<u64>,
-    /// The global orderer addresses, as `host:port`. They are required below capability `V1_4_2`, which has no per-organization
-    /// endpoints, and forbidden with `V3_0`.
+    /// The global orderer addresses, as `host:port`. Channels below capability `V1_4_2` need them, because those channels have no
+    /// per-organization endpoints. Channels with capability `V3_0` must not have them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<String>,
     /// The orderer capabilities. If absent, the release's default applies.
@@ -186,7 +186,7 @@ pub struct BftOptions {
     pub request_pool_size: u64,
     /// The time before a pending request is forwarded to the leader.
     pub request_forward_timeout: String,
-    /// The time before a node complains about the leader over a forwarded request.
+    /// How long a node waits after it has forwarded a request. If the request is still pending then, the node complains about the leader.
     pub request_complain_timeout: String,
     /// The time before a pending request is dropped.
     pub request_auto_remove_timeout: String,

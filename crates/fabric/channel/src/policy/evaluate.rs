@@ -186,8 +186,8 @@ fn satisfied_by(group: &ConfigGroup, policy: &Policy, msps: &MemberSet) -> bool 
     }
 }
 
-/// Returns the smallest set of organizations that satisfies a policy together with those in `have`. The result excludes `have`. Returns
-/// `None` if even all organizations together cannot satisfy the policy.
+/// Returns the smallest set of additional organizations that is needed to satisfy a policy. The organizations in the parameter `have`
+/// already count, and are not part of the result. Returns `None` if even all organizations together cannot satisfy the policy.
 ///
 /// Ties are broken by name. With more than 12 candidates, the result has no redundant member, but may not be the smallest possible set.
 pub fn smallest_set(

@@ -86,7 +86,7 @@ impl<'a> Parser<'a> {
         self.at += self.rest().len() - self.rest().trim_start().len();
     }
 
-    /// Skips whitespace, and consumes `wanted` if it comes next. Returns whether it did.
+    /// Skips whitespace, and then consumes the given character (`wanted`) if it comes next. Returns whether the character was consumed.
     fn take(&mut self, wanted: char) -> bool {
         self.spaces();
         let found = self.rest().starts_with(wanted);
@@ -96,7 +96,7 @@ impl<'a> Parser<'a> {
         found
     }
 
-    /// Skips whitespace, and consumes characters while they match `keep`.
+    /// Skips whitespace, and then consumes characters as long as the predicate (`keep`) accepts them.
     fn run(&mut self, keep: impl Fn(char) -> bool) -> &'a str {
         self.spaces();
         let rest = self.rest();
@@ -150,7 +150,7 @@ impl<'a> Parser<'a> {
             Threshold::One => 1,
             Threshold::Every => i32::try_from(count).unwrap_or(i32::MAX),
             Threshold::Given(n) => {
-                // Fabric accepts a threshold one higher than the number of rules, although it can never be satisfied.
+                // Fabric accepts a threshold that is one higher than the number of rules, although such a policy can never be satisfied.
                 let max = count + 1;
                 i32::try_from(n)
                     .ok()

@@ -26,7 +26,8 @@ pub fn channel_creation(channel: &Channel) -> Result<ConfigUpdate, UpdateError> 
         return Err(incomplete(channel, "peer organization"));
     }
     let profile = channel_group(channel)?;
-    // The orderer's template has only the organizations. The update supplies the Application values and policies.
+    // Build the template from which the orderer creates the channel. The template has only the organizations, so the update must supply
+    // the values and policies of the Application group.
     let mut template = profile.clone();
     if let Some(application) = template.groups.get_mut(APPLICATION) {
         application.values.clear();

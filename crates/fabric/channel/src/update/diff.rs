@@ -1,7 +1,7 @@
 //! Computes the update between two configs, as `configtxlator` does.
 //!
-//! If a group gains or loses a member, or its modification policy changes, its version is incremented. The update then lists all of the
-//! group's members, with only a version for the unchanged members. For any other group, the update lists only the changes.
+//! A group's version is incremented if the group gains or loses a member, or if its modification policy changes. For such a group, the
+//! update lists all members. An unchanged member is listed with only its version. For any other group, the update lists only the changes.
 
 use std::collections::BTreeMap;
 
@@ -75,7 +75,7 @@ struct Parts<T> {
     read: BTreeMap<String, T>,
     /// The write set entries for new and changed elements.
     write: BTreeMap<String, T>,
-    /// The unchanged elements. They go into both sets if the group's membership changes.
+    /// The unchanged elements. If the group gains or loses a member, these elements go into both the read set and the write set.
     unchanged: BTreeMap<String, T>,
     /// Whether a member was added or removed.
     members_changed: bool,

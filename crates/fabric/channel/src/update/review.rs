@@ -1,7 +1,7 @@
 //! Applies an update to a config, and determines what changes and which organizations must sign.
 //!
-//! The checks follow the orderer's. Versions in the read set must match the current config. Each changed element must have the next
-//! version, and the signatures must satisfy its current modification policy.
+//! The checks are the same as in an orderer. Versions in the read set must match the current config. Each changed element must have the
+//! next version, and the signatures must satisfy its current modification policy.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use super::diff::Element;
 use crate::policy::{MemberSet, PolicyPath, resolve, satisfiable, smallest_set};
 use crate::tree::CHANNEL;
 
-/// An element whose version an update increments.
+/// A config element that an update modifies. The update increments the element's version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The path of the element, such as `[Value] /Channel/Orderer/BatchSize`.
@@ -62,8 +62,8 @@ fn check_read(
 }
 
 impl Reviewer {
-    /// Checks the write set entry for an existing element. Returns `true` if the entry modifies the element, or `false` if it only
-    /// lists it.
+    /// Checks the write set entry for an existing element. Returns `true` if the entry modifies the element. Returns `false` if the entry
+    /// only lists the element as unchanged.
     fn written(
         &mut self,
         element: String,
@@ -334,7 +334,8 @@ pub struct UnsatisfiedPolicy {
     pub organizations: Option<MemberSet>,
 }
 
-/// Returns the modification policies that signatures from the MSP IDs in `signed` do not satisfy.
+/// Returns the modification policies that are still unsatisfied. The parameter `signed` holds the MSP IDs of the organizations that have
+/// already signed.
 ///
 /// An organization's signature is assumed to have any required role. Only the signer's certificate can show whether the signer is
 /// really an administrator.
@@ -362,8 +363,8 @@ pub fn missing(
         .collect())
 }
 
-/// Returns the organizations that must sign in addition to `signed` to satisfy all policies, or `None` if the update can never be
-/// accepted.
+/// Returns the organizations that still must sign to satisfy all policies. The parameter `signed` holds the organizations that have
+/// already signed. Returns `None` if the update can never be accepted.
 ///
 /// The search is greedy. Each organization is added for some unsatisfied policy, but the set may not be the smallest possible.
 pub fn missing_organizations(
@@ -374,7 +375,7 @@ pub fn missing_organizations(
     let mut all = signed.clone();
     loop {
         let open = missing(config, update, &all)?;
-        // Start with the policy that needs the most organizations, because they often satisfy the other policies too.
+        // Start with the policy that needs the most organizations. Those organizations often satisfy the other policies too.
         let Some(next) = open.iter().max_by_key(|one| {
             one.organizations
                 .as_ref()

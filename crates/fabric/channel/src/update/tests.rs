@@ -72,7 +72,7 @@ fn channel_tx_of_1_4_is_reproduced() {
     assert_eq!(file.encode_to_vec().len(), vectors::CHANNEL_TX.len());
 }
 
-/// Rebuilds the config of the channel that a Fabric 1.4 orderer created for the fixture, including its versions.
+/// Rebuilds the config of the fixture's channel, including its versions. A Fabric 1.4 orderer created that channel.
 fn created() -> Config {
     let mut channel = vectors::created_channel();
     for organization in &mut channel.organizations {
@@ -110,7 +110,7 @@ fn the_anchor_update_fits_the_channel_that_1_4_made() {
     let organization = &group(&review.result).groups["Application"].groups["Org1MSP"];
     assert!(organization.values.contains_key("AnchorPeers"));
     assert_eq!(organization.version, 1);
-    // A computed update has the same effect. The tool's update only adds redundant entries.
+    // An update from `compute_update` has the same effect as the update from Fabric's tool, which only has extra, redundant entries.
     let mut edited = group(&config).clone();
     let peers = [AnchorPeer {
         host: "peer0.org1".to_owned(),

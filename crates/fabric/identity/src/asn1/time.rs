@@ -1,6 +1,7 @@
 //! X.509 times from the year 0 to 9999, as Unix time.
 //!
-//! `der::DateTime` starts in 1970. The Gregorian calendar repeats every 400 years, so earlier dates are converted 2,000 years later.
+//! `der::DateTime` cannot represent dates before 1970. Such dates are therefore moved 2,000 years forward during the conversion. This is
+//! safe because the Gregorian calendar repeats every 400 years.
 
 use core::time::Duration;
 
@@ -8,7 +9,7 @@ use der::asn1::{Any, AnyRef, GeneralizedTime};
 use der::{Choice, DateTime, Decode, EncodeValue, Length, Reader, Tag, Tagged, Writer};
 
 const SHIFT_YEARS: u16 = 2000;
-/// Five cycles of 146,097 days.
+/// The length of 2,000 years in seconds: five 400-year cycles of 146,097 days each.
 const SHIFT_SECONDS: i64 = 5 * 146_097 * 86_400;
 
 /// A `UTCTime` or a `GeneralizedTime`.

@@ -132,7 +132,7 @@ struct BasicConstraintsFields<'a> {
 impl BasicConstraints {
     fn read(value: &[u8]) -> der::Result<Self> {
         let BasicConstraintsFields { ca, path_length } = BasicConstraintsFields::from_der(value)?;
-        // No chain reaches u32::MAX, so larger limits saturate.
+        // Reduce a larger path length limit to u32::MAX. No certificate chain is that long, so the meaning stays the same.
         let path_length = path_length.map(|number| {
             number.as_bytes().iter().fold(0_u32, |length, &digit| {
                 length.saturating_mul(256).saturating_add(u32::from(digit))
@@ -202,7 +202,8 @@ impl Extensions {
         Ok(())
     }
 
-    /// Collects DNS names and IP addresses. Other names are not decoded, because `GeneralName` rejects some that Go accepts.
+    /// Collects the DNS names and IP addresses from the subject alternative names. Other kinds of name are not decoded, because the
+    /// `GeneralName` type rejects some names that Go accepts.
     fn read_names(&mut self, value: &[u8]) -> der::Result<()> {
         const DNS_NAME: u32 = 2;
         const IP_ADDRESS: u32 = 7;

@@ -4,8 +4,9 @@ use core::net::IpAddr;
 
 /// Returns whether `host` matches one of a certificate's DNS names or IP addresses.
 ///
-/// An IP address is only compared with `addresses`. Names are compared case-insensitively. If both sides are valid host names, `*`
-/// matches the first label, and a trailing dot on `host` is ignored. Otherwise the names must be equal.
+/// An IP address is compared only with `addresses`. DNS names are compared case-insensitively. Two more rules apply if both the
+/// certificate's name and `host` are valid host names: `*` matches the first label, and a trailing dot on `host` is ignored. Invalid host
+/// names must be equal to match.
 pub fn covers(names: &[String], addresses: &[IpAddr], host: &str) -> bool {
     let bare = host
         .strip_prefix('[')
@@ -35,8 +36,8 @@ fn matches(pattern: &str, host: &str) -> bool {
     (pattern == "*" && !host.contains('.')) || pattern.eq_ignore_ascii_case(host)
 }
 
-/// Returns whether every label consists of letters, digits, `_` and `-`, and does not start with `-`. The first label of a pattern may
-/// be `*`.
+/// Returns whether `name` is a valid host name. Each label must consist of letters, digits, `_` and `-`, and must not start with `-`. In
+/// a pattern, the first label may be `*`.
 fn is_host_name(name: &str, is_pattern: bool) -> bool {
     name.split('.').enumerate().all(|(place, label)| {
         if is_pattern && place == 0 && label == "*" {

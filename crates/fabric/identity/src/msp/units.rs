@@ -17,8 +17,8 @@ pub enum NodeOus {
 
 /// Returns a `config.yaml` that enables all four node OUs.
 ///
-/// `certificate` is the path of the CA that must issue the identities, relative to the MSP directory. The path is not escaped. `None`
-/// allows any CA.
+/// `certificate` is the path of a CA certificate, relative to the MSP directory. Only that CA may issue identities with these OUs. The
+/// path is not escaped. `None` allows any CA.
 pub fn config_yaml(certificate: Option<&str>) -> String {
     let mut out = "NodeOUs:\n  Enable: true\n".to_owned();
     for (role, key) in Role::ALL.into_iter().zip([

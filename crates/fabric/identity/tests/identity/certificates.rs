@@ -62,8 +62,8 @@ fn tls(names: &[&str]) -> TlsProfile {
     }
 }
 
-/// Asserts that both certificates have the same signed bytes, apart from the bytes that depend on the keys. Each pair in `swap` holds
-/// such bytes from `vector`, and their counterpart in `ours`.
+/// Asserts that the signed part of our certificate equals that of the test vector, except for bytes that depend on the cryptographic
+/// keys. `swap` lists those exceptions as pairs: the bytes in `vector`, and the corresponding bytes in `ours`.
 fn assert_same_signed_bytes(ours: &Certificate, vector: &Certificate, swap: &[(&[u8], &[u8])]) {
     assert_eq!(ours.subject().der(), vector.subject().der());
     assert_eq!(ours.issuer().der(), vector.issuer().der());

@@ -85,7 +85,8 @@ fn chains_end_at_a_root() {
     assert!(check::is_client_and_server(&chain));
 }
 
-/// A CA with the right name but another key fails the signature check. If the real CA is also in the list, the search finds it.
+/// Verification against a CA with the right name but a different key fails at the signature. If the real CA is also in the list, the
+/// search still finds the real CA.
 #[test]
 fn namesakes_do_not_sign() {
     let ca = read(CA);
@@ -133,7 +134,8 @@ fn a_leaf_signs_nothing() {
     ));
 }
 
-/// Builds a chain of a root CA, an intermediate CA and a leaf. The intermediate is a second root that the first root has cross-signed.
+/// Builds a chain of a root CA, an intermediate CA and a leaf. To get the intermediate CA, the test creates a second root CA and
+/// cross-signs it with the first.
 #[test]
 fn authorities_in_between() {
     let validity = Validity::days(0, 1).unwrap();

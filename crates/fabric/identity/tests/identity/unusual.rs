@@ -1,4 +1,5 @@
-//! Documents that Go accepts, but that a strict parser rejects or changes when it encodes them again.
+//! Tests with unusual certificates and related documents. Go accepts them, but a strict parser rejects them, or changes their bytes when
+//! it encodes them again.
 
 use der::{Encode, Length};
 use fabric_identity::issue::{IdentityProfile, Issuer};
@@ -98,7 +99,7 @@ impl Fields {
         }
     }
 
-    /// Signs and parses the certificate. The signature of a CA must verify, which needs the original bytes.
+    /// Signs and parses the certificate. For a CA, also verifies the signature, which works only if the parser kept the original bytes.
     fn parse(&self) -> Certificate {
         let extensions = if self.extensions.is_empty() {
             Vec::new()

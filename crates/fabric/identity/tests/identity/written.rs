@@ -1,4 +1,4 @@
-//! The writers produce fixed bytes. A change would alter users' certificates and restart their pods.
+//! Checks that the output of the encoders never changes. A change would alter users' certificates and restart their pods.
 //!
 //! `fixtures/written.pem` was recorded with the hand-written encoder that this crate used before `der`. Do not regenerate it.
 
@@ -15,7 +15,7 @@ fn strings(texts: &[&str]) -> Vec<String> {
     texts.iter().map(|&text| text.to_owned()).collect()
 }
 
-/// Returns one or more documents from every writer, as PEM.
+/// Returns at least one sample document from each encoder of this crate, as PEM.
 pub fn documents() -> String {
     let ca_key = PrivateKey::from_scalar(&[1; 32]).unwrap();
     let mut scalar = [2; 32];

@@ -35,7 +35,7 @@ pub struct Options {
     /// The time before a pending request is forwarded to the leader.
     #[prost(string, tag = "6")]
     pub request_forward_timeout: String,
-    /// The time before a node complains about the leader over a forwarded request.
+    /// How long a node waits after it has forwarded a request. If the request is still pending then, the node complains about the leader.
     #[prost(string, tag = "7")]
     pub request_complain_timeout: String,
     /// The time before a pending request is dropped.

@@ -30,7 +30,7 @@ pub struct OrdererAddresses {
     pub addresses: Vec<String>,
 }
 
-/// The `Consortium` value of the root group. It names the set of organizations that were allowed to create the channel.
+/// The `Consortium` value of the root group. A consortium is the set of organizations that were allowed to create the channel.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Consortium {
     /// The name of the consortium in the system channel.

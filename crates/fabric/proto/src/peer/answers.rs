@@ -39,7 +39,7 @@ pub struct Response {
     pub payload: Vec<u8>,
 }
 
-/// The payload of an endorsement. Each endorser signs this payload followed by its own identity.
+/// The data that an endorsement covers. Each endorser appends its own identity to this payload, and signs the result.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ProposalResponsePayload {
     /// The SHA-256 hash of the channel header, the signature header, and the proposal payload without its transient map.

@@ -15,7 +15,8 @@ pub struct InstallChaincodeArgs {
     pub chaincode_install_package: Vec<u8>,
 }
 
-/// A package installed on a peer. `QueryInstalledChaincodes` returns a list, and `InstallChaincode` returns the first two fields.
+/// A package that is installed on a peer. `QueryInstalledChaincodes` returns a list of these messages. `InstallChaincode` returns one
+/// message that has only the first two fields.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct InstalledChaincode {
     /// The package ID.
@@ -59,7 +60,7 @@ pub struct QueryInstalledChaincodesResult {
     pub installed_chaincodes: Vec<InstalledChaincode>,
 }
 
-/// Argument of `ApproveChaincodeDefinitionForMyOrg`. If empty, the plugins default to `escc` and `vscc`, and the validation parameter
+/// Argument of `ApproveChaincodeDefinitionForMyOrg`. Empty plugin names default to `escc` and `vscc`. An empty validation parameter
 /// defaults to the channel's endorsement policy.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct ApproveChaincodeDefinitionForMyOrgArgs {

@@ -26,8 +26,8 @@ pub struct Organisation {
     pub package_id: Option<String>,
     /// The peers that need the package, each with the IDs of its installed packages.
     pub peers: BTreeMap<String, BTreeSet<String>>,
-    /// The organization's approval for the sequence that [`target`] returns. Query that sequence instead of 0, because the latest
-    /// approval may be for a later sequence that was never committed.
+    /// The organization's approval for the sequence number that [`target`] returns. When you query the approval, pass that number. Do not
+    /// pass 0, which selects the latest approval, because that approval may be for a later sequence that was never committed.
     pub approved: Option<Approved>,
 }
 
@@ -41,8 +41,8 @@ pub struct State {
     /// Whether each organization in the channel has approved the definition that [`target`] returns. This comes from
     /// `CheckCommitReadiness`, or from the `approvals` of the committed definition.
     pub approvals: BTreeMap<String, bool>,
-    /// Whether enough organizations can endorse a commit to satisfy the channel's `LifecycleEndorsement` policy. This counts the
-    /// caller's organizations, and the others that have approved.
+    /// Whether enough organizations can endorse a commit to satisfy the channel's `LifecycleEndorsement` policy. The caller's own
+    /// organizations always count. Other organizations count if they have approved the definition.
     pub can_commit: bool,
 }
 
@@ -70,7 +70,8 @@ pub enum Step {
     },
     /// Wait for other organizations to approve.
     Wait(Waiting),
-    /// The chaincode matches the request. With `init_required`, it may still need its init call, which no query can detect.
+    /// The chaincode matches the request. If the definition has `init_required`, the chaincode may still need its init call. No query can
+    /// detect whether that call was made.
     Done,
 }
 
@@ -125,8 +126,8 @@ pub enum DefinitionError {
     },
 }
 
-/// Returns the requested definition with its sequence number resolved. Sequence 0 resolves to the committed sequence if nothing
-/// differs, and to the next sequence otherwise.
+/// Returns the requested definition with its final sequence number. A requested sequence of 0 means automatic. An unchanged definition
+/// then keeps the committed sequence, and a changed definition gets the next sequence.
 ///
 /// Fails if the definition is invalid, or if it conflicts with the committed definition.
 pub fn target(
@@ -192,7 +193,7 @@ pub fn missing_installs(
     missing_installs
 }
 
-/// Returns the next step toward `wanted`. Fails in the same cases as [`target`].
+/// Returns the next lifecycle step toward the requested definition (`wanted`). Fails in the same cases as [`target`].
 pub fn next(wanted: &Definition, state: &State) -> Result<Step, DefinitionError> {
     let definition = target(wanted, state.committed.as_ref())?;
 
@@ -223,7 +224,8 @@ pub fn next(wanted: &Definition, state: &State) -> Result<Step, DefinitionError>
         return Ok(Step::Done);
     }
 
-    // For the caller's organizations, trust their own peers. Their answers are more recent than one peer's list of all approvals.
+    // Use the channel-wide list of approvals only for other organizations. That list comes from a single peer, and may be outdated. For
+    // the caller's organizations, their own peers have given more recent answers.
     let all: BTreeSet<&String> = state
         .approvals
         .keys()

@@ -154,7 +154,8 @@ fn a_chaincode_is_installed_approved_committed_and_done() {
     assert_eq!(organisations.len(), 1);
     assert_eq!(organisations[0].0, "Org1MSP");
 
-    // A changed definition gets the next sequence, and needs new approvals. A new package alone is approved under the same sequence.
+    // A changed definition gets the next sequence number, and needs new approvals. If only the package changes, the approval keeps the
+    // same sequence number.
     let change = Definition::new("kv", "2.0");
     let Step::Approve { definition, .. } = next(&change, &state).unwrap() else {
         panic!("not an approval")

@@ -53,7 +53,7 @@ pub struct Frames<'a> {
 pub fn frame(message: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(PREFIX + message.len());
     out.push(0);
-    // A WebAssembly guest cannot hold a longer message in memory.
+    // The length always fits in 32 bits, because a WebAssembly guest cannot hold a longer message in memory.
     let length = u32::try_from(message.len()).unwrap_or(u32::MAX);
     out.extend_from_slice(&length.to_be_bytes());
     out.extend_from_slice(message);

@@ -103,7 +103,7 @@ impl Code {
         }
     }
 
-    /// Returns the verdict to use if the error message is not a known one.
+    /// Returns how to handle this status code. It applies only if the error message is not recognized.
     fn verdict(self) -> Verdict {
         match self {
             Self::Ok => Verdict::Done,

@@ -105,8 +105,8 @@ impl Connection {
         }
     }
 
-    /// Runs the checks of the builder and the peer, most of which Fabric defers until the chaincode's first call. The error names the
-    /// first invalid field.
+    /// Validates the connection settings as the builder and the peer do. Fabric runs most of these checks only at the chaincode's first
+    /// call. The error names the first invalid field.
     pub fn check(&self) -> Result<(), PackageError> {
         let bad = |field, value: &str, expected| {
             Err(PackageError::Connection {
@@ -200,10 +200,10 @@ impl Index {
         }
     }
 
-    /// Checks the file name, the collection name and the basic shape of the definition.
+    /// Checks the file name, the collection name and the basic structure of the index definition.
     ///
-    /// [`check_index`](super::check_index) applies the peer's stricter rules for the definition. It is separate so that packages that
-    /// are already installed stay valid.
+    /// [`check_index`](super::check_index) applies the peer's stricter rules for the definition. Those rules are a separate check, so
+    /// that already installed packages stay valid.
     pub fn check(&self) -> Result<(), PackageError> {
         let bad = |reason| {
             Err(PackageError::Index {
@@ -306,7 +306,8 @@ impl Code {
     }
 }
 
-/// Checks that a label is an RFC 1035 label, like a Service name. Version 0.15 of the Kubernetes builder requires this.
+/// Checks that a package label is a valid DNS label (RFC 1035), like the name of a Service. Version 0.15 of the Kubernetes builder
+/// requires this.
 pub(super) fn check_kubernetes_label(label: &str) -> Result<(), PackageError> {
     let bytes = label.as_bytes();
     let first = bytes.first().is_some_and(u8::is_ascii_lowercase);

@@ -50,7 +50,8 @@ pub enum PackageError {
         "cannot add indexes to a prebuilt code archive; put them in the archive under META-INF/statedb/couchdb/indexes"
     )]
     IndexesBesideArchive,
-    /// A name is too long for the tar format when writing, or for a file system when reading.
+    /// A file name is too long. When a package is written, the limit comes from the tar format. When a package is read, the limit comes
+    /// from the file system.
     #[error(
         "file name {0:?} is too long: expected at most 100 bytes, or 255 bytes if it can be split at a slash"
     )]

@@ -39,7 +39,7 @@ fn isize_field(length: usize) -> u32 {
     u32::try_from(length as u64 & 0xffff_ffff).unwrap_or_default()
 }
 
-/// Decompresses all members of `bytes`. Fails as soon as the output exceeds `limit` bytes.
+/// Decompresses all gzip members (concatenated streams) in `bytes`. Fails as soon as the output exceeds `limit` bytes.
 pub(super) fn unpack(
     part: &'static str,
     mut bytes: &[u8],

@@ -40,7 +40,7 @@ pub struct Contents {
     pub id: String,
     /// The package label.
     pub label: String,
-    /// The code. For types other than `ccaas` and `k8s`, the type keeps its original spelling.
+    /// The code. The package type keeps the spelling that it has in the package, unless it is `ccaas` or `k8s`.
     pub code: Code,
     /// The indexes, sorted by path.
     pub indexes: Vec<Index>,

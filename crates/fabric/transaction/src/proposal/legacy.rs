@@ -86,7 +86,8 @@ fn instantiate(
         b"escc".to_vec(),
         b"vscc".to_vec(),
     ];
-    // Channels without private data support reject a seventh argument, even if it is empty.
+    // Add the seventh argument only if there are collections. A channel without private data support rejects that argument, even if it is
+    // empty.
     args.extend(with.collections.as_ref().map(Message::encode_to_vec));
     call(channel, args)
 }

@@ -1,4 +1,4 @@
-//! Draws keys from a source of random bytes that the caller provides.
+//! Generates cryptographic keys from a source of random bytes that the caller provides.
 //!
 //! A plugin has no random generator, so it gets random bytes from the host. Bytes that do not form a valid key are discarded and drawn
 //! again (rejection sampling), which keeps the distribution uniform. A source that never yields a valid key causes an error instead of
@@ -10,10 +10,11 @@ use zeroize::{Zeroize, Zeroizing};
 /// A function that returns the requested number of random bytes.
 pub type EntropySource<'a> = dyn FnMut(u32) -> Vec<u8> + 'a;
 
-/// The number of draws after which a source counts as broken. A good source yields an invalid key less than once in 2^32 draws.
+/// The maximum number of attempts to generate a valid key. After that, the entropy source is considered broken. With a working source,
+/// fewer than one in 2^32 attempts gives an invalid key.
 const MAX_DRAWS: u32 = 64;
 
-/// Why no key could be drawn.
+/// An error from generating a key from random bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum EntropyError {
     /// The source returned the wrong number of bytes.
@@ -24,14 +25,15 @@ pub enum EntropyError {
         /// The number of bytes returned.
         got: usize,
     },
-    /// The source yielded only invalid keys, for example because it is constant.
+    /// The source never returned a valid key, for example because it always returns the same bytes.
     #[error("entropy source produced no valid key in {MAX_DRAWS} attempts")]
     NoValidKey,
 }
 
-/// Draws `N` bytes repeatedly until `accept` returns a value, and returns that value.
+/// Requests `N` random bytes and passes them to the callback (`accept`). Repeats this until the callback returns a value, and returns
+/// that value.
 ///
-/// Fails if the source returns the wrong number of bytes, or if `accept` rejects every draw.
+/// Fails if the source returns the wrong number of bytes, or if the callback rejects every attempt.
 pub fn draw<const N: usize, T>(
     source: &mut EntropySource<'_>,
     mut accept: impl FnMut(&[u8; N]) -> Option<T>,

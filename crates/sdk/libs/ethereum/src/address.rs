@@ -39,7 +39,8 @@ impl Address {
         Self::of_hashed(public)
     }
 
-    /// Returns the last 20 bytes of the Keccak-256 hash of `data`, which is a public key or a contract's encoded creator and nonce.
+    /// Returns the last 20 bytes of the Keccak-256 hash of `data`. For an account, `data` is its public key. For a contract, `data` is
+    /// the encoded creator and nonce.
     #[must_use]
     pub fn of_hashed(data: &[u8]) -> Self {
         let mut address = [0; 20];

@@ -1,7 +1,8 @@
 //! The block that a client builds from a genesis file, and its hash, which identifies the network.
 //!
-//! Nodes with different genesis hashes never become peers. The hash covers the accounts and the header, but not `config`. Like the
-//! client, the parser ignores the case of keys. It rejects two spellings of the same key, because parsers disagree on which one wins.
+//! Nodes with different genesis hashes never become peers. The hash covers the accounts and the header, but not `config`. Like Ethereum
+//! clients, this parser ignores the case of JSON keys. It rejects two JSON keys that differ only in case, because other parsers disagree
+//! on which key wins.
 
 mod file;
 
@@ -34,10 +35,10 @@ pub enum BlockError {
     /// The text is not a JSON object.
     #[error("the genesis file is not a JSON object: {}", shortened(.0))]
     Json(#[source] serde_json::Error),
-    /// A key that the client requires is missing.
+    /// A JSON key that the Ethereum client requires is missing.
     #[error("the genesis file has no {0}")]
     Missing(&'static str),
-    /// Two keys differ only in case.
+    /// Two JSON keys differ only in case.
     #[error("the genesis file has {0} twice, with different capitalization")]
     Ambiguous(&'static str),
     /// A value has the wrong format.
@@ -60,14 +61,14 @@ impl BlockError {
         }
     }
 
-    /// The error about a JSON number where the client requires a string.
+    /// Creates the error for a value that is a JSON number, although the Ethereum client requires a string.
     #[must_use]
     pub fn unquoted(key: &'static str, number: &serde_json::Number) -> Self {
         let value = format!("{number} must be in quotes");
         Self::Invalid { key, value }
     }
 
-    /// Adds the account that the error is about.
+    /// Adds the address of the affected account to the error.
     #[must_use]
     pub fn of_account(self, address: &str) -> Self {
         let address = shortened(&address);
@@ -85,7 +86,7 @@ impl BlockError {
     }
 }
 
-/// Returns a short text unchanged, and the start and the end of a long text.
+/// Formats a value for an error message. A long value is shortened to its start and its end.
 fn shortened(value: &dyn fmt::Display) -> String {
     const KEPT: usize = 40;
     let text = value.to_string();
@@ -213,14 +214,14 @@ impl Block {
         )
     }
 
-    /// Returns the block hash as the client computes it. With the Istanbul mix hash, it omits the seals that validators add after
-    /// reaching consensus. A new genesis block has no such seals.
+    /// Returns the block hash as the Ethereum client computes it. If the block has the Istanbul mix hash, the seals that validators add
+    /// after consensus are excluded from the hash. A new genesis block has no such seals.
     #[must_use]
     pub fn hash(&self) -> BlockHash {
         self.hash_with(Vec::new())
     }
 
-    /// Like [`Self::hash`], but includes the fields that London and later forks add after the nonce.
+    /// Like [`Self::hash`], but also hashes the header fields of London and later forks. In the header, those fields follow the nonce.
     #[must_use]
     pub fn hash_with(&self, later_fields: Vec<Item>) -> BlockHash {
         self.header_hash(self.hashed_extra_data(), later_fields)

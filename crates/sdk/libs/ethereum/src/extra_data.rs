@@ -1,7 +1,7 @@
 //! The extra data of a block header, in which each consensus stores its validators.
 //!
 //! A genesis block lists the initial validators nowhere else. Istanbul and QBFT use the addresses of node keys, Clique uses account
-//! addresses, and Raft has no list. This module never sorts the addresses: they stay in configuration order, with this party's nodes
+//! addresses, and Raft has no list. This module never sorts the addresses: they stay in configuration order, with the local party's nodes
 //! first.
 
 pub mod bft;

@@ -13,7 +13,7 @@ pub mod quantity;
 pub mod rlp;
 
 mod trie;
-// Two crates share these test vectors, and this crate uses only some of the helpers.
+// This module of test vectors is shared with another crate, so some of its helpers are unused here.
 #[cfg(test)]
 #[allow(dead_code)]
 #[path = "../../../../quorum/formats/src/vectors.rs"]

@@ -54,7 +54,7 @@ impl Quantity {
         }
     }
 
-    /// Multiplies by `by` and adds `plus`. Returns `None` on overflow.
+    /// Multiplies the number by a factor (`by`), and then adds an addend (`plus`). Returns `None` on overflow.
     fn push(&mut self, by: u32, plus: u32) -> Option<()> {
         let mut carry = plus;
         for byte in self.0.iter_mut().rev() {

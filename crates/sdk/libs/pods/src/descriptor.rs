@@ -1,10 +1,11 @@
-//! Constructors for entries of descriptors, and for kept items.
+//! Constructors for the entries of a plugin descriptor, and for the items that the host stores for a plugin (kept items).
 
 use chain_plugin_sdk::Item;
 use chain_plugin_sdk::descriptor::{KeptSpec, Need, Operation, Phase};
 use serde_json::{Value, json};
 
-/// Declares that in `phase`, the plugin reads the facts about subjects of `kind` that `role` provides in the phase `from`.
+/// Declares a dependency on the facts of another role. `role` publishes the facts about subjects of `kind`. The parameter `from` is the
+/// phase that publishes them, and `phase` is the phase in which this plugin reads them.
 pub fn need(phase: Phase, role: &str, from: Phase, kind: &str, optional: bool) -> Need {
     Need {
         phase,
@@ -15,7 +16,7 @@ pub fn need(phase: Phase, role: &str, from: Phase, kind: &str, optional: bool) -
     }
 }
 
-/// Creates a kept item with text content.
+/// Creates an item with text content, which the host stores for the plugin.
 pub fn text_item(name: &str, text: &str, secret: bool) -> Item {
     Item {
         name: name.to_owned(),
@@ -54,7 +55,7 @@ pub fn metrics(summary: &str) -> Operation {
     }
 }
 
-/// An operation with the hook `connect`, which describes how applications connect.
+/// Declares an operation for the `connect` hook, which describes how applications connect to the chain.
 pub fn connect(summary: &str) -> Operation {
     Operation {
         name: "connect".to_owned(),
@@ -89,7 +90,7 @@ pub fn observe(summary: &str, covers: &[&str]) -> Operation {
     }
 }
 
-/// An operation with the hook `health`, which checks whether the network can commit transactions.
+/// Declares an operation for the `health` hook, which checks whether the network can commit transactions.
 pub fn health(summary: &str) -> Operation {
     Operation {
         name: "health".to_owned(),
@@ -106,7 +107,7 @@ pub fn health(summary: &str) -> Operation {
     }
 }
 
-/// An operation with the hook `test`, which commits one transaction on each ledger.
+/// Declares an operation for the `test` hook, which commits one transaction on each ledger.
 pub fn test(summary: &str) -> Operation {
     Operation {
         name: "test".to_owned(),
@@ -126,7 +127,7 @@ pub fn test(summary: &str) -> Operation {
     }
 }
 
-/// An operation with the hook `backup`, which says how to get a consistent backup.
+/// Declares an operation for the `backup` hook, which describes how to get a consistent backup.
 pub fn backup(name: &str, summary: &str) -> Operation {
     Operation {
         name: name.to_owned(),
@@ -137,8 +138,9 @@ pub fn backup(name: &str, summary: &str) -> Operation {
     }
 }
 
-/// An operation with the hook `repair` for nodes of `kind`. With `tracks_lost_volumes`, a node whose volume was replaced by an empty
-/// one is reported as broken until it is repaired; pass `false` if the node recovers by itself.
+/// Declares an operation for the `repair` hook, for nodes of `kind`. If `tracks_lost_volumes` is true, the host detects when a node's
+/// volume is replaced by an empty volume. It then reports the node as broken until the node is repaired. Pass `false` if such a node
+/// recovers by itself.
 pub fn repair(name: &str, summary: &str, kind: &str, tracks_lost_volumes: bool) -> Operation {
     let names = json!({"type": "array", "items": {"type": "string"}});
     let mut properties = serde_json::Map::new();
@@ -157,7 +159,7 @@ pub fn repair(name: &str, summary: &str, kind: &str, tracks_lost_volumes: bool) 
     }
 }
 
-/// An item that each node keeps.
+/// Declares an item, such as a key, that the host stores for each node.
 pub fn kept_by_node(name: &str, secret: bool) -> KeptSpec {
     KeptSpec {
         name: name.to_owned(),
@@ -167,7 +169,8 @@ pub fn kept_by_node(name: &str, secret: bool) -> KeptSpec {
     }
 }
 
-/// Adds the plugins whose data and keys have a unique format to the option schema of a stack.
+/// Adds the keyword `x-chain-data-formats` to the options schema of a stack. The keyword lists the plugins that each store data and keys
+/// in their own unique format.
 #[must_use]
 pub fn with_data_formats(mut schema: Value, plugins: &[&str]) -> Value {
     if let Some(keywords) = schema.as_object_mut() {

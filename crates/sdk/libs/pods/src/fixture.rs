@@ -1,4 +1,4 @@
-//! Values of the contract for unit tests. Every field without a parameter is empty or zero.
+//! Constructors for the types of the plugin contract, for unit tests. Fields that a constructor has no parameter for are empty or zero.
 
 use chain_plugin_sdk::{Failure, Outcome, Request, Subject, Topology, Turn};
 use serde_json::Value;
@@ -34,7 +34,7 @@ pub fn topology(chain: &str, stack: &str, release: &str, subjects: Vec<Subject>)
     }
 }
 
-/// A request to run an operation of the only instance of `role`.
+/// Returns a request to run an operation. The request assumes that `role` has only one instance.
 pub fn request(operation: &str, subject: &str, role: &str, args: &Value) -> Request {
     Request {
         operation: operation.to_owned(),
@@ -49,7 +49,8 @@ pub fn request(operation: &str, subject: &str, role: &str, args: &Value) -> Requ
     }
 }
 
-/// Answers every remaining step of an operation with a timeout, and returns the last turn. `next` continues the operation.
+/// Runs an operation to its end, and answers each remaining step with a timeout. Returns the operation's last turn. The callback (`next`)
+/// passes the outcomes to the operation.
 pub fn time_out(mut turn: Turn, mut next: impl FnMut(Vec<Outcome>) -> Turn) -> Turn {
     while let Turn::Steps(steps) = &turn {
         let outcome = |_| Outcome {

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-/// The port at which the proxies connect to each other. It reaches every port of a pod, so open it only to trusted pods.
+/// The port at which Linkerd proxies connect to each other. A connection to this port can reach every port of the pod, so open it only to
+/// trusted pods.
 #[must_use]
 pub fn proxy_port() -> Value {
     json!({"port": 4143, "protocol": "TCP"})

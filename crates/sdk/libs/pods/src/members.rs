@@ -2,17 +2,17 @@
 
 use chain_plugin_sdk::async_operation::join_all;
 
-/// The reason for a node that was asked and has not answered.
+/// The `reason` text for a node that did not respond to a query.
 pub const NO_RESPONSE: &str = "no response";
 
-/// Up to this many nodes are asked at once.
+/// The maximum number of nodes that are all queried at once. In a larger chain, a sample of the nodes is queried first.
 const MAX_FIRST_BATCH: usize = 25;
 
-/// The sample size for a larger chain. The other nodes are asked only if a node of the sample answers.
+/// The number of nodes to query first in a large chain. The other nodes are queried only if at least one node in this sample responds.
 const SAMPLE: usize = 3;
 
-/// Returns the answers of the nodes that respond. On a large chain, it queries a sample first and stops if none responds, so that a
-/// user without permissions causes only a few failed requests.
+/// Queries the nodes, and returns the answers of the nodes that respond. In a large chain, queries a sample of the nodes first, and stops
+/// if none of them responds. This way, a user without permissions causes only a few failed requests.
 pub async fn ask_all<'a, T, F: Future<Output = Option<T>>>(
     ids: &'a [String],
     ask: impl Fn(&'a String) -> F,

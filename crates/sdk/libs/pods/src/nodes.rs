@@ -34,7 +34,8 @@ impl Nodes {
         order.sort_unstable();
         let mut by_id: Vec<usize> = (0..subjects.len()).collect();
         by_id.sort_by_key(|place| subjects.get(*place).map(|subject| subject.id.as_str()));
-        // Other parties' nodes have no cluster or namespace here. They must not affect how this party's nodes reach each other.
+        // Count only the local party's nodes. The nodes of other parties have no cluster or namespace in the topology, and must not
+        // affect how the local nodes reach each other.
         let own = || {
             subjects
                 .iter()
@@ -59,8 +60,8 @@ impl Nodes {
             .filter_map(|place| self.topology.subjects.get(*place))
     }
 
-    /// Returns all nodes except other parties' nodes that have no endpoint for `port`. Files imported from other tools do not list
-    /// every port.
+    /// Returns the nodes that can be reached at `port`. All nodes of the local party are included. Another party's node is included only
+    /// if it has an endpoint for `port`, because files imported from other tools do not list every port.
     pub fn with_port(&self, port: &str) -> impl Iterator<Item = &Subject> {
         let has = move |node: &Subject| node.endpoints.iter().any(|endpoint| endpoint.port == port);
         self.all().filter(move |node| !node.foreign || has(node))
@@ -94,7 +95,8 @@ impl Nodes {
             .ok_or_else(|| vec![error("subject", "", format!("node {id} not found"))])
     }
 
-    /// Returns the spec's names of the clusters in which this party has nodes. The chain's primary cluster has the empty name.
+    /// Returns the clusters in which the local party has nodes, by their names in the spec. The name of the chain's primary cluster is
+    /// the empty string.
     pub fn clusters(&self) -> BTreeSet<&str> {
         self.own().map(|node| node.cluster.as_str()).collect()
     }
@@ -104,9 +106,10 @@ impl Nodes {
         self.clusters < 2 && self.namespaces < 2 && self.all().all(|node| !node.foreign)
     }
 
-    /// Returns the host and port that `from` uses to reach a named port of `to`. Without `from`, the address works for every node.
+    /// Returns the host and port at which a client node (`from`) reaches a named port of a target node (`to`). If no client node is
+    /// given, the address works for every node.
     ///
-    /// Within a cluster, the host is the Service of `to`. Its name exists before any pod does, and its address is stable.
+    /// Within a cluster, the host is the target node's Service. The Service name exists before any pod does, and its address is stable.
     pub fn address(
         &self,
         from: Option<&Subject>,
@@ -142,7 +145,7 @@ impl Nodes {
         })
     }
 
-    /// Returns the external host and port for a named port of `to`.
+    /// Returns the external host and port for a named port of the target node (`to`).
     pub fn address_outside(&self, to: &Subject, port: &str) -> Option<(String, u16)> {
         let endpoint = to.endpoints.iter().find(|endpoint| endpoint.port == port);
         outside(endpoint?)
@@ -229,7 +232,7 @@ mod tests {
         let all: Vec<&Subject> = nodes.all().collect();
         let to = |to: usize| nodes.address(Some(all[0]), all[to], "network").unwrap().0;
         assert_eq!((to(1).as_str(), to(2).as_str()), ("c-1", "c-2.m"));
-        // An address for a file that all nodes share always includes the namespace.
+        // Without a client node, the address always includes the namespace, because it is meant for a file that all nodes share.
         assert_eq!(nodes.address(None, all[1], "network").unwrap().0, "c-1.n");
     }
 

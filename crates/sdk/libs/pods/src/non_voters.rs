@@ -2,8 +2,9 @@
 
 use chain_plugin_sdk::{Diagnostics, Subject, warning};
 
-/// Returns a warning for each of the `candidates` that must become a validator before the chain tolerates a failure. Returns
-/// none if there are too few candidates. `quorum` gives the quorum size, and `command` completes a `kubectl chain` command.
+/// Warns if the chain has too few validators to tolerate a failure. Returns one warning for each non-voting node (from `candidates`) that
+/// must become a validator. Returns no warnings if even all candidates would not be enough. `quorum` returns the quorum size for a number
+/// of validators. `command` turns arguments into the full `kubectl chain` command for the hint.
 pub fn warnings(
     validators: usize,
     candidates: &[&Subject],

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::fault::refuse_with;
 
-/// Creates a step that runs on the subject `on`. If `timeout_ms` is 0, the host's default timeout applies.
+/// Creates a step that runs on the given subject (`on`). If `timeout_ms` is 0, the host's default timeout applies.
 pub fn step(on: &str, says: impl Into<String>, timeout_ms: u32, act: Act) -> Step {
     Step {
         on: on.to_owned(),

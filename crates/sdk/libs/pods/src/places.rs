@@ -26,7 +26,8 @@ pub struct PlannedNode<'a> {
 }
 
 impl PlannedNode<'_> {
-    /// Returns the JSON pointer for an error about the node's name: the entry's `name` if it has one, otherwise the chain's name.
+    /// Returns the JSON pointer to use in an error about the node's name. It points to the `name` of the node's spec entry. If the entry
+    /// has no name, it points to the chain's name.
     pub fn name_pointer(&self) -> String {
         if self.entry.name.is_some() {
             format!("/nodes/{}/name", self.index)
@@ -36,7 +37,7 @@ impl PlannedNode<'_> {
     }
 }
 
-/// Returns this party's nodes among the existing subjects `born`, sorted by ordinal.
+/// Returns the local party's nodes, sorted by ordinal. The parameter `born` lists all existing subjects.
 pub fn existing_nodes(born: &[Subject]) -> Vec<&Subject> {
     let mut existing_nodes: Vec<&Subject> = born
         .iter()

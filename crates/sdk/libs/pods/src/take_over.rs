@@ -2,10 +2,10 @@
 
 use serde_json::{Map, Value};
 
-/// The annotation that names the workload that a new workload replaces, such as `deployment/node1`.
+/// The annotation with which a new workload names the old workload that it replaces. An example value is `deployment/node1`.
 pub const REPLACES: &str = "chain.dev/replaces";
 
-/// Sets the value at a `pointer` such as `/spec/stopped`. Each parent that is missing or is not a map becomes a map.
+/// Sets the value at a JSON pointer such as `/spec/stopped`. Creates missing parents as maps, and replaces any non-map parent with a map.
 pub fn set(mut place: &mut Value, pointer: &str, value: Value) {
     for key in pointer.split('/').skip(1) {
         if !place.is_object() {

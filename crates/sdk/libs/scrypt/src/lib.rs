@@ -20,7 +20,8 @@ use crate::two_lanes::TwoLanes;
 
 /// The maximum output length in bytes.
 const MAX_OUTPUT: u64 = 32 * 0xffff_ffff;
-/// The largest table size per lane, in bytes, for which two lanes are mixed in parallel. Parallel mixing needs two tables.
+/// The maximum table size per lane, in bytes, for mixing two lanes in parallel. The limit exists because parallel mixing needs two tables
+/// in memory.
 const MAX_PAIRED_TABLE: u64 = 16 << 20;
 
 /// Why no key could be derived.
@@ -73,7 +74,7 @@ impl Params {
         }
         let table = n.checked_mul(lane)?;
         let paired = p > 1 && table <= MAX_PAIRED_TABLE;
-        // Count the table, one lane and its working copy, and the byte buffer of all lanes.
+        // Add up the memory for the table, for one lane and its working copy, and for the byte buffer of all lanes.
         let memory = table.checked_add(2 * lane)?;
         let memory = memory.checked_mul(if paired { 2 } else { 1 })?;
         let memory = memory.checked_add(product * 128)?;

@@ -16,7 +16,7 @@ mod vector {
         v128_and, v128_or, v128_xor,
     };
 
-    /// Two words of one lane, then two of another.
+    /// Four 32-bit words: two from the first lane, followed by two from the second lane.
     #[derive(Debug, Clone, Copy)]
     pub struct Quad(v128);
 
@@ -62,8 +62,8 @@ mod vector {
             Self(v128_and(self.0, with.0))
         }
 
-        /// Rotates each word of `with` left by `BITS`, and returns its XOR with `self`.
-        // There is no rotate instruction. The two shifted values share no bits, so XOR can combine them.
+        /// Rotates each word of the argument (`with`) left by `BITS`, and returns the XOR of the result and `self`.
+        // WebAssembly has no vector rotate instruction, so use two shifts. The two shifted values share no bits, so XOR can combine them.
         #[inline]
         #[target_feature(enable = "simd128")]
         pub fn xor_rotated<const BITS: u32>(self, with: Self) -> Self {
@@ -82,7 +82,7 @@ mod vector {
 
 #[cfg(not(target_arch = "wasm32"))]
 mod array {
-    /// Two words of one lane, then two of another.
+    /// Four 32-bit words: two from the first lane, followed by two from the second lane.
     #[derive(Debug, Clone, Copy)]
     pub struct Quad([u64; 2]);
 
@@ -125,7 +125,7 @@ mod array {
             self.by_lanes(with, |lane, with| lane & with)
         }
 
-        /// Rotates each word of `with` left by `BITS`, and returns its XOR with `self`.
+        /// Rotates each word of the argument (`with`) left by `BITS`, and returns the XOR of the result and `self`.
         #[inline]
         pub fn xor_rotated<const BITS: u32>(self, with: Self) -> Self {
             self.by_words(with, |word, with| word ^ with.rotate_left(BITS))

@@ -27,7 +27,7 @@ impl Drop for TwoLanes {
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 fn wipe(pairs: &mut [LanePair]) {
     pairs.fill(LanePair::default());
-    // `black_box` may read the blocks, so the compiler cannot optimize the zeroing away.
+    // Pass the zeroed blocks to `black_box`. The compiler must assume that it reads them, and so cannot optimize the zeroing away.
     black_box(pairs);
     compiler_fence(Ordering::SeqCst);
 }
@@ -105,7 +105,8 @@ fn rows(diagonals: [u64; 8]) -> words::Block {
     ]
 }
 
-/// Mixes two lanes in place (scryptROMix). `other` has the same length, and `table` has room for `n` times that length.
+/// Mixes two lanes in place (scryptROMix). The scratch buffer (`other`) has the same length as `lanes`. `table` has room for `n` times
+/// that length.
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 pub fn ro_mix(lanes: &mut [LanePair], other: &mut [LanePair], table: &mut [LanePair], n: usize) {
     let length = lanes.len();
@@ -120,8 +121,8 @@ pub fn ro_mix(lanes: &mut [LanePair], other: &mut [LanePair], table: &mut [LaneP
     }
     block_mix(row.last(), row.iter().copied(), lanes);
 
-    // A table row holds blocks of both lanes, but each lane needs a different row, so masks select each lane's half. `black_box` hides
-    // the masks from the compiler, which would otherwise emit a shuffle.
+    // Each table row holds blocks of both lanes, but the two lanes need different rows. These masks select one lane's half of a row.
+    // `black_box` hides the masks from the compiler, which would otherwise emit a slow shuffle instruction.
     let (ones, others) = black_box((Quad::new(u64::MAX, 0), Quad::new(0, u64::MAX)));
     let (mut from, mut to) = (lanes, other);
     for _ in 0..n {
@@ -157,8 +158,8 @@ fn integerify([[quad, _], ..]: &LanePair) -> (usize, usize) {
     (place(quad.one()), place(quad.other()))
 }
 
-/// Runs scryptBlockMix on `blocks`, whose last block is `last`. Even-numbered blocks go to the first half of `to`, and odd-numbered
-/// blocks to the second half.
+/// Runs scryptBlockMix on `blocks`. The parameter `last` is the last of these blocks. Even-numbered blocks go to the first half of the
+/// output (`to`), and odd-numbered blocks to the second half.
 #[inline]
 #[cfg_attr(target_arch = "wasm32", target_feature(enable = "simd128"))]
 fn block_mix(
@@ -190,7 +191,8 @@ pub fn step(last: &LanePair, block: &LanePair) -> LanePair {
         *quad = quad.xor(*with);
     }
     let mut x = sum;
-    // The loop is unrolled, because each iteration would check the sandbox's time limit and spill all vectors to memory.
+    // The rounds are written out instead of using a loop. Each loop iteration would check the sandbox's time limit and spill all vectors
+    // to memory.
     double_round(&mut x);
     double_round(&mut x);
     double_round(&mut x);

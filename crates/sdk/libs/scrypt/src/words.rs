@@ -21,7 +21,7 @@ pub fn write(block: &Block, bytes: &mut [u8; 64]) {
     }
 }
 
-/// Mixes a lane in place (scryptROMix). `other` has the same length, and `table` has room for `n` lanes.
+/// Mixes a lane in place (scryptROMix). The scratch buffer (`other`) has the same length as `lane`. `table` has room for `n` lanes.
 pub fn ro_mix(lane: &mut [Block], other: &mut [Block], table: &mut Vec<Block>, n: usize) {
     let length = lane.len();
     let (mut from, mut to) = (lane, other);
@@ -52,7 +52,7 @@ fn integerify(lane: &[Block]) -> usize {
         .unwrap_or_default()
 }
 
-/// Runs scryptBlockMix. Even-numbered blocks go to the first half of `to`, and odd-numbered blocks to the second half.
+/// Runs scryptBlockMix. Even-numbered blocks go to the first half of the output (`to`), and odd-numbered blocks to the second half.
 fn block_mix(from: &[Block], to: &mut [Block]) {
     let Some(mut last) = from.last() else {
         return;
@@ -67,7 +67,7 @@ fn block_mix(from: &[Block], to: &mut [Block]) {
 }
 
 /// Applies Salsa20/8 to the XOR of two blocks.
-// Not inlined: with four copies in one function the compiler runs out of registers.
+// Do not inline this function. With four inlined copies in one caller, the compiler runs out of registers.
 #[inline(never)]
 pub fn step(last: &Block, block: &Block, out: &mut Block) {
     let mut sum = *last;

@@ -1,4 +1,5 @@
-//! Wraps core modules as components that implement the contract, and turns components built in other languages into plugins.
+//! Turns WebAssembly binaries into plugins. A core module is wrapped as a component that implements the plugin contract. A component that
+//! was built in another language is checked against that contract.
 
 use wasmparser::{Parser, Payload};
 use wasmtime::component::{Component, Linker, Val};
@@ -14,14 +15,16 @@ const OPTIONAL: [&str; 3] = ["stack", "convert", "operate"];
 /// The time limit for a plugin's `describe` call, which only returns a constant.
 const DESCRIBE: std::time::Duration = std::time::Duration::from_secs(10);
 
-/// Wraps `module`, built by cargo for `wasm32-unknown-unknown`, as a component that exports exactly the interfaces it implements. Then
-/// calls `describe`, and writes the contract version and the descriptor to custom sections.
+/// Wraps a core module as a component. The module must be built by cargo for `wasm32-unknown-unknown`. The component exports exactly the
+/// interfaces that the module implements. This function then calls the plugin's `describe`, and writes the contract version and the
+/// descriptor to custom sections.
 pub fn componentize(what: &str, module: &[u8]) -> Result<Vec<u8>, BuildError> {
     wrap(what, module).map(|(component, _)| component)
 }
 
-/// Turns a `.wasm` file that [`guest`](crate::guest) did not build into a plugin. Checks a component against the contract, and writes
-/// the same custom sections as [`componentize`], replacing any existing ones. A core module is wrapped first.
+/// Turns an externally built `.wasm` file into a plugin. Use it for files that do not come from [`guest`](crate::guest). If the file is a
+/// core module, wraps it as a component first. Checks the component against the contract. Then writes the same custom sections as
+/// [`componentize`], and replaces any existing copies of them.
 pub fn stamp(what: &str, binary: &[u8]) -> Result<Vec<u8>, BuildError> {
     if !Parser::is_component(binary) {
         return componentize(what, binary);
@@ -61,14 +64,14 @@ fn validator_words(cause: &str) -> String {
     words.join(": ")
 }
 
-/// Builds a built-in plugin. Returns the component from [`componentize`] and its native code for `target`. Both omit function names,
-/// which make up a tenth of the size. A panic still reports its file and line.
+/// Builds a built-in plugin. Returns the component from [`componentize`] and its native code for `target`. Function names are removed
+/// from both, because they make up a tenth of the size. A panic still reports its file and line.
 pub fn compile(what: &str, module: &[u8], target: &str) -> Result<(Vec<u8>, Vec<u8>), BuildError> {
     let nameless = section::without(module, &["name"])
         .map_err(|cause| contract_fault(what, cause.to_string()))?;
     let (component, code) = wrap(what, &nameless)?;
     if target == crate::engine::TARGET {
-        // The sections added to the component contain no code, so the compiled code is still valid.
+        // Reuse the native code that was compiled earlier. The custom sections that were added since then contain no code.
         return Ok((component, code));
     }
     let code = crate::engine::config_for(target)
@@ -125,7 +128,7 @@ fn contract_fault(what: &str, cause: String) -> BuildError {
     }
 }
 
-/// Resolves the WIT world of a guest. `has` returns whether the guest implements an optional interface.
+/// Resolves the WIT world of a guest. The callback (`has`) returns whether the guest implements an optional interface.
 fn contract_world(
     what: &str,
     has: impl Fn(&str) -> bool,
@@ -160,7 +163,8 @@ fn has_interface(exports: &[String], name: &str) -> bool {
     exports.iter().any(|export| export.contains(&functions))
 }
 
-/// Returns the source of a WIT world with the base world and the optional interfaces that `has` selects.
+/// Returns the WIT source of a world. It consists of the base world, and of each optional interface for which the callback (`has`)
+/// returns true.
 fn world(has: impl Fn(&str) -> bool) -> String {
     let version = version();
     let extra: String = OPTIONAL
@@ -205,7 +209,8 @@ fn interfaces(component: &[u8]) -> Result<Interfaces, wasmparser::BinaryReaderEr
     Ok(all)
 }
 
-/// Removes the debug sections and the world that the SDK embeds. Returns the stripped module and the names of its exports.
+/// Removes the debug sections from a module, and also the WIT world that the SDK embeds in it. Returns the stripped module and the names
+/// of its exports.
 fn strip(module: &[u8]) -> Result<(Vec<u8>, Vec<String>), wasmparser::BinaryReaderError> {
     let mut out = module.get(..8).unwrap_or_default().to_vec();
     let mut exports = Vec::new();

@@ -24,22 +24,24 @@ pub fn config_for(target: &str) -> wasmtime::Result<Config> {
     config.wasm_component_model(true);
     config.epoch_interruption(true);
     config.max_wasm_stack(GUEST_STACK);
-    // Vector operations that the baseline CPU lacks become function calls. Byte shuffles, for example, are then slower than scalar
-    // code. Guests therefore do not enable SIMD globally, but only for functions that avoid such operations.
+    // Allow SIMD instructions. Guests use them only in selected functions, because any vector operation that the baseline CPU lacks
+    // becomes a function call. Byte shuffles, for example, are then slower than scalar code.
     config.wasm_simd(true);
-    // The results of relaxed instructions depend on the machine.
+    // Disable relaxed SIMD, because its results depend on the CPU.
     config.wasm_relaxed_simd(false);
-    // Earlier versions of `plugin build` enabled this feature, and their components must still load.
+    // Allow wide arithmetic. Earlier versions of `plugin build` produced components that use it, and those components must still load.
     config.wasm_wide_arithmetic(true);
     config.cranelift_nan_canonicalization(true);
-    // Only debuggers and native unwinders need this data, which makes up a sixteenth of the code. Traps use frame pointers instead.
+    // Omit the data that only debuggers and native unwinders need. It makes up a sixteenth of the compiled code. Backtraces of traps use
+    // frame pointers instead.
     config.generate_address_map(false);
     config.debug_symbols(false);
     // Windows requires unwind information.
     if !target.contains("windows") {
         config.native_unwind_info(false);
     }
-    // A run creates few instances of each component, so copying the initial memory is cheaper than mapping a memory image.
+    // Disable copy-on-write memory images. A command creates only a few instances of each component, so copying the initial memory is
+    // cheaper than mapping an image.
     config.memory_init_cow(false);
     Ok(config)
 }

@@ -1,8 +1,8 @@
 //! Fills a folder with the components of plugin crates.
 //!
-//! Each crate becomes the component `<package>.wasm` and its precompiled code `<package>.cwasm`.
-//! `index.json` lists them for a debug build of the host, and records their inputs so that only changed plugins are built again.
-//! `table.rs` embeds them in a release build. Unchanged files are not written, so that Cargo does not rebuild the host.
+//! Each crate becomes the component `<package>.wasm` and its precompiled code `<package>.cwasm`. A debug build of the host finds these
+//! files through `index.json`. That index also records the build inputs, so that only changed plugins are built again. A release build of
+//! the host embeds the files through `table.rs`. Unchanged files are not written, so that Cargo does not rebuild the host.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,8 @@ use crate::Arguments;
 /// The file extensions of a component and of its precompiled code.
 const EXTENSIONS: [&str; 2] = ["wasm", "cwasm"];
 
-/// The inputs of this tool. Its debug and release builds produce the same files, so the executable is not an input.
+/// The source files of the `chain-plugin` binary, which count as build inputs of every plugin. The executable itself does not count,
+/// because its debug and release builds produce the same output.
 const SOURCES: [&str; 16] = [
     CONTRACT,
     include_str!("../../../../../Cargo.lock"),
@@ -56,7 +57,7 @@ pub fn fill(arguments: &Arguments) -> Result<(), BuildError> {
             let name = &guest.package;
             let module = read(module)?;
             let [wasm, cwasm] = EXTENSIONS.map(|extension| out.join(format!("{name}.{extension}")));
-            // Hash the outputs too, because an interrupted build replaces them without updating the index.
+            // Include the output files in the fingerprint. An interrupted build can replace those files without updating the index.
             let fingerprint = |component: &[u8], code: &[u8]| {
                 let inputs = tool.clone().chain_update(&module);
                 hex::encode(inputs.chain_update(component).chain_update(code).finalize())

@@ -12,8 +12,8 @@ use crate::BuildError;
 /// The target triple of guests.
 pub const TRIPLE: &str = "wasm32-unknown-unknown";
 
-/// Selects 32-bit limbs in the `RustCrypto` curves. Their default for WebAssembly is 64 bits, but stable WebAssembly has no
-/// 128-bit product, so each multiplication of two such limbs would be a function call.
+/// The compiler flag that selects 32-bit limbs in the `RustCrypto` curves. For WebAssembly, these crates default to 64-bit limbs. But
+/// stable WebAssembly has no instruction for a 128-bit product, so each multiplication of 64-bit limbs would be a function call.
 const LIMB_SIZE: &str = r#"--cfg=cpubits="32""#;
 
 /// A plugin crate, as described by Cargo's metadata.
@@ -40,7 +40,7 @@ pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
     find_in(&mut None, manifest)
 }
 
-/// Like [`find`] for packages of one workspace, with a single run of Cargo.
+/// Like [`find`], but finds several packages of one workspace with a single run of Cargo.
 pub fn find_all(manifests: &[PathBuf]) -> Result<Vec<Guest>, BuildError> {
     let mut workspace = None;
     manifests
@@ -75,7 +75,7 @@ fn find_in(workspace: &mut Option<Metadata>, manifest: &Path) -> Result<Guest, B
     let package = metadata
         .packages
         .iter()
-        // On Windows, a canonical path has a prefix that Cargo may omit.
+        // Canonicalize Cargo's path before comparing. On Windows, a canonical path has a prefix that Cargo may omit.
         .find(|package| package.manifest_path.canonicalize().ok().as_ref() == Some(&manifest))
         .ok_or_else(|| BuildError::NoLibrary {
             path: manifest.clone(),
@@ -124,7 +124,7 @@ pub fn build_with_profile(
     Ok(guests.iter().map(module).collect())
 }
 
-/// Runs cargo in the workspace of `first`. Its messages go to stderr.
+/// Runs cargo in the workspace of the first guest (`first`). Cargo's messages go to stderr.
 fn compile(
     guests: &[Guest],
     first: &Guest,
@@ -146,7 +146,8 @@ fn compile(
     for guest in guests {
         cargo.arg("--package").arg(&guest.package);
     }
-    // Cargo skips link-time optimization for a library that is also an rlib, but would still prepare the dependencies for it.
+    // Turn off link-time optimization (LTO) if a guest is also an rlib. Cargo skips LTO for such a library anyway, but would still
+    // prepare the dependencies for LTO.
     let skips_lto = guests.iter().any(|guest| guest.is_rust_library);
     for (name, value) in [
         ("OPT_LEVEL", "3"),
@@ -157,7 +158,7 @@ fn compile(
     ] {
         cargo.env(format!("CARGO_PROFILE_RELEASE_{name}"), value);
     }
-    // Variables that the calling cargo and toolchain have set must not affect this build.
+    // Remove the environment variables that an outer cargo or toolchain may have set, so that they do not affect this build.
     for name in [
         "CARGO_TARGET_DIR",
         "RUSTFLAGS",

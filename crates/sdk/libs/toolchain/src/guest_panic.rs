@@ -1,6 +1,6 @@
 //! Captures a guest's panic message. The SDK's panic hook logs the message, and the caller adds it to the error.
 //!
-//! A guest cannot unwind. After the hook, it ends with a trap that carries neither the message nor the line number.
+//! A guest cannot unwind. After the panic hook has run, the guest ends with a trap that carries neither the message nor the line number.
 
 use wasmtime::component::{Linker, Val};
 use wasmtime::{Caller, Extern};
@@ -30,7 +30,8 @@ pub fn panic_text(line: &str) -> Option<String> {
 #[error("it {0}")]
 struct GuestPanic(String);
 
-/// Returns the error for a `log` call at build time, when no host is available. The error includes the panic message, if any.
+/// Returns the error for a guest that calls `log` at build time, when no host is available. If the logged line is a panic message, the
+/// error includes that message.
 fn refuse(line: &str) -> wasmtime::Error {
     match panic_text(line) {
         Some(text) => wasmtime::Error::new(GuestPanic(text)),
@@ -75,7 +76,7 @@ pub(crate) fn hear_module(linker: &mut wasmtime::Linker<()>) -> wasmtime::Result
     Ok(())
 }
 
-/// Converts the failure of a build-time call into the guest `what` to a [`BuildError`].
+/// Converts a failed build-time call into a [`BuildError`]. The parameter `what` is the name of the guest that was called.
 pub(crate) fn call_failed(what: &str, call: &str, source: wasmtime::Error) -> BuildError {
     match source.downcast_ref::<GuestPanic>() {
         Some(panic) => BuildError::Panicked {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// The file name of the index.
 pub const FILE: &str = "index.json";
 
-/// The package of the template engine. It is built like a plugin, but the catalog does not list it.
+/// The package name of the template engine. The engine is built like a plugin, but the catalog of plugins does not list it.
 pub const TEMPLATE_ENGINE: &str = "template_engine";
 
 /// One component in the folder.
@@ -20,7 +20,7 @@ pub struct Entry {
     pub descriptor: String,
     /// `sha256:` and the digest of the component.
     pub digest: String,
-    /// A digest of the inputs and outputs of its build.
+    /// A digest of the inputs and outputs of the component's build.
     pub fingerprint: String,
 }
 

@@ -1,13 +1,15 @@
-//! Removes the code that one export does not call directly, so that the module compiles quickly.
+//! Shrinks a module so that it compiles quickly. Only one exported function is kept, with the functions that it reaches through direct
+//! calls.
 
 use std::collections::BTreeSet;
 
 use wasm_encoder::{CodeSection, Function, Module, RawSection, SectionId};
 use wasmparser::{FunctionBody, Operator, Parser, Payload, Result, TypeRef};
 
-/// Returns a copy of `module` in which a function traps unless direct calls lead to it from `export`.
+/// Returns a copy of `module` that keeps only the functions that `export` reaches through direct calls. All other functions trap when
+/// they are called.
 ///
-/// A call of `export` in the copy either behaves as in the original, or traps.
+/// In the copy, a call to `export` either behaves as in the original module, or traps.
 pub fn prune(module: &[u8], export: &str) -> Result<Vec<u8>> {
     let payloads: Vec<Payload> = Parser::new(0).parse_all(module).collect::<Result<_>>()?;
     let code = pruned_code(&payloads, export)?;
@@ -24,7 +26,7 @@ pub fn prune(module: &[u8], export: &str) -> Result<Vec<u8>> {
 }
 
 fn pruned_code(payloads: &[Payload], export: &str) -> Result<CodeSection> {
-    // By function index. Imported functions have no body.
+    // The function bodies, by function index. Imported functions have no body.
     let mut bodies: Vec<Option<&FunctionBody>> = Vec::new();
     let mut root = None;
     for payload in payloads {
@@ -60,7 +62,7 @@ fn pruned_code(payloads: &[Payload], export: &str) -> Result<CodeSection> {
     Ok(code)
 }
 
-/// Returns `root`, and the functions to which direct calls lead from it.
+/// Returns the function `root`, and all functions that it reaches through direct calls.
 fn called_from(root: Option<u32>, bodies: &[Option<&FunctionBody>]) -> Result<BTreeSet<u32>> {
     let mut called = BTreeSet::new();
     let mut pending = Vec::from_iter(root);

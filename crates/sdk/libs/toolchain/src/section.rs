@@ -39,7 +39,8 @@ pub fn without(component: &[u8], names: &[&str]) -> Result<Vec<u8>, wasmparser::
             put(&mut out, id, component.get(range).unwrap_or_default());
         }
         match payload {
-            // The nested payloads follow. They were already copied as part of this section.
+            // The parser returns the payloads of this nested module or component next. Skip them, because they were already copied as
+            // part of this section.
             Payload::ModuleSection { .. } | Payload::ComponentSection { .. } => depth += 1,
             Payload::End(_) => depth = depth.saturating_sub(1),
             _ => {}

@@ -1,7 +1,7 @@
 //! Attaches a bundle of templates to the template engine, without compiling anything.
 //!
-//! The engine (`plugins/template/template_engine`) reserves memory after a marker. A new data segment fills that memory, so the
-//! result is an ordinary component that any host can run.
+//! The engine (`plugins/template/template_engine`) reserves a memory region for the bundle, and marks its start with a known byte
+//! sequence. This module adds a data segment that fills the region, so the result is an ordinary component that any host can run.
 
 use wasm_encoder::Encode as _;
 use wasmparser::{BinaryReader, BinaryReaderError, DataKind, DataSectionReader, Operator};
@@ -14,7 +14,7 @@ pub const SECTION: &str = "chain:template";
 /// The size of the memory that the engine reserves for a bundle.
 pub const MAX_BUNDLE_BYTES: usize = 1 << 20;
 
-/// The bytes before the reserved memory.
+/// The byte sequence that marks the start of the memory that the engine reserves for a bundle.
 const MARKER: &[u8] = b"\xffchain:template-slot";
 
 const HEADER_BYTES: usize = 8;
@@ -69,7 +69,7 @@ fn fill(module: &[u8], bundle: &[u8]) -> Option<Vec<u8>> {
             section::put(&mut filled, id, body);
             continue;
         }
-        // Both sections start with the number of segments.
+        // The data section and the data count section both start with the number of segments.
         let mut reader = BinaryReader::new(body, 0);
         let mut longer = Vec::new();
         let count = reader.read_var_u32().ok()?.checked_add(1)?;

@@ -26,8 +26,8 @@ fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
     let mut wizer = Wizer::new();
     wizer.init_func(EXPORT);
     let (context, instrumented) = wizer.instrument(module)?;
-    // Try the pruned module first, because most plugins run only a few functions here. An indirect call or a panic needs the whole
-    // module.
+    // Try the pruned module first, because it compiles faster and most plugins run only a few functions during initialization. If the
+    // initialization makes an indirect call or panics, it needs the whole module.
     let mut initialized = prune(&instrumented, EXPORT)
         .map_err(wasmtime::Error::from)
         .and_then(|pruned| initialize(&pruned))
@@ -79,7 +79,8 @@ impl InstanceState for InitializedInstance {
             (Some(Val::F64(value)), _) => SnapshotVal::F64(value),
             (Some(Val::V128(value)), _) => SnapshotVal::V128(value.as_u128()),
             (Some(Val::I32(value)), _) => SnapshotVal::I32(value),
-            // Wizer asks only for globals that it found in the module, and it accepts only these types.
+            // This case cannot occur. Wizer asks only for globals that it found in the module, and it accepts only the types that are
+            // matched above.
             (other, kind) => unreachable!("global {name} of type {kind} is {other:?}"),
         }
     }

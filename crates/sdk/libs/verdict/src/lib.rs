@@ -1,7 +1,8 @@
 //! Decides whether a chain keeps committing transactions after a change.
 //!
-//! [`judge`] is the only place that compares running voters with a quorum. The host calls it for stops, rollouts, backups,
-//! deletion and every view of a chain's health. Plugins call it for votes. It does no I/O: the caller passes what it has observed.
+//! [`judge`] is the only function that compares running voters with a quorum. The host calls it before it stops nodes, rolls out a
+//! change, takes a backup or deletes something, and whenever it shows a chain's health. Plugins call it when they vote on validators. The
+//! function does no I/O: the caller passes what it has observed.
 
 mod shortage;
 mod tally;
@@ -20,37 +21,37 @@ pub use self::tally::{count_within, margin};
 /// The IDs of members.
 pub type Ids = BTreeSet<String>;
 
-/// One observation of a network.
+/// The observed state of a network at one point in time.
 #[derive(Clone, Copy)]
 pub struct View<'a, 's> {
-    /// The voters of each consensus.
+    /// The consensus groups, each with its voters.
     pub quorums: &'a [Group],
     /// The conditions that must hold in addition to the quorums, such as running endorsers.
     pub requirements: &'a [Requirement],
-    /// Returns the state of a member, or `None` if there is no report about it. A voter without a report counts as taking part, unless
-    /// its group lists it as `away`. An `away` voter has no node and never returns.
+    /// Returns the state of a member, or `None` if there is no report about the member. By default, a voter without a report counts as
+    /// running. The exception is a voter that its group lists as `away`. Such a voter has no node, so it never comes back.
     pub state: &'s dyn Fn(&str) -> Option<Liveness>,
 }
 
-/// A proposed change. The default changes nothing, and its verdict describes the network as it is.
+/// A proposed change to the network. The default value changes nothing, so its verdict describes the current state of the network.
 #[derive(Debug, Clone, Default)]
 pub struct Change {
-    /// Members that are assumed to take part before the change begins.
+    /// Members that are assumed to be running again before the change begins.
     pub returning: Ids,
-    /// Members that go down, and return without another command.
+    /// Members that restart. They go down, and come back without another command.
     pub restarting: Ids,
     /// Members that stay down for an unknown time.
     pub stopping: Ids,
-    /// Members that never return.
+    /// Members that are removed permanently.
     pub removing: Ids,
-    /// Members that get a vote.
+    /// Members that become voters.
     pub joining: Ids,
-    /// Members that lose their vote.
+    /// Members that stop being voters.
     pub leaving: Ids,
 }
 
 impl Change {
-    /// Restarts these members at the same time.
+    /// Creates a change that restarts these members at the same time.
     pub fn restart(restarting: Ids) -> Self {
         Self {
             restarting,
@@ -58,7 +59,7 @@ impl Change {
         }
     }
 
-    /// Stops these members.
+    /// Creates a change that stops these members.
     pub fn stop(stopping: Ids) -> Self {
         Self {
             stopping,
@@ -71,23 +72,23 @@ impl Change {
     }
 }
 
-/// Whether a chain commits. Later variants are worse.
+/// Whether a chain can commit transactions. The variants are ordered from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Outcome {
-    /// Enough members take part.
+    /// Enough members are running, so the chain commits transactions.
     Safe,
-    /// The change interrupts commits, and no order of the steps would prevent that.
+    /// The change temporarily interrupts commits. The interruption is unavoidable, whatever the order of the steps.
     Pauses,
     /// Commits depend on members whose state is unknown.
     Unknown,
-    /// Too few members take part.
+    /// Too few members are running, so the chain halts.
     Halts,
 }
 
 /// The result of [`judge`].
 #[derive(Debug)]
 pub struct Verdict<'a> {
-    /// What is missing after the change, in the order of the view.
+    /// The quorums and requirements that are not met after the change. They are in the same order as in the `View`.
     pub shortages: Vec<Shortage<'a>>,
 }
 
@@ -117,10 +118,12 @@ pub fn judge<'a>(view: &View<'a, '_>, change: &Change) -> Verdict<'a> {
     }
 }
 
-/// Returns whether `running` of a group's `voters` are a quorum. This calls [`judge`] for callers that know only the two counts.
+/// Returns whether a group has a quorum. `voters` is the total number of voters, and `running` is the number of running voters. This is a
+/// shortcut to [`judge`] for callers that know only these two counts.
 #[doc(hidden)]
 pub fn has_quorum(rule: impl Into<Rule>, voters: usize, running: usize) -> bool {
-    // Two weighted voters represent the group, so that a large count from a node costs no memory.
+    // Model the group as just two weighted voters: the running voters and all others. The counts may come from a node, and this way a
+    // huge count needs no extra memory.
     let running = running.min(voters);
     let weights = [("running", running), ("absent", voters - running)];
     let weights = weights.map(|(id, count)| (id.to_owned(), count as u64));
@@ -139,7 +142,7 @@ pub fn has_quorum(rule: impl Into<Rule>, voters: usize, running: usize) -> bool 
     judge(&view, &Change::default()).outcome() == Outcome::Safe
 }
 
-/// Returns how many more voters can fail, in any combination, without breaking a quorum. Only voters that take part count.
+/// Returns how many more voters can fail, in any combination, without breaking a quorum. Only running voters count.
 pub fn spare_voters(view: &View<'_, '_>) -> usize {
     let spare = |quorum: &Group| {
         let unchanged = Change::default();
@@ -170,7 +173,7 @@ impl View<'_, '_> {
         }
     }
 
-    /// Returns whether a voter has a node, which can return if it is down.
+    /// Returns whether a voter has a node. Only a voter with a node can come back after it was down.
     fn has_node(&self, quorum: &Group, id: &str) -> bool {
         (self.state)(id).is_some() || !is_away(quorum, id)
     }
@@ -201,7 +204,8 @@ fn judge_quorum<'a>(
     let before = Tally::of(quorum, &quorum.voters, state);
     let after = Tally::of(quorum, voters.iter().copied(), state_after);
     let mut outcome = after.outcome()?;
-    // Counts every voter that has a node as running, except for those in `absent`.
+    // Computes the tally for the best case, in which every voter that has a node is running. Only the voters in the parameter `absent`
+    // stay down.
     let at_best = |voters: &mut dyn Iterator<Item = &String>, absent: &Ids| {
         Tally::of(quorum, voters, |id| {
             if view.has_node(quorum, id) && !absent.contains(id) {
@@ -218,11 +222,13 @@ fn judge_quorum<'a>(
         && joining.is_empty()
         && (voters.iter()).all(|id| !change.takes_down(id) || change.restarting.contains(*id));
     let is_unavoidable = if is_only_restart {
-        // A restart of a member that cannot be observed is allowed, because the member may hang and need the restart.
+        // The pause is unavoidable if the quorum needs the restarting members even in the best case. Also allow the restart of a member
+        // whose state is unknown, because that member may hang and need the restart.
         at_best(&mut voters.iter().copied(), &change.restarting).lacking() > 0
             || after.alive == before.alive
     } else {
-        // A new node counts as a voter before it runs, so a group of one voter could never grow without a pause.
+        // Allow the pause when a single voter joins a healthy group. A new node counts as a voter before it runs, so a group with one
+        // voter could never grow without a pause.
         quorum.follows && joining.len() == 1 && after.alive == before.total
     };
     if is_lost_forever {

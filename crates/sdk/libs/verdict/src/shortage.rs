@@ -6,10 +6,10 @@ use chain_plugin_sdk::quorum::{Condition, Group, Requirement};
 
 use crate::{Ids, Outcome};
 
-/// One condition for a transaction to commit.
+/// One condition that must hold for a transaction to commit.
 #[derive(Debug, Clone, Copy)]
 pub enum Need<'a> {
-    /// Enough voters take part.
+    /// Enough voters of a consensus group are running.
     Quorum(&'a Group),
     /// Enough non-voting nodes run, such as endorsers.
     Requirement(&'a Requirement),
@@ -26,7 +26,7 @@ impl Need<'_> {
         }
     }
 
-    /// Returns whether the condition mentions a member.
+    /// Returns whether the condition refers to the member with this ID.
     pub fn involves(self, id: &str) -> bool {
         match self {
             Self::Quorum(quorum) => quorum.voters.iter().any(|voter| voter == id),
@@ -37,7 +37,7 @@ impl Need<'_> {
     }
 }
 
-/// A condition that does not hold after a change, or may not hold.
+/// A condition for committing transactions that is not met after a change, or that may not be met.
 #[derive(Debug)]
 pub struct Shortage<'a> {
     /// The condition.
@@ -46,11 +46,11 @@ pub struct Shortage<'a> {
     pub outcome: Outcome,
     /// Whether the change causes the shortage, or makes it worse.
     pub is_new: bool,
-    /// The members that the condition counts after the change.
+    /// All members that the condition refers to after the change.
     pub members: Vec<String>,
-    /// The members that still count toward the condition.
+    /// The members that still help to meet the condition after the change.
     pub left: Vec<String>,
-    /// The members that do not take part, although the change does not affect them.
+    /// The members that are not running, although the change does not affect them.
     pub absent: Vec<String>,
 }
 

@@ -4,7 +4,7 @@ use chain_plugin_sdk::quorum::{Group, Liveness};
 
 use crate::{Change, Outcome, View};
 
-/// The weight of a set of voters, by their state.
+/// The total voting weight of a set of voters, split by their state.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     pub total: u128,
@@ -35,7 +35,7 @@ impl Tally {
         tally
     }
 
-    /// Returns `None` if enough voters take part.
+    /// Returns the effect of the missing voters on the chain, or `None` if the running voters form a quorum.
     pub fn outcome(&self) -> Option<Outcome> {
         if self.alive >= self.needed {
             None
@@ -55,14 +55,15 @@ impl Tally {
         self.alive + self.unknown + self.catching_up >= self.needed
     }
 
-    /// Compares the margins, with and without the unknown voters.
+    /// Returns whether this tally has less weight to spare above its quorum than `other`. The comparison is made twice: with and without
+    /// the voters whose state is unknown. One smaller result is enough.
     pub fn is_weaker_than(&self, other: &Self) -> bool {
         let (own, others) = (self.alive + other.needed, other.alive + self.needed);
         own < others || own + self.unknown < others + other.unknown
     }
 }
 
-/// Returns the weight that takes part beyond the quorum, or `None` if too little takes part.
+/// Returns how much the weight of the running voters exceeds the quorum. Returns `None` if the running voters are not a quorum.
 pub fn margin(view: &View<'_, '_>, quorum: &Group) -> Option<u128> {
     let unchanged = Change::default();
     let tally = Tally::of(quorum, &quorum.voters, |id| {
@@ -71,7 +72,8 @@ pub fn margin(view: &View<'_, '_>, quorum: &Group) -> Option<u128> {
     tally.alive.checked_sub(tally.needed)
 }
 
-/// Returns how many voters with these weights can be down at once, in any combination, within a [`margin`].
+/// Returns how many voters can be down at once, in any combination, without breaking the quorum. `weights` holds the voters' weights.
+/// Their lost weight must not exceed the spare weight (see [`margin`]).
 pub fn count_within(mut margin: u128, mut weights: Vec<u128>) -> usize {
     weights.sort_unstable_by_key(|weight| std::cmp::Reverse(*weight));
     for (count, weight) in weights.iter().enumerate() {
@@ -80,6 +82,7 @@ pub fn count_within(mut margin: u128, mut weights: Vec<u128>) -> usize {
         };
         margin = left;
     }
-    // Add the unused margin, so that this quorum does not limit the voters of another quorum.
+    // All of these voters can be down. Add the remaining spare weight to the count, so that this quorum does not lower the limit for the
+    // voters of another quorum.
     usize::try_from(margin).map_or(usize::MAX, |rest| rest.saturating_add(weights.len()))
 }

@@ -7,7 +7,8 @@ fn ids(letters: &str) -> Ids {
     letters.chars().map(String::from).collect()
 }
 
-/// Voter `a` has the first state, and so on: `+` takes part, `^` catches up, `-` is down, `?` is unknown, and `x` has no node.
+/// Builds a group of voters named `a`, `b` and so on. `states` has one character per voter: `+` is running, `^` is catching up, `-` is
+/// down, `?` is unknown, and `x` has no node.
 fn group(states: &str, needed: Rule) -> Group {
     let voters = || ('a'..).map(String::from).zip(states.chars());
     let away = voters().filter(|(_, state)| *state == 'x');
@@ -53,7 +54,8 @@ fn change(text: &str) -> Change {
     change
 }
 
-/// Returns the outcome, and whether the change is refused. The states after a space belong to members without a vote.
+/// Returns the outcome of a change, and whether the change is refused. In `states`, the characters after a space describe non-voting
+/// members.
 fn decide(quorum: &Group, states: &str, text: &str) -> (Outcome, bool) {
     with_view(quorum, &states.replace(' ', ""), |view| {
         let verdict = judge(view, &change(text));
@@ -118,7 +120,8 @@ fn a_halted_chain_loses_only_what_it_does_not_need() {
         ("++--", "remove=d", Halts, false),
         ("++--", "remove=cd", Halts, true),
         ("++xx", "remove=a", Halts, true),
-        // The chain resumes by itself, unless another voter stops.
+        // The chain would resume by itself when its voters have caught up. Stopping another voter prevents that, so the change is
+        // refused.
         ("++^^", "stop=a", Halts, true),
     ];
     assert_cases(Rule::TwoThirds, false, &cases);

@@ -32,7 +32,7 @@ pub fn documents(text: &str) -> Result<Vec<Node>, YamlError> {
     let mut document = Steps::default();
     for event in Parser::new_from_str_with_options(text, options) {
         let (event, span) = event.map_err(|error| match YamlError::from(&error) {
-            // The parser may report the value before the tab: find the position of the tab itself.
+            // Find the position of the tab itself, because the parser may report the position of the preceding value.
             YamlError {
                 fault: Fault::Tab,
                 mark,
@@ -50,7 +50,7 @@ pub fn documents(text: &str) -> Result<Vec<Node>, YamlError> {
     Ok(all)
 }
 
-/// Finds the first tab in a line's indentation, starting at the line of `from`.
+/// Finds the first tab in the indentation of a line. The search starts at the line of the given position (`from`).
 fn find_tab(text: &str, from: Mark) -> Option<Mark> {
     let lines = text.lines().enumerate().skip(from.line.saturating_sub(1));
     lines.take(100).find_map(|(index, line)| {
@@ -172,7 +172,8 @@ impl<'a> Steps<'a> {
             }
             _ => return Ok(()),
         };
-        // A list or map takes two steps, and each key takes one.
+        // Limit the number of parser events to twice the node limit. A list or map has a start and an end event, and each map key has one
+        // event.
         if self.all.len() > MAX_NODES.saturating_mul(2) {
             return Err(Fault::Values.at(mark));
         }
@@ -202,12 +203,14 @@ struct Builder<'a> {
     steps: Steps<'a>,
     /// Maps each anchor to its node and the index of the following step. The value is `None` while the node is being built.
     built: BTreeMap<usize, Option<(Rc<Node>, usize)>>,
-    /// The number of nodes and merged entries built so far. An alias builds no nodes, but counts toward the size of its parent.
+    /// The number of nodes and merged entries built so far. An alias does not increase this count, because it builds no nodes. But the
+    /// aliased node counts toward the size of the alias's parent.
     node_count: usize,
 }
 
 impl Builder<'_> {
-    /// Builds the node that starts at step `at`, and returns it with the index of the following step. `depth` is its nesting level.
+    /// Builds the node that starts at the given step index (`at`). Returns the node, and the index of the step after the node. `depth` is
+    /// the node's nesting level.
     fn node(&mut self, at: usize, depth: usize) -> Result<(Rc<Node>, usize), YamlError> {
         let next = at.saturating_add(1);
         let Some(step) = self.steps.all.get_mut(at) else {
@@ -350,7 +353,8 @@ impl Builder<'_> {
     }
 }
 
-/// The entries from merge keys. The map's own entries override them, and earlier merged entries override later ones.
+/// The entries that YAML merge keys (`<<`) add to a map. The map's own entries override merged entries. Among merged entries, the earlier
+/// entry wins.
 #[derive(Default)]
 struct Merged {
     keys: BTreeSet<String>,

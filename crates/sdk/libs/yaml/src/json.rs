@@ -30,8 +30,8 @@ impl Node {
         }
     }
 
-    /// Converts the node to JSON like [`read`](Node::read), but keeps a number as a string if it would lose digits, such as the version
-    /// `1.10`. Use this if the consumer knows the expected type of each value.
+    /// Converts the node to JSON like [`read`](Node::read), but keeps some numbers as strings. A number stays a string if the conversion
+    /// would lose digits, as with the version `1.10`. Use this if the consumer knows the expected type of each value.
     pub fn words(&self) -> Json {
         self.map_scalars(&|node, text| match node.read() {
             Ok(Json::Number(number)) if number.is_f64() && number.to_string() != text => {
@@ -42,8 +42,8 @@ impl Node {
         })
     }
 
-    /// The node as JSON in which every unquoted number is a number, such as `9.90` and `1e6`. Whole numbers beyond 64 bits become
-    /// floating-point numbers, as in a JSON file.
+    /// Converts the node to JSON. Every unquoted number becomes a JSON number, including `9.90` and `1e6`. Integers beyond 64 bits become
+    /// floating-point numbers, as they would in a JSON file.
     pub fn typed(&self) -> Json {
         self.map_scalars(&|node, text| match node.read() {
             Ok(Json::String(_)) if matches!(node.kind, Kind::Scalar { plain: true, .. }) => {
@@ -55,7 +55,7 @@ impl Node {
         })
     }
 
-    /// The node as JSON in which every scalar except null is the text that was written, such as `0x1F` and `+49`.
+    /// Converts the node to JSON. Every scalar except null becomes a string with its original text, such as `0x1F` or `+49`.
     pub fn verbatim(&self) -> Json {
         self.map_scalars(&|node, _| node.text().into())
     }
@@ -71,8 +71,8 @@ impl Node {
         }
     }
 
-    /// Converts JSON to a node, so that a stack can [`read`](Node::read) the part of the user's file that the host passes as JSON. Such
-    /// nodes have no position, so errors identify a value by its JSON pointer.
+    /// Converts JSON to a node. The host passes parts of the user's file to a stack plugin as JSON, and this function lets the plugin
+    /// [`read`](Node::read) those parts. The resulting nodes have no line or column, so errors identify a value by its JSON pointer.
     pub fn of_json(value: &Json) -> Rc<Self> {
         let plain = |text: String| Kind::Scalar { text, plain: true };
         Self::without_mark(match value {

@@ -4,9 +4,10 @@
 //! Here the caller requests the type that it expects, or deserializes a whole type with [`Node::read`]. That method is lenient about
 //! how values are written, and reports the position of each invalid value.
 //!
-//! The parser accepts the same files as the tools that we convert from: an alias may precede its anchor, empty documents are ignored,
-//! and `yes` is a boolean. Merge keys are supported, and merged entries keep their original position. Aliases share their node instead
-//! of copying it. A file whose aliases expand beyond the limits is rejected, so that traversing a tree is always fast.
+//! This project converts the config files of other tools, so the parser accepts everything that those tools accept: an alias may precede
+//! its anchor, empty documents are ignored, and `yes` is a boolean. Merge keys are supported, and merged entries keep their original
+//! position. Aliases share their node instead of copying it. A file whose aliases expand beyond the limits is rejected, so that
+//! traversing a tree is always fast.
 //!
 //! `granit-parser` parses the syntax. This crate builds the tree itself, because the serde YAML crates discard the text of scalars.
 
@@ -218,8 +219,8 @@ impl Node {
         Some(&entry.value)
     }
 
-    /// Returns the position of the value at a JSON pointer, or of its key if it has one. For a missing value, returns the position of
-    /// the nearest existing ancestor. Returns `None` if even the pointer's first segment is missing.
+    /// Returns the position of the value at a JSON pointer. For a map entry, this is the position of the entry's key. For a missing
+    /// value, returns the position of the nearest existing ancestor. Returns `None` if even the pointer's first segment is missing.
     pub fn find(&self, pointer: &str) -> Option<Mark> {
         let mut found = None;
         let mut node = self;

@@ -1,4 +1,5 @@
-//! Repairs characters that editors, web pages and chat tools put into YAML files, if the intended meaning is unambiguous.
+//! Repairs unwanted characters in YAML files. Editors, web pages and chat tools often insert such characters. A character is repaired
+//! only if the intended meaning is unambiguous.
 //!
 //! - Unicode spaces that separate or indent become ASCII spaces. Inside text, they are kept.
 //! - Invisible characters are removed, except in quoted text.
@@ -134,8 +135,8 @@ fn normalize_letters(text: &str) -> Option<String> {
 
 type Scalars = (Vec<(Range<usize>, bool)>, Vec<(Range<usize>, char)>);
 
-/// Returns the range of each scalar with whether it is quoted or a block, and the curly quotes to replace with their ASCII equivalents.
-/// Returns `None` if the text is not valid YAML.
+/// Parses the text, and returns two lists. The first has the range of each scalar, with a flag that is true for a quoted or block scalar.
+/// The second has the curly quotes to replace, each with its ASCII equivalent. Returns `None` if the text is not valid YAML.
 fn find_scalars(plain: &str) -> Option<Scalars> {
     let mut options = granit_parser::options! { emit_unresolved_aliases: true };
     options.set_emit_comments(false);
@@ -175,7 +176,8 @@ fn curly_quotes_around(plain: &str, range: &Range<usize>) -> Option<[(Range<usiz
 /// Tab widths that editors use.
 const WIDTHS: [usize; 4] = [1, 2, 4, 8];
 
-/// Replaces indentation tabs with spaces, if the tabs make the YAML invalid and every tab width gives the same result.
+/// Replaces indentation tabs with spaces. Does so only if the tabs make the YAML invalid. The document must also mean the same for every
+/// common tab width.
 fn replace_tabs(text: &str) -> Option<String> {
     let indents = |line: &str| {
         let begins = line.trim_start_matches([' ', '\t', '-']);

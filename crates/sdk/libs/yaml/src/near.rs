@@ -1,6 +1,7 @@
 //! Suggestions for mistyped words.
 
-/// Returns the word in `known` that is closest to `word`, if the edit distance is at most one plus a quarter of its length.
+/// Returns the known word that is closest to `word`. A known word qualifies only if the edit distance is at most one plus a quarter of
+/// the known word's length.
 pub fn near<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let all = known
         .into_iter()
@@ -9,9 +10,10 @@ pub fn near<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<
     near.min().map(|(_, known)| known)
 }
 
-/// Counts the letters to add, remove, change or swap with the next letter (optimal string alignment). Ignores ASCII case.
+/// Returns the number of edits that turn one word into the other (optimal string alignment). An edit adds, removes or changes a letter,
+/// or swaps two adjacent letters. Ignores ASCII case.
 fn edit_distance(word: &str, known: &str) -> usize {
-    // No known word is that long, and the computation takes quadratic time.
+    // Skip the computation for a very long word, because it takes quadratic time. No known word is that long anyway.
     let length = word.chars().count();
     if length > 64 {
         return length;

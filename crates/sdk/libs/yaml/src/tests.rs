@@ -97,7 +97,8 @@ fn an_alias_may_stand_before_its_anchor() {
         node.get("base").unwrap().get("b").unwrap(),
     );
     assert!(std::ptr::eq(one, other));
-    // An alias prefers an earlier anchor to a later one. Among several later anchors, the last wins, as in Go.
+    // An alias refers to an earlier anchor if there is one. If the alias precedes all anchors with its name, it refers to the last of
+    // them, as in Go.
     let node = parse("x: &a 1\ny: *a\nz: &a 2\nearly: *b\np: &b 3\nq: &b 4\n");
     assert_eq!(node.get("y").unwrap().number(), Some(1));
     assert_eq!(node.get("early").unwrap().number(), Some(4));

@@ -35,7 +35,7 @@ impl Node {
     }
 }
 
-/// The newtype name that [`CountOrList`] uses to request a number or a list from this deserializer.
+/// A special newtype name. [`CountOrList`] passes it to this deserializer to request a value that is either a number or a list.
 const COUNT_OR_LIST: &str = "$count-or-list";
 
 /// Either a count of entries, such as `3`, or a list of entries.

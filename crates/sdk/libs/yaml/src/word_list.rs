@@ -1,4 +1,4 @@
-//! Reads a file that lists values without spaces, such as URLs.
+//! Parses a file that contains a list of values, such as URLs. The values themselves contain no spaces.
 
 use crate::{Kind, Node};
 

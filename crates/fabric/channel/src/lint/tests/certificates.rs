@@ -1,5 +1,5 @@
-//! Tests the rules for CA, admin, OU and consenter certificates. The expected results come from Fabric's source code. Cases that
-//! `loopback` also covers were confirmed on real nodes.
+//! Tests the rules for CA, admin, OU and consenter certificates. The expected results come from Fabric's source code. Some cases are also
+//! in the `fabric-loopback` tests, which confirmed them on real nodes.
 
 use fabric_identity::issue::{self, CaProfile, IdentityProfile, Issuer, TlsProfile};
 use fabric_identity::validity::Validity;
@@ -59,7 +59,7 @@ fn server(ca: &Certificate, ca_key: u8, number: u8, host: &str, validity: Validi
         .to_pem()
 }
 
-/// Cross-signs the CA `lower`, which makes it an intermediate CA of `root`.
+/// Signs the certificate of one CA (`lower`) with the key of another CA (`root`). The result is an intermediate CA of that root.
 fn under(root: &Certificate, root_key: u8, lower: &Certificate) -> Certificate {
     Issuer::new(root, &key(root_key))
         .unwrap()
@@ -174,7 +174,7 @@ fn clean(change: impl FnOnce(&mut Channel)) {
 #[test]
 fn what_is_well_made_has_no_finding() {
     clean(|_| {});
-    // Intermediate CAs for identities and TLS, with the OUs tied to the intermediate identity CA.
+    // The MSP has intermediate CAs for identities and for TLS. Its OUs are restricted to the intermediate CA for identities.
     clean(|channel| {
         let root = authority("root", 21, valid());
         let lower = under(&root, 21, &authority("lower", 22, valid()));
@@ -191,7 +191,7 @@ fn what_is_well_made_has_no_finding() {
             .to_pem(),
         ];
     });
-    // Listed admin certificates together with NodeOUs.
+    // An MSP may list admin certificates and enable NodeOUs at the same time.
     clean(|channel| {
         let ca = authority("ca", 3, valid());
         msp(channel).admins = ["client", "admin"]
@@ -212,7 +212,7 @@ fn what_is_well_made_has_no_finding() {
             .tls_root_certs
             .push(RSA_ROOT.to_owned());
     });
-    // Expiry is not checked if the target has no time.
+    // The linter does not check expiry if its `Target` has no time.
     let mut old = channel();
     let over = Validity::days(NOW - 400 * 86_400, YEAR).unwrap();
     msp(&mut old).tls_root_certs = vec![authority("tlsca", 4, over).to_pem()];
@@ -278,7 +278,7 @@ fn authorities_may_sign() {
     only("authority-usage", Severity::Broken, |channel| {
         msp(channel).tls_root_certs = vec![unable(&authority("tlsca", 4, valid()))];
     });
-    // An intermediate CA listed as a root, and then a root with a corrupt signature.
+    // Two invalid roots: first an intermediate CA that is listed as a root, and then a root with a corrupt signature.
     let lower = under(&authority("root", 21, valid()), 21, &ca);
     only("root-signature", Severity::Refused, |channel| {
         msp(channel).root_certs = vec![lower.to_pem()];
@@ -336,7 +336,7 @@ fn authorities_are_listed_once() {
         let again = authority("ca", 3, renewed);
         msp(channel).root_certs.push(again.to_pem());
     });
-    // TLS accepts either certificate.
+    // For TLS, both certificates of the same CA may be listed.
     clean(|channel| {
         let again = authority("tlsca", 4, renewed);
         msp(channel).tls_root_certs.push(again.to_pem());
@@ -355,7 +355,7 @@ fn certificates_have_their_time() {
     only("certificate-expired", Severity::Broken, |channel| {
         msp(channel).tls_root_certs = vec![authority("tlsca", 4, over).to_pem()];
     });
-    // Nodes check the CA as of the time when it issued a member's certificate, so this is only a warning.
+    // An expired CA is only a warning. Nodes check only that the CA was valid when it issued a member's certificate.
     only("certificate-expired", Severity::Warning, |channel| {
         msp(channel).root_certs = vec![authority("ca", 3, over).to_pem()];
         msp(channel).node_ous = Some(NodeOus::usual(None));
@@ -407,7 +407,7 @@ fn administrators_are_members() {
     unfit(&member(&other, 25, 31, &["admin"]));
     unfit(&member(&ca, 3, 31, &["peer"]));
     unfit(&member(&ca, 3, 31, &[]));
-    // Without NodeOUs, being listed is enough to make a certificate an admin.
+    // Without NodeOUs, every certificate in the MSP's list of admins is an admin. It needs no OU.
     let without = |channel: &mut Channel| {
         msp(channel).node_ous = None;
         msp(channel).admins = vec![member(&authority("ca", 3, valid()), 3, 31, &[]).to_pem()];
@@ -511,7 +511,7 @@ fn consenters_serve_what_others_dial() {
     only("consenter-host", Severity::Broken, |channel| {
         consenters(channel)[1].host = "orderer1.elsewhere".to_owned();
     });
-    // A certificate from the peer organization's TLS CA, and then one that no TLS CA issued.
+    // Two invalid consenter certificates. The first is from the peer organization's TLS CA. The second is from none of the TLS CAs.
     let foreign = server(&authority("tlsca", 4, valid()), 4, 12, "orderer1", valid());
     only("consenter-untrusted", Severity::Refused, |channel| {
         serves(channel, 1, &foreign);

@@ -1,4 +1,5 @@
-//! The top level of a genesis file, in the order of its text. Clients use the last of two entries for one account.
+//! Parses the top level of a genesis file, and keeps the entries in file order. The order matters because Ethereum clients use the last
+//! entry if an account is listed twice.
 
 use std::fmt;
 
@@ -15,7 +16,7 @@ pub type Entries = Vec<(String, Value)>;
 pub struct File {
     /// All entries except `alloc`.
     pub fields: Entries,
-    /// The accounts, with the spelling of the key `alloc` that they are under.
+    /// Each `alloc` object of the file, as a pair: the JSON key exactly as it is spelled in the file, and the accounts in the object.
     pub allocs: Vec<(String, Entries)>,
 }
 
@@ -27,7 +28,7 @@ impl File {
         Reader { has_accounts: true }.read(json)
     }
 
-    /// Returns the file as an object without `alloc`. The accounts take no memory.
+    /// Parses the file as a JSON object, but skips `alloc`. The skipped accounts use no memory.
     ///
     /// Fails if the text does not start with an object.
     pub fn fields(json: &str) -> Result<Value, BlockError> {
@@ -37,7 +38,7 @@ impl File {
         Ok(Value::Object(reader.read(json)?.merged_fields()))
     }
 
-    /// Returns the fields by key. Of two keys that differ only in case, the later one is kept.
+    /// Returns the fields as a JSON map. If two field names differ only in case, only the later field is kept.
     #[must_use]
     pub fn merged_fields(&self) -> Map<String, Value> {
         let by_lowercase = self

@@ -1,8 +1,8 @@
 //! The extra data of QBFT and of Besu's IBFT 2: one RLP list that includes the vanity.
 //!
-//! The format is `RLP([vanity, validators, vote, round, seals])`. QBFT encodes "no vote" as an empty list and the round as a number.
-//! IBFT 2 uses an empty string and four bytes. QBFT has the same encoding in `GoQuorum` and Besu. If a contract manages the validators,
-//! their list is empty.
+//! The format is `RLP([vanity, validators, vote, round, seals])`. QBFT encodes "no vote" as an empty list and the round as a number. IBFT
+//! 2 uses an empty string and four bytes. QBFT has the same encoding in `GoQuorum` and Besu. If a contract manages the validators, the
+//! validator list is empty.
 
 use crate::address::Address;
 use crate::rlp::{Item, RlpError};

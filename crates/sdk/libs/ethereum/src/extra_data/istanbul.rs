@@ -38,7 +38,7 @@ impl Istanbul {
         }
     }
 
-    /// Replaces the seal with an empty string, the form that the newer genesis generator writes.
+    /// Replaces the seal with an empty string. Newer genesis generators write the seal in this form.
     #[must_use]
     pub fn unsealed(self) -> Self {
         Self {

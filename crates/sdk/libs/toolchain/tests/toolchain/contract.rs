@@ -94,7 +94,7 @@ fn name_of(interface: &Interface) -> &str {
     interface.name.as_deref().expect("all have names")
 }
 
-/// Maps each type, function and world item of a contract to the signature that plugins depend on.
+/// Returns the signature of each type, function and world item in a contract, by name. Compiled plugins depend on these signatures.
 fn items(contract: &str) -> BTreeMap<String, String> {
     let resolve = &parsed(contract);
     let mut all = BTreeMap::new();

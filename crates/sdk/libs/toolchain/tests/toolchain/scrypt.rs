@@ -51,7 +51,7 @@ impl Guest {
         let password = u32::try_from(password.len()).unwrap();
         let given = (n, r, p, password, length);
         assert_eq!(self.derive.call(&mut self.store, given).unwrap(), 1);
-        // The tables, which span hundreds of pages for the RFC's test vectors, must have been wiped.
+        // Check that scrypt has wiped its tables from the guest's memory. For the RFC's test vectors, the tables span hundreds of pages.
         let memory = self.memory.data(&self.store);
         let left = memory.chunks(4096).filter(|page| **page != [0; 4096]);
         let left = left.count();

@@ -199,7 +199,7 @@ impl<'de> MapAccess<'de> for Entries<'_, '_> {
     }
 }
 
-/// An enum value: a word, or a map with one word and its value.
+/// An enum value. In YAML, it is either the variant's name, or a map from the variant's name to its data.
 pub(super) struct Variant<'n, 'b> {
     word: &'n str,
     value: Option<&'n Entry>,

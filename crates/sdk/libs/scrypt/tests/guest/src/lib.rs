@@ -17,7 +17,8 @@ pub extern "C" fn put(byte: u32) {
     given.extend(u8::try_from(byte));
 }
 
-/// Derives `length` bytes. The first `password` bytes of the input are the password, and the rest is the salt. Returns 1 on success.
+/// Derives a key of `length` bytes from the input. The parameter `password` is the length of the password at the start of the input. The
+/// rest of the input is the salt. Returns 1 on success.
 #[unsafe(no_mangle)]
 pub extern "C" fn derive(n: u64, r: u32, p: u32, password: u32, length: u32) -> u32 {
     let given = std::mem::take(&mut *GIVEN.lock().unwrap_or_else(PoisonError::into_inner));
