@@ -30,8 +30,9 @@ const FOREIGN: [&str; 5] = [
 
 /// Builds all plugins, precompiles them for this build's target, and returns their folder.
 ///
-/// The tool is built with the `dev` profile, which optimizes only its hot dependencies and produces identical components. The tool and
-/// the guests are cached for other builds of the same target, in folders that the outer cargo has not locked.
+/// The program `chain-plugin` is built with the `dev` profile, which optimizes only its hot dependencies and produces identical components.
+/// That program and the plugins are cached for other builds of the same target. The cache is in folders that the outer Cargo process has
+/// not locked.
 pub fn build(root: &Path, out: &Path) -> PathBuf {
     for source in SOURCES {
         println!("cargo::rerun-if-changed={}", root.join(source).display());
@@ -49,7 +50,7 @@ pub fn build(root: &Path, out: &Path) -> PathBuf {
     }
     cargo.args(["--", "--target", &target]);
     cargo.arg(&folder).args(manifests(root));
-    // The guests are built in its subfolder `guests`.
+    // `chain-plugin` builds the plugins in the subfolder `guests` of this target folder.
     cargo.env("CARGO_TARGET_DIR", &shared);
     for name in FOREIGN {
         cargo.env_remove(name);

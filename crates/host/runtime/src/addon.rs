@@ -25,10 +25,11 @@ pub const NODE_VOLUMES: &str = "nodeVolumes";
 pub const PERMISSIONS: [&str; 4] = [CONNECT, CREDENTIALS, SIDECAR, NODE_VOLUMES];
 /// The hooks that an add-on may have. None of them affects consensus or the rollout of nodes.
 const HOOKS: [&str; 2] = ["connect", "status"];
-/// The longest suffix of a kind `addon.SUFFIX`.
+/// The maximum length of `SUFFIX` in a subject kind of the form `addon.SUFFIX`.
 const MAX_SUFFIX: usize = 10;
 
-/// The `extra` of an add-on's subjects. The kind alone does not identify them, because a stack may have a kind `addon`.
+/// The value of the field `extra` that marks a subject as belonging to an add-on. The subject's kind is not enough for that, because a
+/// stack may define its own kind named `addon`.
 pub const EXTRA: &str = r#"{"chain.dev/addon":true}"#;
 
 /// Returns the name of the add-on that owns a subject.
@@ -55,7 +56,7 @@ pub fn own_kinds(addon: &Descriptor) -> BTreeSet<&str> {
     own.chain([ROLE]).collect()
 }
 
-/// Returns what an add-on must not declare, each as a JSON pointer into the descriptor and a message.
+/// Checks an add-on's descriptor for declarations that add-ons may not make. Returns a JSON pointer and a message for each violation.
 pub fn violations(addon: &Descriptor) -> Vec<(String, String)> {
     let mut found = Vec::new();
     let mut add = |path: &str, message: &str| found.push((path.to_owned(), message.to_owned()));

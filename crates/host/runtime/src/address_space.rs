@@ -28,7 +28,7 @@ pub fn max_parallel_sandboxes() -> Option<usize> {
     *MAX
 }
 
-/// Returns how many sandboxes may run in parallel, leaving room for the sandbox of the operation that started them.
+/// Returns how many sandboxes may run in parallel. One sandbox is reserved for the operation that starts the others.
 fn parallel_sandboxes(limit: u64) -> usize {
     let total = limit.saturating_sub(HOST_BYTES) / SANDBOX_BYTES;
     usize::from(u16::try_from(total.saturating_sub(1).max(1)).unwrap_or(u16::MAX))
@@ -39,8 +39,8 @@ tokio::task_local! {
     static NESTED: Arc<Semaphore>;
 }
 
-/// Runs `operation`, which holds one sandbox, as soon as the limit allows it. Nested operations run one at a time, with a separate
-/// permit, so they never wait for the operation that started them.
+/// Runs `operation`, which uses one sandbox, as soon as the virtual memory limit allows it. Nested operations run one at a time and use a
+/// separate permit. A nested operation therefore never waits for the operation that started it.
 pub async fn when_available<T>(operation: impl Future<Output = T>) -> T {
     static TOP_LEVEL: LazyLock<Option<Arc<Semaphore>>> =
         LazyLock::new(|| max_parallel_sandboxes().map(|max| Arc::new(Semaphore::new(max))));

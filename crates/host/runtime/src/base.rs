@@ -1,6 +1,6 @@
 //! Derived plugins: a third-party plugin names a built-in plugin as its base, and declares only what differs.
 //!
-//! Both run under the derived plugin's name and grants, so a base gives no additional access.
+//! Both plugins run with the name and the permissions of the derived plugin. Naming a base therefore gives no additional access.
 
 mod output;
 mod session;
@@ -18,7 +18,8 @@ use crate::component::{Plugin, SharedPlugin};
 /// The keyword of the options schema that names the base.
 pub(crate) const KEYWORD: &str = "x-chain-base";
 
-/// The keywords that are not inherited. They describe the base's program, which the derived plugin may replace.
+/// The schema keywords that a derived plugin does not inherit. They describe the program that the base plugin runs, and the derived plugin
+/// may run a different program.
 const NOT_INHERITED: [&str; 2] = ["x-chain-advisories", "x-chain-data-format"];
 
 /// The two parts of a derived plugin.
@@ -29,13 +30,14 @@ pub(crate) struct Derivation {
 }
 
 impl Derivation {
-    /// Finds the base that a descriptor names. Fails unless it is a built-in plugin for the same role and releases.
+    /// Finds the base plugin that a descriptor names. Fails unless the base is a built-in plugin for the same role and releases.
     pub fn of(declared: &Descriptor) -> Result<Option<Self>, String> {
         let Some(name) = declared.options.get(KEYWORD) else {
             return Ok(None);
         };
         let role = &declared.role;
-        // Every command loads the installed plugins, so avoid parsing all descriptors again.
+        // Search the raw JSON for the role, and parse only the matching descriptors. This must be fast, because every command loads the
+        // installed plugins.
         let marker = format!("\"role\":{}", Value::from(role.as_str()));
         let built_in = builtin::table().plugins.iter();
         let mut candidates: Vec<Plugin> = built_in
@@ -76,7 +78,7 @@ impl Derivation {
         if own.series.is_empty() {
             own.series.clone_from(&base.series);
         }
-        // `NAME-RELEASE` is the default of the image `NAME` in another release.
+        // An image named `NAME-RELEASE` is the default for the image `NAME` in the release `RELEASE`.
         for image in &own.images {
             let variants: Vec<_> = base
                 .series
@@ -124,7 +126,7 @@ fn inherit<T>(own: &mut Vec<T>, mut base: Vec<T>, is_same: impl Fn(&T, &T) -> bo
     *own = base;
 }
 
-/// Merges maps recursively. Any other value of `own`, except null, replaces the value of `base`.
+/// Merges `own` into `base`. Two maps are merged recursively. In other cases, the value in `own` wins unless it is null.
 fn merged(base: Value, own: Value) -> Value {
     match (base, own) {
         (Value::Object(mut base), Value::Object(own)) => {

@@ -43,7 +43,7 @@ pub(crate) struct Table {
 
 static TABLE: OnceLock<Table> = OnceLock::new();
 
-/// Registers the plugins that the binary embeds. It has no effect once a built-in plugin was used.
+/// Registers the plugins that the binary embeds. Has no effect if a built-in plugin has already been used.
 #[doc(hidden)]
 pub fn register(
     plugins: &'static [(&'static str, &'static str, Code)],
@@ -83,7 +83,7 @@ fn load(folder: &Path) -> io::Result<Table> {
     })
 }
 
-/// Maps a file for the rest of the process. The bytes are aligned to a page.
+/// Maps a file into memory until the process exits. The bytes are aligned to a page.
 #[allow(unsafe_code)]
 fn map(path: &Path) -> io::Result<&'static [u8]> {
     let file = std::fs::File::open(path)?;

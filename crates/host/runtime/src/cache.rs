@@ -79,8 +79,8 @@ impl Cache {
     }
 }
 
-/// Loads a component that is embedded in this binary, without copying it if possible. wasmtime registers code by its address, so a
-/// second engine needs a copy.
+/// Loads a component that is embedded in this binary, without copying it if possible. A second engine in the same process needs a copy,
+/// because wasmtime registers code by its memory address.
 #[allow(unsafe_code)]
 pub fn embedded(engine: &Engine, code: Code) -> Result<Component> {
     static LOADED: Mutex<BTreeSet<usize>> = Mutex::new(BTreeSet::new());
@@ -116,8 +116,7 @@ pub fn compiled(engine: &Engine, cache: &Cache, digest: &str, bytes: &[u8]) -> R
 #[allow(unsafe_code)]
 fn load(engine: &Engine, code: &[u8]) -> Result<Component> {
     // SAFETY: the bytes come from `Engine::precompile_component` of this engine, or of an engine with the same compatibility hash. The
-    // cache returns only files with a valid checksum, and only if no one except this user and root can write to the file and its
-    // folder.
+    // cache verifies the checksum of each file. It also verifies that only this user and root can write to the file and its folder.
     unsafe { Component::deserialize(engine, code) }
 }
 

@@ -1,8 +1,9 @@
 //! The catalog of known plugins: built-in plugins, installed plugins, and `.wasm` files that the user names.
 //!
-//! A name has one default build: a file takes precedence over an installed plugin, and both over a built-in plugin. An existing
-//! chain uses the builds that it records instead, see [`Catalog::select_recorded`]. When a stack name or an alias is ambiguous,
-//! built-in plugins and their replacements come first, so installing a plugin never changes what a command means.
+//! Each plugin name has one default build. A file takes precedence over an installed plugin, which takes precedence over a built-in plugin.
+//! An existing chain does not use the default builds, but the builds that it has recorded; see [`Catalog::select_recorded`]. If a stack
+//! name or an alias is ambiguous, built-in plugins and their replacements win. Installing a plugin therefore never changes what a command
+//! means.
 
 mod selection;
 
@@ -20,7 +21,7 @@ use super::error::PluginError;
 use super::installed::{InstalledError, InstalledPlugin, InstalledPlugins, KeptBuilds};
 use super::template;
 
-/// The keyword at the top level of a stack's options that sets the default number of nodes.
+/// The schema keyword that sets a stack's default number of nodes. It appears at the top level of the stack's options schema.
 pub const DEFAULT_NODES: &str = "x-chain-default-nodes";
 
 /// Returns the value of [`DEFAULT_NODES`].
@@ -34,11 +35,11 @@ pub struct Catalog {
     plugins: BTreeMap<String, SharedPlugin>,
     /// The installed plugins that this host cannot use, each with the reason.
     unusable: BTreeMap<String, String>,
-    /// The default builds that were displaced when another build was selected for a chain, by plugin name.
+    /// The original default build of each plugin for which a chain has selected a different build. Indexed by plugin name.
     displaced: BTreeMap<String, Option<SharedPlugin>>,
-    /// The stored builds that this process has accepted. All clones share them.
+    /// The plugin builds that were read from a chain and accepted in this process. All clones of the catalog share this list.
     accepted: Arc<std::sync::Mutex<Vec<SharedPlugin>>>,
-    /// The folder of kept builds, and those builds once they were read.
+    /// The folder of builds that are not installed but that chains may still use, and a lazily read list of those builds.
     kept: Option<(KeptBuilds, Arc<OnceLock<Vec<SharedPlugin>>>)>,
 }
 
@@ -61,7 +62,7 @@ impl Catalog {
         self.add_index(installed, installed.all())
     }
 
-    /// Returns the built-in and the installed plugins, and the error if the installed plugins cannot be used. Every command
+    /// Returns the built-in and the installed plugins. If the installed plugins cannot be used, also returns the error. Every command
     /// starts with this step, so both sets are read in parallel.
     pub fn with_installed(
         installed: &InstalledPlugins,
@@ -211,7 +212,8 @@ impl Catalog {
             })
     }
 
-    /// The name of the only built-in stack that uses `plugin` by default. Users often know a stack by the program that it runs.
+    /// Returns the name of the built-in stack that uses `plugin` by default, if exactly one stack does. This helps users who know a stack
+    /// only by the program that it runs.
     pub fn stack_with_default(&self, plugin: &str) -> Option<String> {
         let stacks = self.stacks().map(|stack| &stack.descriptor);
         let mut matching = stacks.filter(|stack| {
@@ -239,7 +241,7 @@ impl Catalog {
         self.plugins.values()
     }
 
-    /// Iterates over all plugins, starting with the built-in plugins and their replacements.
+    /// Iterates over all plugins. Built-in plugins, and plugins that replace a built-in plugin, come first.
     pub fn built_in_first(&self) -> impl Iterator<Item = &SharedPlugin> {
         let is_built_in =
             |plugin: &&SharedPlugin| plugin.is_built_in() || plugin.replaces.is_some();
@@ -253,7 +255,8 @@ impl Catalog {
             .filter(|plugin| plugin.descriptor.role.is_empty())
     }
 
-    /// Returns whether a plugin belongs to `stack`, to a stack that `stack` extends, or to any stack.
+    /// Returns whether a plugin can be used in `stack`. That is the case if the plugin targets `stack`, targets a stack that `stack`
+    /// extends, or supports all stacks.
     pub fn is_of_stack(&self, plugin: &Descriptor, stack: &str) -> bool {
         let mut stacks = self.stacks().map(|shared| &shared.descriptor);
         plugin.stack == stack
@@ -261,7 +264,8 @@ impl Catalog {
             || stacks.any(|descriptor| descriptor.stack == stack && is_made_for(plugin, descriptor))
     }
 
-    /// Whether a plugin is an add-on, and does not fill a role that its stack has named `addon`.
+    /// Returns whether a plugin is an add-on. If the plugin's stack defines its own role named `addon`, the plugin only fills that role and
+    /// is not an add-on.
     pub fn is_addon(&self, plugin: &Descriptor) -> bool {
         let mut stacks = self.stacks().map(|stack| &stack.descriptor);
         super::addon::is_addon(plugin)

@@ -1,4 +1,4 @@
-//! A plugin: a component with its digest and descriptor. The component is compiled on first use at the latest.
+//! A plugin: a component with its digest and descriptor. If the component is not compiled yet, it is compiled on first use.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -40,7 +40,7 @@ enum Source {
     Component(Vec<u8>),
     /// The path of an installed component. The file is read only when the component must be compiled.
     Installed(PathBuf),
-    /// A component that a chain stores and the user has accepted, with the permissions that it then received.
+    /// A component that was read from a chain and accepted by the user. Also holds the permissions that the user granted to it.
     Accepted(Vec<u8>, BTreeSet<String>),
     /// No code. See [`crate::placeholder`].
     Placeholder,
@@ -70,7 +70,8 @@ pub struct Plugin {
     pub descriptor: Descriptor,
     /// The component's digest: `sha256:` and 64 hex digits.
     pub digest: String,
-    /// `built-in`, `installed`, or the path of a given file or of a kept build.
+    /// Where the plugin comes from: `built-in`, `installed`, or a file path. The path refers to a file that the user gave, or to a build
+    /// that was saved for existing chains.
     pub origin: String,
     /// A public address of this exact build, in the form that `plugin install` accepts. Empty if unknown.
     pub address: String,
@@ -85,7 +86,8 @@ pub struct Plugin {
     /// Held while loading, so that concurrent threads load the component only once.
     preparing: Mutex<()>,
     budget: SandboxBudget,
-    /// The bundle of a template plugin that runs in this binary's precompiled engine. Set when the plugin is loaded.
+    /// The templates and settings of a template plugin, if the plugin runs in this binary's precompiled template engine. Set when the
+    /// plugin is loaded.
     bundle: OnceLock<Arc<str>>,
     pub(crate) derivation: Option<Arc<Derivation>>,
 }
@@ -177,7 +179,7 @@ impl Plugin {
         Some(&self.derivation.as_ref()?.base)
     }
 
-    /// Returns the built-in plugin whose code runs an operation: this plugin, or the base that it inherits the operation from.
+    /// Returns the built-in plugin that implements the operation `name`. That is this plugin, or its base if the operation is inherited.
     pub fn built_in_for_operation(&self, name: &str) -> Option<&Self> {
         let is_own = self
             .declared()
@@ -188,7 +190,8 @@ impl Plugin {
         built_in.or(self.base().filter(|_| !is_own))
     }
 
-    /// Returns the built-in plugin that chooses the default of an image: this plugin, or the base that it inherits the image from.
+    /// Returns the built-in plugin that defines the default of the image `name`. That is this plugin, or its base if the image is
+    /// inherited.
     pub fn built_in_for_image(&self, name: &str) -> Option<&Self> {
         let is_own = self.declared().images.iter().any(|own| own.name == name);
         let built_in = self.is_built_in().then_some(self);
@@ -254,7 +257,8 @@ impl Plugin {
         Self::new(descriptor, digest, what, contract, source).with_base()
     }
 
-    /// Returns a third-party descriptor with its texts marked, so that none can be mistaken for a hint of the host.
+    /// Returns a copy of a third-party descriptor in which the hints and hint-like lines are marked. Users then cannot mistake them for
+    /// hints from the host.
     pub fn marked(descriptor: &Descriptor) -> Descriptor {
         let mut value = serde_json::json!(descriptor);
         super::plugin_text::mark_json(&descriptor.name, &mut value);
@@ -284,7 +288,7 @@ impl Plugin {
         self
     }
 
-    /// The permissions of a stored build that this process has accepted.
+    /// Returns the granted permissions, if this build was read from a chain and accepted in this process.
     pub fn accepted_permissions(&self) -> Option<&BTreeSet<String>> {
         match &self.source {
             Source::Accepted(_, permissions) => Some(permissions),
@@ -292,7 +296,8 @@ impl Plugin {
         }
     }
 
-    /// The bytes to store with a chain. None for a built-in plugin, and for a component above the limit.
+    /// Returns the component's bytes, for storing with a chain. Returns `None` for a built-in plugin, and for a component that is too large
+    /// to store.
     pub fn storable(&self) -> Result<Option<Cow<'_, [u8]>>, PluginError> {
         Ok(self
             .component()?
@@ -372,8 +377,8 @@ impl Plugin {
 
     /// Returns the interfaces that the plugin imports and exports. Fails if the plugin cannot be compiled.
     pub fn interfaces(&self, runtime: &Runtime) -> Result<Interfaces, PluginError> {
-        // Built-in code can be loaded only once, so reuse the loaded component. Load other plugins without the linker, which would
-        // reject the unknown imports that the caller wants to list.
+        // Reuse the loaded component of a built-in plugin, because built-in code can be loaded only once. Load other plugins without the
+        // linker. The linker would reject unknown imports, but the caller wants to list them.
         let component = match (self.loaded(), &self.source) {
             (Some(prepared), _) => prepared.component().clone(),
             (None, Source::BuiltIn(_)) => self.prepared(runtime)?.component().clone(),
@@ -514,7 +519,7 @@ fn parse(text: &[u8], what: &str) -> Result<Descriptor, PluginError> {
     Ok(descriptor)
 }
 
-/// Rejects a plugin with a flag that the host reserves, because users could never set that flag.
+/// Rejects a plugin that defines a flag whose name is reserved for the host. Users could never set such a plugin flag.
 fn refuse_reserved(descriptor: &Descriptor, what: &str) -> Result<(), PluginError> {
     match flags::reserved(descriptor).next() {
         Some(flag) => Err(PluginError::Foreign {

@@ -27,7 +27,7 @@ pub use generated::exports::chain::plugin::plugin::{
 pub use generated::exports::chain::plugin::{convert, stack};
 
 impl Rendered {
-    /// Returns the items and files that the bindings and files refer to.
+    /// Returns all references to stored items and files that occur in this output's bindings and files.
     pub fn references(&self) -> impl Iterator<Item = &Ref> {
         let bound = self
             .bindings

@@ -1,7 +1,7 @@
 //! Reads a component's contract version and checks that this host supports it.
 //!
-//! Within a major version, the contract only gains interfaces that hosts look up by name. A host therefore runs plugins built for its
-//! own minor version or any earlier minor version.
+//! Within a major version, the only change to the contract is new interfaces, which hosts look up by name. A host therefore runs plugins
+//! built for its own minor version or any earlier minor version.
 
 use chain_plugin_toolchain::CONTRACT_VERSION;
 

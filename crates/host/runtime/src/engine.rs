@@ -12,8 +12,9 @@ use super::contract::{Diagnostic, host};
 use super::limits::Ticker;
 use super::sandbox::StoreData;
 
-/// Whether precompiled code runs in place. Only Linux lets a program execute its own read-only data, and only x86-64 needs no flush of
-/// the instruction cache afterward. Elsewhere, wasmtime copies and publishes the code, which costs about a millisecond per component.
+/// Whether precompiled code runs in place. This requires Linux, which lets a program execute its own read-only data. It also requires
+/// x86-64, where the instruction cache need not be flushed afterward. Elsewhere, wasmtime copies and publishes the code, which costs about
+/// a millisecond per component.
 pub(super) const RUNS_IN_PLACE: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
 
 /// The wasmtime engine of this process. Cheap to clone.
@@ -63,7 +64,7 @@ impl Runtime {
         self.cache.note()
     }
 
-    /// Caps the time of each call, regardless of the budgets in descriptors.
+    /// Sets a maximum duration for each plugin call. It overrides any longer time limit in a plugin's descriptor.
     #[must_use]
     pub fn with_max_call_time(mut self, max_call_time: Duration) -> Self {
         self.max_call_time = max_call_time;

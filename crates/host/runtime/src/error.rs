@@ -69,7 +69,7 @@ pub enum PluginError {
         /// The command that installs the recorded build.
         install: String,
     },
-    /// A chain or its file records a different plugin build than the command would use.
+    /// The command would use a plugin build that differs from the build recorded in the chain or in the chain file.
     #[error("{mismatch}{HINT}{recorded_hint}{HINT}{accept_hint}")]
     OtherBuild {
         /// A description of the recorded build, and of the build that the command would use.

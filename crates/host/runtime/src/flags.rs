@@ -1,7 +1,7 @@
 //! The command-line flags that plugins add through their descriptors, and the host flags that plugins may not add.
 //!
-//! Plugins add `--<role> PLUGIN`, `--<role>-<option> VALUE`, `--<option> VALUE` for a stack's own options, and a count flag for each
-//! kind that a stack counts. A plugin with a reserved flag is rejected at load time, because the flag would never reach the plugin.
+//! Plugins add `--<role> PLUGIN`, `--<role>-<option> VALUE`, `--<option> VALUE` for a stack's own options, and flags that set how many
+//! subjects of a kind the chain has. A plugin with a reserved flag is rejected at load time, because the flag would never reach the plugin.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use serde_json::Value;
@@ -69,8 +69,8 @@ pub const RESERVED: [&str; 57] = [
     "yes",
 ];
 
-/// Host flags that were added after plugins could already use these names, so such plugins are not rejected. The plugin's flag still
-/// works on commands without the host flag, and has a [longer alias](longer) on all commands.
+/// Host flags that were added in a later release. Existing plugins may already use these names, so such plugins are not rejected. The
+/// plugin's flag still works on commands that lack the host flag. It also has a [longer alias](longer), which works on all commands.
 pub const TAKEN_LATER: [&str; 9] = [
     "accept-plugin",
     "addon",
@@ -83,8 +83,8 @@ pub const TAKEN_LATER: [&str; 9] = [
     "v",
 ];
 
-/// Flags for the spec that the host added after the first release. A plugin's flag with such a name wins, and the host's flag is
-/// always available under its [qualified] name. Every new flag for the spec belongs here.
+/// Host flags that set a field of the spec and were added after the first release. If a plugin has a flag with the same name, the plugin's
+/// flag wins. The host's flag is always available under its [qualified] name. Add every new flag for the spec to this list.
 pub const SHARED: [&str; 8] = [
     "addon",
     "addon-option",
@@ -96,12 +96,13 @@ pub const SHARED: [&str; 8] = [
     "unset",
 ];
 
-/// The name of a flag from [`SHARED`] that always means the host's flag: `chain.platform`.
+/// Returns the qualified name of a flag in [`SHARED`], such as `chain.platform`. That name always refers to the host's flag.
 pub fn qualified(name: &str) -> String {
     format!("chain.{name}")
 }
 
-/// Returns the alias of a plugin flag in [`TAKEN_LATER`] that works on every command, such as `stack-revision`.
+/// Returns the longer alias of a plugin flag, such as `stack-revision`. The flag's name must be in [`TAKEN_LATER`]. The alias works on
+/// every command.
 pub fn longer(name: &str) -> String {
     format!("stack-{name}")
 }
@@ -205,7 +206,7 @@ pub fn images(descriptor: &Descriptor) -> Vec<Flag> {
     all
 }
 
-/// Returns the flags of a descriptor that the host reserves.
+/// Returns the descriptor's flags whose names are reserved for the host.
 pub fn reserved(descriptor: &Descriptor) -> impl Iterator<Item = Flag> {
     added(descriptor)
         .into_iter()

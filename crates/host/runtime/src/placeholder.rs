@@ -1,6 +1,6 @@
-//! Replaces an add-on in commands that do not need its code, such as `stop` and `backup`.
+//! A placeholder stands in for an add-on in commands that do not need the add-on's code, such as `stop` and `backup`.
 //!
-//! A placeholder describes the pods and settings that the chain records, and has no operations or permissions.
+//! A placeholder describes the pods and settings that the chain has recorded for the add-on. It has no operations or permissions.
 
 use std::collections::BTreeMap;
 

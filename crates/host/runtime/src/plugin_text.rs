@@ -4,12 +4,13 @@ use serde_json::Value;
 
 use crate::contract::Diagnostic;
 
-/// The keys of descriptors and of hooks' tables whose values the host prints as hints.
+/// The JSON keys whose values the host prints as hints. They occur in descriptors and in the tables that hooks return.
 const HINT_KEYS: [&str; 3] = ["hint", "x-chain-change-hint", "x-chain-name-taken"];
-/// The keys whose values are data for the plugin itself.
+/// The JSON keys whose values are data for the plugin itself, instead of text for the user.
 const DATA_KEYS: [&str; 2] = ["default", "x-chain-previous-default"];
 
-/// Whether a line starts with `hint:`, or may do so after the terminal's sanitizer has removed invisible characters.
+/// Returns whether a line starts with `hint:`. Also returns true if the line starts with invisible characters, because it could read
+/// `hint:` after they are removed for the terminal.
 fn looks_like_hint(line: &str) -> bool {
     let start: String = line.trim_start().chars().take("hint:".len()).collect();
     let is_invisible = |c: char| c.is_control() || ('\u{200b}'..='\u{2069}').contains(&c);
@@ -24,7 +25,7 @@ pub fn quoted(text: &str) -> String {
         .collect()
 }
 
-/// Returns the text with `| ` before each continuation line, and before a first line that looks like a hint.
+/// Prefixes every line after the first with `| `. Also prefixes the first line if it looks like a hint.
 pub(crate) fn message(text: &str) -> String {
     let (first, others) = text.split_at(text.trim_end().find('\n').unwrap_or(text.len()));
     quoted(first) + &others.trim_end().replace('\n', "\n| ")

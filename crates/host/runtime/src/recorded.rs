@@ -1,4 +1,4 @@
-//! The builds of third-party plugins that chains and their files record, and how messages describe them.
+//! Reads which builds of third-party plugins are recorded in a chain or a chain file, and describes these builds in messages.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -15,7 +15,8 @@ const FIRST_RELEASE: &str = include_str!("../../../../plugins/first-release.txt"
 /// The size of the largest build that is stored with a chain and in its backups.
 pub const MAX_STORED_BYTES: usize = 16 << 20;
 
-/// Returns the address of a build among the archives of a chain, if `digest` is valid.
+/// Returns the key under which a chain's archives store a plugin build. The key is the hex part of `digest`. Returns `None` if the digest
+/// is invalid.
 pub fn stored_address(digest: &str) -> Option<&str> {
     digest
         .strip_prefix("sha256:")
@@ -30,7 +31,8 @@ pub fn listed_builds(revision: &Revision) -> Vec<OutsidePlugin> {
     serde_json::from_value(listed).unwrap_or_default()
 }
 
-/// The builds of all third-party plugins of a revision. The first release did not list them, so they are taken from the lock.
+/// Returns the builds of all third-party plugins in a revision. Revisions from the first release have no list of builds, so their builds
+/// are read from the revision's `lock` field.
 pub fn builds_of(revision: &Revision) -> Vec<OutsidePlugin> {
     let mut builds = listed_builds(revision);
     if revision.command.is_some() {
@@ -94,7 +96,7 @@ pub fn describe(build: &OutsidePlugin) -> String {
     format!("{} ({})", first_word(version), first_word(digest))
 }
 
-/// Returns the first word of text from an untrusted file. More words could look like a message of this program.
+/// Returns only the first word of a text from an untrusted file. A longer text could imitate a message from this program.
 pub fn first_word(text: &str) -> &str {
     text.split_whitespace().next().unwrap_or("?")
 }
@@ -142,7 +144,8 @@ impl Direction {
     }
 }
 
-/// Returns the value of `--accept-plugin` that switches a chain to the build `to`. A downgrade needs the version.
+/// Returns the value of `--accept-plugin` that switches a chain to the target build (`to`). The value is `NAME@VERSION` for a downgrade,
+/// and `NAME` otherwise.
 pub fn switch_word(from: &OutsidePlugin, to: &OutsidePlugin) -> String {
     match (Direction::of_builds(from, to), &to.version) {
         (Direction::Downgrade, Some(version)) => format!("{}@{version}", to.name),
@@ -166,8 +169,8 @@ pub fn may_switch(
                 .any(|pin| pin.digest.as_ref() == Some(&plugin.digest)))
 }
 
-/// The command that installs a recorded build and verifies its signer. The record may come from someone else, so a source that is
-/// not a plain URL becomes a placeholder.
+/// Returns the command that installs a recorded build and verifies its signer. The record may have been written by someone else. So if its
+/// source is not a plain URL, the command shows a placeholder instead.
 pub fn install_command(build: &OutsidePlugin) -> Suggestion {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || ":/.-_@+%~".contains(letter);
     let source = build.source.as_deref().filter(|source| {
@@ -178,7 +181,8 @@ pub fn install_command(build: &OutsidePlugin) -> Suggestion {
     suggest!("plugin", "install", source.unwrap_or("FILE.wasm")).with(signer_flags(signed_by))
 }
 
-/// The flags of `plugin install` that require a stored signer. Empty if the text is not a signer.
+/// Returns the `plugin install` flags that require a signature from the signer in `signed_by`. Returns no flags if `signed_by` is not a
+/// valid signer.
 pub fn signer_flags(signed_by: &str) -> Vec<String> {
     match Signer::parse(signed_by) {
         _ if signed_by.contains(char::is_control) => Vec::new(),

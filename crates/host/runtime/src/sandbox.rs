@@ -1,7 +1,7 @@
 //! A sandbox: a wasmtime store with one component instance, and the calls into that instance.
 //!
-//! A guest reads all data through [`GuestView`], which the pipeline implements, so visibility is enforced in one place. Each pair of
-//! plugin and subject has its own entropy stream, so the order of calls never matters.
+//! A guest reads all data through [`GuestView`], which the render pipeline implements. So one place controls what a plugin may read. Each
+//! pair of plugin and subject has its own entropy stream, so the order of calls never matters.
 
 mod call_log;
 mod entropy;
@@ -32,11 +32,11 @@ use failure::failed;
 
 pub use entropy::{Entropy, EntropyRefusal};
 
-/// The data that a plugin may read during a call. Implementations enforce visibility.
+/// The data that a plugin may read during a call. Each implementation must hide the data that the plugin may not read.
 pub trait GuestView: Send + Sync {
     /// Returns the facts that `role` produced about `subject`, by instance.
     fn facts(&self, subject: &str, role: &str) -> Result<Vec<(String, String)>, String>;
-    /// Returns a kept item or configured file.
+    /// Returns the content that `from` refers to: an item that a plugin has stored, or a file from the configure phase.
     fn kept(&self, from: &Ref) -> Result<Option<Vec<u8>>, String>;
     /// Returns the state that this plugin's operations stored for `subject`.
     fn state(&self, subject: &str) -> Option<String>;
@@ -205,7 +205,8 @@ impl Sandbox {
 
     /// Calls `describe` and returns the descriptor JSON.
     pub fn describe(&mut self) -> Result<String, PluginError> {
-        // The precompiled template engine has no descriptor, and `describe` must not call the host to get one.
+        // Do not call the guest if it is the precompiled template engine. The engine has no descriptor of its own, and may not ask the host
+        // for one during `describe`.
         if self.store.data().bundle.is_some() {
             return Ok(serde_json::to_string(self.plugin.declared()).unwrap_or_default());
         }
@@ -218,7 +219,7 @@ impl Sandbox {
         let guest = self.service()?;
         let opened = self.call("open", |store| guest.session().call_open(store, topology))?;
         let session = self.check_answer("open", opened)?;
-        // `plugin build` opens a session without subjects, which the base may refuse.
+        // Skip the base plugin if there are no subjects, as in `plugin build`. The base plugin may refuse such a session.
         let base = match self.base.take().zip(self.plugin.derivation.clone()) {
             Some((base, derivation)) if !topology.subjects.is_empty() => Some(Box::new(
                 BaseSession::new(base.open(topology)?, derivation, topology),
@@ -313,7 +314,7 @@ impl Sandbox {
             .load(&mut self.store, &self.instance)
             .map_err(|source| self.call_failed("start", source))?;
         self.add_secret_files(&request.files);
-        // Offline operations derive keys from the seed.
+        // Keep the request's random seed out of the log, because offline operations derive private keys from it.
         let operations = &self.plugin.descriptor.operations;
         if operations
             .iter()
@@ -325,7 +326,7 @@ impl Sandbox {
             guest.run().call_start(store, topology, request)
         })?;
         let run = self.check_answer("start", started)?;
-        // The tables of other operations, and of `connect`, are data for the user's programs.
+        // Only the tables of hooks other than `connect` contain messages. All other tables are data for the user's programs.
         let has_messages = self.plugin.descriptor.operations.iter().any(|operation| {
             operation.name == request.operation && !["", "connect"].contains(&&*operation.hook)
         });
@@ -337,7 +338,7 @@ impl Sandbox {
         })
     }
 
-    /// Keeps the content of the user's files out of the log, because they may contain keys.
+    /// Keeps the content of the user's files out of the log, because the files may contain private keys.
     fn add_secret_files(&mut self, files: &[types::Blob]) {
         for file in files {
             self.store.data_mut().call_log.add_secret(&file.bytes);
@@ -399,7 +400,7 @@ impl Sandbox {
         })
     }
 
-    /// Removes the secrets from notes, and names the author of third-party hints.
+    /// Removes secrets from `notes`. If the plugin is a third-party plugin, also adds its name to each hint.
     fn mark(&self, notes: &mut [Diagnostic]) {
         for note in &mut *notes {
             for text in [&mut note.message, &mut note.path, &mut note.code]
@@ -447,8 +448,8 @@ impl Session {
         })
     }
 
-    /// Runs `provision` in either a derived plugin or its base. Leaves the rest of the stream in `entropy`, so that the two get
-    /// different bytes.
+    /// Runs `provision` in either a derived plugin or its base. Afterward, `entropy` holds the unused rest of the random stream, so that
+    /// the two plugins get different random bytes.
     fn provision_part(
         &mut self,
         call: &Call,
@@ -531,12 +532,12 @@ pub struct Run {
 }
 
 impl Run {
-    /// Keeps a value out of the plugin's log lines and out of [`Run::redact`].
+    /// Registers a secret, so that it is removed from the plugin's log lines and from the result of [`Run::redact`].
     pub fn add_secret(&mut self, secret: &[u8]) {
         self.sandbox.store.data_mut().call_log.add_secret(secret);
     }
 
-    /// Returns text without the secrets that the plugin has received. Secrets are tracked only at `-v=4` and above.
+    /// Removes from `text` every secret that the plugin has received. Secrets are tracked only at `-v=4` and above.
     pub fn redact(&self, text: &[u8]) -> String {
         self.sandbox.store.data().call_log.redact(text)
     }

@@ -20,7 +20,8 @@ use crate::error::PluginError;
 /// The file that makes a folder a template plugin.
 pub const MANIFEST: &str = "plugin.yaml";
 
-/// The subject for which `host.state` returns the bundle to the precompiled engine.
+/// A special subject name. When the precompiled template engine calls `host.state` with this name, it receives the plugin's bundle of
+/// templates.
 pub(crate) const BUNDLE_SUBJECT: &str = ":template";
 
 /// Whether `path` is the folder of a template plugin.
@@ -64,8 +65,8 @@ pub fn build(folder: &Path) -> Result<Vec<u8>, PluginError> {
         })
 }
 
-/// Returns the precompiled engine and the bundle, if `component` is exactly what [`build`] produces with this binary's engine.
-/// Such a component need not be compiled.
+/// Checks whether `component` is exactly what [`build`] produces with this binary's template engine. If so, returns the precompiled engine
+/// and the component's bundle of templates, so that nothing needs to be compiled.
 pub(crate) fn precompiled(component: &[u8]) -> Option<(Code, &str)> {
     let (engine, code) = builtin::table().template_engine?;
     let bundle = section::read(component, SECTION).ok()??;

@@ -1,7 +1,7 @@
 //! Every rule that depends on the version of Besu: features, removed flags, database formats and message encodings.
 //!
-//! The plugin `besu` renders and upgrades nodes by this table. The table is in this crate because the stack's quorum and health
-//! checks also need the encodings, for any plugin that runs Besu. The sources are Besu's changelog and its command-line options.
+//! The plugin `besu` renders and upgrades nodes by this table. The stack's quorum and health checks also need the encodings, whichever
+//! plugin runs Besu. That is why the table is in this shared crate. The sources are Besu's changelog and its command-line options.
 
 use crate::version::Version;
 
@@ -9,7 +9,7 @@ use self::Change::{Adds, Database, Removes};
 use self::Feature as F;
 use self::Removal::{Harmless, Replaced, Unsupported};
 
-/// A Besu feature, which exists in one release and all later releases.
+/// A Besu feature. Once a release has introduced a feature, all later releases have it too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
     /// Calendar versions. The earlier releases were 1.2 to 1.5.
@@ -30,7 +30,7 @@ pub enum Feature {
     EnterpriseForest,
     /// Shanghai with QBFT and IBFT 2.0.
     Shanghai,
-    /// Cancun. Earlier releases validate withdrawals when they import BFT blocks.
+    /// The Cancun fork. Earlier Besu releases cannot run it, because they validate withdrawals when they import BFT blocks.
     Cancun,
     /// The genesis setting `xemptyblockperiodseconds`.
     EmptyPeriod,
@@ -38,11 +38,12 @@ pub enum Feature {
     CurrentEncoding,
     /// Runs on Java 25, which the HSM plugin needs.
     HsmPlugin,
-    /// Rejects BFT blocks from Shanghai on.
+    /// A bug: Besu rejects BFT blocks once the Shanghai fork is active.
     WithdrawalsBug,
     /// Fixes [`Self::WithdrawalsBug`].
     WithdrawalsFix,
-    /// Prague. Earlier releases require the system contracts of proof of stake, or have the withdrawals bug.
+    /// The Prague fork. Earlier Besu releases cannot run it: they either require the proof-of-stake system contracts, or have the
+    /// withdrawals bug.
     Prague,
     /// Applies a transition at a time instead of a block number.
     TimedTransitions,
@@ -75,10 +76,11 @@ pub enum Removal {
 #[derive(Debug)]
 enum Change {
     Adds(Feature),
-    /// Flags without dashes, separated by spaces. A final `*` matches any suffix, and `FLAG=VALUE` matches one value or list item.
+    /// The release removed these flags. The string lists them without dashes, separated by spaces. A final `*` matches any suffix, and
+    /// `FLAG=VALUE` matches one value or list item.
     Removes(&'static str, Removal),
-    /// Converts the database of a storage format, or of all formats, so that earlier releases cannot open it. The last field is the
-    /// subcommand of `besu storage` that reverts the conversion.
+    /// The release converts the database, so that earlier releases cannot open it. The first field is the affected storage format, or
+    /// `None` for all formats. The second field is the subcommand of `besu storage` that reverts the conversion.
     Database(Option<&'static str>, &'static str),
 }
 
@@ -86,7 +88,7 @@ const fn v(major: u64, minor: u64, patch: u64) -> Version {
     Version::new(major, minor, patch)
 }
 
-/// The name of the feature that a plugin JAR must provide in current releases.
+/// The name of the contract permissioning feature. In current Besu releases, only a plugin JAR can provide this feature.
 pub const CONTRACT_PERMISSIONING: &str = "contract permissioning";
 
 #[rustfmt::skip]
@@ -168,7 +170,8 @@ pub fn of_image(image: &str) -> Option<Version> {
     (is_official || F::CalendarVersions.is_in(Some(&version))).then_some(version)
 }
 
-/// Returns the first release that rejects a flag, or one value of that flag.
+/// Returns the first release that rejects `flag`, and the impact of the removal. If `value` is set, looks for the removal of that value
+/// instead of the whole flag.
 pub fn removal(flag: &str, value: Option<&str>) -> Option<(&'static Version, Removal)> {
     let matches = |pattern: &str| match (pattern.split_once('='), pattern.strip_suffix('*')) {
         (Some((name, item)), _) => {
@@ -195,10 +198,10 @@ pub fn database_changes()
         })
 }
 
-/// The flag, without dashes, with which a release that reads both encodings writes the legacy encoding.
+/// The flag that makes Besu write the legacy encoding, without its leading dashes. Only releases that read both encodings have this flag.
 pub const LEGACY_FLAG: &str = "Xbft-legacy-protocol-encoding";
 
-/// The value of `--identity` on nodes with [`LEGACY_FLAG`]. No API reports the flag, but peers can see the identity.
+/// The value of `--identity` on nodes that run with [`LEGACY_FLAG`]. No API reports that flag, so peers detect it from this identity.
 pub const LEGACY_IDENTITY: &str = "legacy-bft-encoding";
 
 /// The encodings of BFT proposals and round changes that a node reads and writes.
@@ -237,7 +240,7 @@ impl Encoding {
         }
     }
 
-    /// Returns whether each of two validators reads the messages of the other, if that is known.
+    /// Returns whether two validators with these encodings can read each other's messages, or `None` if that is unknown.
     pub fn understands(self, other: Self) -> Option<bool> {
         match (self.min(other), self.max(other)) {
             (Self::Both { .. }, _) => Some(true),

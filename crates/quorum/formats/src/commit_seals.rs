@@ -10,7 +10,7 @@ use crate::keccak::keccak256;
 use crate::quantity::Quantity;
 use crate::rlp::Item;
 
-/// The fields of a header in order, each with whether it is a number. Headers from earlier forks lack the last fields.
+/// The fields of a block header, in order. The boolean is true if the field is a number. Headers from earlier forks lack the last fields.
 const FIELDS: [(&str, bool); 21] = [
     ("parentHash", false),
     ("sha3Uncles", false),
@@ -42,7 +42,7 @@ pub fn signers(block: &Value) -> Option<Vec<Address>> {
     let bytes = |key: &str| hex::decode(text(key)?.strip_prefix("0x")?).ok();
     let extra_data = bytes("extraData")?;
     let Bft { dialect, seals, .. } = Bft::decode(&extra_data).ok()?;
-    // A seal signs the header without the seals. QBFT leaves an empty list in their place.
+    // A commit seal signs the header with all commit seals removed. QBFT replaces the seals with an empty list.
     let mut unsealed = Item::decode(&extra_data).ok()?.as_list().ok()?.to_vec();
     unsealed.pop();
     if dialect == Dialect::Qbft {

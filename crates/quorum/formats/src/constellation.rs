@@ -1,8 +1,8 @@
 //! The command line and configuration file of Constellation, the privacy manager that preceded Tessera.
 //!
-//! Constellation uses the same key files as Tessera. It identifies peers only by IP address, so each URL refers to an environment
-//! variable that Kubernetes sets to a Service's address. One reachable peer is enough. Qubernetes hard-codes the name of that peer;
-//! here the caller chooses it.
+//! Constellation uses the same key files as Tessera. It identifies peers only by IP address, so each peer URL contains an environment
+//! variable. Kubernetes sets that variable to the address of the peer's Service. One reachable peer is enough. Qubernetes hard-codes the
+//! name of that peer; here the caller chooses it.
 
 /// The port for peer connections.
 pub const PORT: u16 = 9001;

@@ -58,7 +58,7 @@ pub fn get_data() -> String {
     format!("0x{}", hex::encode(GET))
 }
 
-/// Returns the address of the contract that the account `from` deploys with this nonce.
+/// Returns the address of the contract that the sender (`from`) deploys with this nonce.
 #[must_use]
 pub fn created(from: Address, nonce: u64) -> Address {
     let parts = vec![

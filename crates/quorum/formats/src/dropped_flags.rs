@@ -64,7 +64,7 @@ const REMOVED: [(&str, Release, bool); 20] = [
     ("private.cache.trie.journal", [22, 1, 1], true),
 ];
 
-/// How an argument that a release does not support was adapted.
+/// The change that was made to an argument because the client's release does not support it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FlagChange {
     /// The flag was replaced by its new name.

@@ -115,8 +115,8 @@ impl fmt::Display for NodeId {
 }
 
 impl Endpoint {
-    /// Creates an endpoint for static peer lists. It has `discport=0`, and a Raft port with every consensus, so that the client accepts
-    /// a host name that does not resolve yet.
+    /// Creates an endpoint for static peer lists. The endpoint has `discport=0`. It also has a Raft port, even if the consensus is not
+    /// Raft, because the client then accepts a host name that does not resolve yet.
     ///
     /// Fails if `host` is neither an IP address nor a host name.
     pub fn listed(host: &str, port: u16, raft_port: u16) -> Result<Self, EnodeError> {
@@ -129,7 +129,8 @@ impl Endpoint {
         endpoint.checked()
     }
 
-    /// Returns whether the host refers to the local pod, whichever pod connects to it.
+    /// Returns whether the host is `localhost`, a loopback address or an unspecified address. A pod that dials such a host reaches only
+    /// itself.
     #[doc(hidden)]
     #[must_use]
     pub fn is_local(&self) -> bool {
@@ -211,8 +212,8 @@ impl Enode {
         }
     }
 
-    /// Reads a URL or a node ID that a user has assembled. Tools print the key with `0x`, or with the `04` of an uncompressed
-    /// point. Clients reject both prefixes.
+    /// Parses a URL or a node ID that a user has assembled by hand. Also accepts a public key with the prefix `0x` or `04` (an uncompressed
+    /// point). Other programs print these prefixes, but the clients reject them.
     #[doc(hidden)]
     pub fn parse_lenient(text: &str) -> Result<Self, EnodeError> {
         let rest = text.strip_prefix("enode://").unwrap_or(text);

@@ -1,8 +1,8 @@
 //! The genesis block, its hash, and the `genesis.json` file that defines it.
 //!
 //! The consensus determines the extra data, the difficulty, the mix hash and part of `config`. The other fields are the same for every
-//! consensus. The file uses the key names from the client's documentation. For Raft, qubernetes writes four of them in lowercase, which
-//! the client accepts but other tools do not.
+//! consensus. The file uses the key names from the client's documentation. For Raft, qubernetes writes four of these names in lowercase.
+//! The client accepts that spelling, but other programs do not.
 
 pub mod besu;
 pub mod check;

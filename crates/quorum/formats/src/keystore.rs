@@ -74,7 +74,7 @@ pub enum Derivation {
     Pbkdf2,
 }
 
-/// The random values for a new keystore file.
+/// The random values that a new keystore file needs: the salt, the initial counter and the UUID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Seed {
     /// Salt of the key derivation.
@@ -104,7 +104,8 @@ enum Kdf {
 }
 
 impl Seed {
-    /// Draws a seed from 64 bytes of entropy. Fails if the source returns the wrong number of bytes.
+    /// Generates the salt, the initial counter and the UUID from 64 bytes of entropy. Fails if the source returns the wrong number of
+    /// bytes.
     pub fn draw(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         Ok(Self {
             salt: draw(entropy, |salt| Some(*salt))?,

@@ -110,7 +110,7 @@ impl<'a> Container<'a> {
         text(self.container, &["image"]).unwrap_or_default()
     }
 
-    /// Returns the value of an environment variable, or `usual` if it is not set.
+    /// Returns the value of an environment variable. If the variable is not set, returns the default (`usual`).
     pub fn variable<'b>(&self, name: &str, usual: &'b str) -> &'b str
     where
         'a: 'b,
@@ -122,7 +122,7 @@ impl<'a> Container<'a> {
             .unwrap_or(usual)
     }
 
-    /// Returns the value that follows the flag `name` in the scripts in the container's `args`.
+    /// Searches the shell scripts in the container's `args` for the flag `name`, and returns the value that follows the flag.
     pub fn argument(&self, name: &str) -> Option<&'a str> {
         let scripts = items(self.container, &["args"]).iter();
         scripts

@@ -8,7 +8,7 @@ use thiserror::Error;
 
 use crate::address::Address;
 
-/// The two spellings of the key: in the client, and in its documentation.
+/// The two spellings of one JSON key. The client uses the first, and the client's documentation uses the second.
 const UPGRADABLE: (&str, &str) = ("upgrdableAddress", "upgradableAddress");
 
 /// Why the client would refuse the file.

@@ -56,7 +56,8 @@ echo "$1: $answer"
 "#,
 };
 
-/// Votes for every validator in `istanbul-validator-config.toml`, in the script's directory. Continues after a failed vote.
+/// Votes for every validator that `istanbul-validator-config.toml` lists. That file is in the script's directory. The script continues
+/// after a failed vote.
 pub const IBFT_PROPOSE_ALL: Script = Script {
     name: "ibft_propose_all.sh",
     text: r#"#!/bin/sh

@@ -97,7 +97,7 @@ pub struct TlsFiles {
     pub authority: String,
 }
 
-/// The private state that a client uses when a request names none.
+/// The name of the default private state. The client uses it if a request does not specify a private state.
 const USUAL_PRIVATE_STATE: &str = "private";
 
 /// The configuration of one node's privacy manager.

@@ -103,8 +103,8 @@ impl Signed {
     }
 }
 
-/// Derives the key of an account for test transactions. The key is as secret as `seed`, and does not reveal it.
-/// Fails for one in 2^128 seeds.
+/// Derives the private key of an account for test transactions from the secret bytes in `seed`. The derived key must be kept secret too,
+/// but does not reveal those bytes. Fails with a probability of 2^-128.
 pub fn test_key(seed: &[u8]) -> Result<KeyPair, InvalidPrivateKey> {
     KeyPair::from_private(&keccak256(&[b"kubectl chain test", seed].concat()))
 }

@@ -103,7 +103,8 @@ impl Accept {
         Ok(report(passed.join("\n"), &table, Vec::new()))
     }
 
-    /// Checks that all nodes have the same block at the lowest of their heights, and describes that block.
+    /// Finds the lowest height among the nodes, and checks that all nodes have the same block at that height. Returns a description of that
+    /// block.
     async fn compare_blocks(&self, client: &Client) -> Result<String, String> {
         let heights = join_all(self.nodes.iter().map(|id| self.check_node(client, id))).await;
         let heights: Vec<u64> = heights.into_iter().collect::<Result<_, _>>()?;

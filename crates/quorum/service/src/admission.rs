@@ -1,4 +1,5 @@
-//! Controls which nodes may connect. Has the hooks for a change of the client option `permissioned`, and for the removal of a party.
+//! Controls which nodes may connect. One hook checks a change of the client option `permissioned`. Another hook handles the removal of a
+//! party.
 
 use std::collections::BTreeSet;
 
@@ -54,7 +55,8 @@ fn is_permissioned(options: &Value) -> bool {
     options.get(OPTION) == Some(&Value::Bool(true))
 }
 
-/// Refuses to turn on `permissioned` while a voter that is not in the node list is connected.
+/// Checks a change that turns on the option `permissioned`. Refuses the change if a connected voter is missing from the node list, because
+/// that voter would be locked out.
 pub fn check(
     topology: Topology,
     request: &Request,
@@ -96,8 +98,8 @@ pub fn check(
     }))
 }
 
-/// Stores the node IDs of the parties that are being removed. If `can_ban` is set, a client without `permissioned` restarts so that it
-/// refuses those nodes.
+/// Stores the node IDs of the parties that are being removed. If `can_ban` is set and the option `permissioned` is off, this party's nodes
+/// restart so that they refuse those IDs.
 pub fn remove_party(
     topology: Topology,
     request: &Request,
@@ -169,7 +171,7 @@ fn node_id(host: &dyn Host, node: &str) -> Option<String> {
     known(host, node, CLIENT).map(|facts: ClientFacts| facts.node_id)
 }
 
-/// Returns the node IDs of removed parties. A party that has joined again is not among them.
+/// Returns the node IDs of removed parties. Omits a party that has joined again since its removal.
 pub fn former_node_ids(nodes: &Nodes, host: &dyn Host) -> BTreeSet<String> {
     let mut former = StoredChain::read(host).former_nodes;
     if !former.is_empty() {

@@ -37,7 +37,8 @@ pub fn descriptor(
     }
 }
 
-/// Calls `of` for each of this party's nodes in the same cluster as `here`, with the host and port that `here` connects to.
+/// Maps this party's nodes with the callback (`of`). Includes only the nodes in the same cluster as the connecting pod (`here`). The
+/// callback receives the node, and the host and port at which that pod reaches the node.
 ///
 /// Fails if a node does not have `port`.
 pub fn map_own_nodes<T>(

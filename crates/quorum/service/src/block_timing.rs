@@ -12,8 +12,8 @@ use crate::transitions;
 /// The length of a round if the consensus has no request timeout.
 const DEFAULT_ROUND_MS: u64 = 10_000;
 
-/// The client's facts about block timing, where it differs from the consensus options. Each value is the maximum over all transitions
-/// and the imported genesis file, in milliseconds.
+/// The block timing values from the client's facts, which can differ from the consensus options. Each value is in milliseconds, and is the
+/// maximum over all transitions and the imported genesis file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClientPace {
@@ -55,7 +55,8 @@ impl ClientPace {
     }
 }
 
-/// The largest number under one of `keys` at any depth. Clients ignore the case of keys.
+/// Searches `value` recursively for the JSON keys in `keys`, and returns the largest number found. Ignores the case of the keys, as the
+/// clients do.
 fn largest(value: &Value, keys: &[&str]) -> Option<u64> {
     match value {
         Value::Array(items) => items.iter().filter_map(|item| largest(item, keys)).max(),
@@ -104,11 +105,12 @@ impl BlockTiming {
         self.idle_period_ms == Some(self.period_ms)
     }
 
-    /// Returns the longest time without a block on a working chain, or `None` if no block is due. `pending` is true if transactions are
-    /// waiting. The result allows one extra round for each of the `down` validators, and always at least one round change.
+    /// Returns the longest time without a block on a working chain, or `None` if no block is due. The parameter `pending` is true if
+    /// transactions are waiting. The parameter `down` is the number of validators that are down. The result allows one extra round for each
+    /// of these validators, and at least one extra round in any case.
     pub fn max_gap_ms(&self, pending: bool, down: usize) -> Option<u64> {
         let period = match self.idle_period_ms {
-            // GoQuorum can take as long as a round to notice a transaction while it delays an empty block.
+            // Allow one extra round. While GoQuorum is delaying an empty block, it can need that long to notice a new transaction.
             Some(_) if pending && !self.is_regular() => {
                 self.period_ms.saturating_add(self.round_ms)
             }

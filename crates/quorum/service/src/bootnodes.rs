@@ -1,8 +1,8 @@
 //! Bootnodes: nodes outside the chain through which a client reaches a network.
 //!
-//! Clients dial each bootnode as a static peer, which works without UDP and behind NAT. Bootnodes with a discovery port also
-//! start peer discovery. A chain with an imported genesis file and a bootnode joins a running network, so its validators can
-//! be nodes that the chain does not know.
+//! Clients dial each bootnode as a static peer, which works without UDP and behind NAT. Bootnodes with a discovery port also start peer
+//! discovery. A chain with an imported genesis file and a bootnode joins a running network. The validators of that network can be nodes
+//! that are not listed in the chain.
 
 use std::net::IpAddr;
 
@@ -25,14 +25,14 @@ pub const PATTERN: &str =
 pub const ENTRY: &str =
     "an enode URL: expected enode://PUBLIC_KEY@HOST:PORT, with a key of 128 hex digits";
 
-/// The key in the `extra` of a node that another party runs without this tool.
+/// The JSON key in a node's `extra` that marks a node from an imported node list. Another party runs such a node without kubectl-chain.
 #[doc(hidden)]
 pub const FROM_NODE_LIST: &str = "fromNodeList";
 
 /// The name of the UDP port for discovery. It has the same number as the port [`P2P`].
 pub const DISCOVERY_PORT: &str = "discovery";
 
-/// The maximum number of bootnodes, which must fit into one command-line argument.
+/// The maximum number of bootnodes. The whole list must fit into one command-line argument.
 const MAX_BOOTNODES: usize = 256;
 
 /// The environment variable with the IP address of the pod.
@@ -67,7 +67,8 @@ pub fn joins_network(nodes: &Nodes, host: &dyn Host) -> bool {
         .any(|node| node_joins_network(nodes, host, node))
 }
 
-/// Whether a node has an imported genesis file, and a bootnode or another operator's node list.
+/// Returns whether a node joins a running network. For that, the node needs an imported genesis file. It also needs either a bootnode or
+/// another operator's node list.
 pub(crate) fn node_joins_network(nodes: &Nodes, host: &dyn Host, node: &Subject) -> bool {
     let imports_genesis = || {
         let imported: Imported = known(host, &node.id, CLIENT).unwrap_or_default();
@@ -77,13 +78,14 @@ pub(crate) fn node_joins_network(nodes: &Nodes, host: &dyn Host, node: &Subject)
         || (!node.foreign && nodes.all().any(is_from_node_list) && imports_genesis())
 }
 
-/// Whether another party runs the node without this tool.
+/// Returns whether the node comes from an imported node list, which means that another party runs it without kubectl-chain.
 pub(crate) fn is_from_node_list(node: &Subject) -> bool {
     let extra = || serde_json::from_str::<Value>(&node.extra).unwrap_or_default();
     node.foreign && extra().get(FROM_NODE_LIST).is_some()
 }
 
-/// Whether other operators run nodes of the network: parties of the chain, or the members of a network that it joins.
+/// Returns whether other operators run nodes of the network. That is the case if the chain has other parties, or if it joins a running
+/// network.
 pub fn is_shared(nodes: &Nodes, host: &dyn Host) -> bool {
     nodes.all().any(|node| node.foreign) || joins_network(nodes, host)
 }
@@ -130,7 +132,7 @@ impl Bootnodes {
         if record.is_some_and(|text| text.bytes().all(is_base64)) {
             self.records.push(url.to_owned());
         } else if url.starts_with("enode://") {
-            // Besu also parses the bootnodes in a genesis file itself, so they must have the exact format.
+            // Parse the bootnodes from a genesis file strictly. Besu reads these entries itself, and needs the exact format.
             let parsed = match self.path {
                 "/genesis" => url.parse(),
                 _ => Enode::parse_lenient(url),
@@ -177,7 +179,8 @@ impl Bootnodes {
         })
     }
 
-    /// The bootnodes that accept TCP connections and are not in `listed`, as entries for the client's node list.
+    /// Returns the bootnodes as entries for the client's node list. Skips bootnodes that do not accept TCP connections, and those that
+    /// `listed` already contains.
     pub fn static_peers(&self, listed: &[Enode], raft_port: Option<u16>) -> Vec<Enode> {
         let is_new = |enode: &&Enode| listed.iter().all(|other| other.id != enode.id);
         let entries = self.enodes.iter().filter(is_new).filter_map(|enode| {
@@ -202,7 +205,8 @@ impl Bootnodes {
     }
 }
 
-/// Adds a node to a list, unless the list has its key. Returns a warning if the nodes of the chain cannot use its address.
+/// Adds a node to `list`, unless the list already has a node with the same public key. Returns a warning if the chain's nodes cannot use
+/// the new node's address.
 #[doc(hidden)]
 pub fn add_distinct(list: &mut Vec<Enode>, enode: Enode, path: &str) -> Option<Diagnostic> {
     let (id, endpoint) = (enode.id, enode.endpoint.clone()?);
@@ -234,8 +238,8 @@ pub fn host_name(enode: &Enode) -> Option<&str> {
     host.parse::<IpAddr>().is_err().then_some(host)
 }
 
-/// Returns the IP address that a node advertises in discovery, for a container argument. Clients advertise the port that they listen
-/// on, so the external address is correct only if it uses the same port.
+/// Returns the IP address that a node advertises in discovery, for use in a container argument. Clients advertise the port that they listen
+/// on. So the node's external address is used only if its external port is the same as the listening port.
 pub fn advertised_host(nodes: &Nodes, node: &Subject) -> String {
     let listens_on = |port: u16| {
         let mut endpoints = node.endpoints.iter();

@@ -15,7 +15,8 @@ fn besu_rules(folder: &str) -> [Rule; 4] {
     [
         Rule::link(&path("*.sst")),
         Rule::link(&path("*.blob")),
-        // RocksDB reuses only the write-ahead logs that it has created since its start. The start truncates the newest log.
+        // Link all write-ahead logs except the newest, which RocksDB truncates when it starts. RocksDB reuses a log only if it has created
+        // that log since it started.
         Rule::link(&path("*.log")).older_than("*.log"),
         Rule::omit(&path("caches/logBloom-*")),
     ]
@@ -24,7 +25,8 @@ fn besu_rules(folder: &str) -> [Rule; 4] {
 /// Returns the pod fragment with the rules of both clients. After a migration, a volume has the data of both.
 pub fn rules() -> Value {
     let rules = [
-        // At its start, goleveldb may overwrite a table that its manifest does not know.
+        // Link only the tables that are older than the manifest. When goleveldb starts, it may overwrite a table that the manifest does not
+        // list.
         Rule::link("*.ldb").older_than("MANIFEST-*"),
         Rule::append("*/ancient/*dat"),
         Rule::append("*/ancient/*idx"),

@@ -1,4 +1,4 @@
-//! Descriptor parts that the plugins share: ports, resource requests, kept items and needs.
+//! Descriptor parts that the plugins share: ports, resource requests, stored items, and dependencies on other roles.
 
 use chain_plugin_sdk::descriptor::KeptSpec;
 

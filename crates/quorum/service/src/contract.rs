@@ -44,7 +44,7 @@ struct PendingDeployment {
 pub(crate) struct Contract {
     /// The node that deploys.
     node: String,
-    /// This party's nodes, each with whether it must be able to read the contract.
+    /// This party's nodes. The boolean is true if the node must be able to read the contract.
     readers: Vec<(String, bool)>,
     /// The public keys of the other recipients of a private contract. Empty for a public contract.
     private_for: Vec<TesseraPublicKey>,
@@ -270,7 +270,7 @@ impl Contract {
         }
     }
 
-    /// Checks that the nodes with access read `wanted`, and that the other nodes read nothing.
+    /// Checks that the nodes with access to the contract return the expected value (`wanted`), and that the other nodes return nothing.
     fn compare(&self, contract: Address, answers: &[RpcResult], wanted: u64) -> Result<(), String> {
         for ((id, can_read), answer) in self.readers.iter().zip(answers) {
             let answer = match answer {

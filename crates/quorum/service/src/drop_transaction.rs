@@ -21,7 +21,8 @@ use crate::rpc::RpcError;
 /// The name of the operation, and of the file that the start scripts read.
 pub const NAME: &str = "drop-transaction";
 
-/// Writes stdin to the file in the data folder. Exits with [`OUTDATED`] if the start script `$1` does not read that file.
+/// A shell script that writes stdin to the marker file in the data folder. It exits with [`OUTDATED`] if the node's start script (`$1`)
+/// does not support that marker file.
 const MARK: &str = r#"grep -q "$0" "$1" || exit 3; cd && cat >"$0.new" && [ "$(wc -l <"$0.new")" -eq 1 ] && mv "$0.new" "$0""#;
 const OUTDATED: i32 = 3;
 
@@ -31,7 +32,7 @@ const RESTART_TIMEOUT_MS: u64 = 300_000;
 /// The settings of this operation that differ between the clients.
 #[derive(Debug, Clone, Copy)]
 pub struct Client {
-    /// The container in which the client is process 1, and `HOME` is the data folder.
+    /// The name of the client's container. In that container, the client must be process 1 and `HOME` must be the data folder.
     pub container: &'static str,
     /// The path of the start script.
     pub start_script: &'static str,
@@ -153,7 +154,8 @@ impl Removal {
             return Ok(None);
         }
         let raw = match call("eth_getRawTransactionByHash").await {
-            // Besu lacks the method above, so query its transaction pool with a filter.
+            // The node refused the previous call, as Besu does because it lacks that method. Query Besu's transaction pool with a filter
+            // instead.
             Err(RpcError::Refused(_)) => {
                 let filter = json!([1, {"from": {"eq": found.get("from")}, "nonce": {"eq": found.get("nonce")}}]);
                 let listed = self

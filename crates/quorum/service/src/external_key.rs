@@ -16,11 +16,11 @@ use crate::facts::known;
 use crate::fault::refuse_with;
 use crate::{CLIENT, Nodes, rotation};
 
-/// The permission that a client needs for the file source.
+/// The permission that a client plugin needs to mount a node key as a file from the CSI driver.
 pub const PERMISSION: &str = "volume:csi";
 /// The name of the Secrets Store CSI driver.
 pub const DRIVER: &str = "secrets-store.csi.k8s.io";
-/// Where the client finds the key of the file source. The folder is in memory.
+/// The path at which the client finds a node key that comes from the CSI driver. The folder is in memory.
 pub const KEY_FILE: &str = "/run/node-key/nodekey";
 
 const FOLDER: &str = "/run/node-key";
@@ -35,7 +35,8 @@ const ENODE_HINT: &str = "use the digits between `enode://` and `@` of the node'
 #[serde(rename_all = "camelCase", default)]
 pub struct FileOptions {
     /// public key of a node whose private key stays outside Kubernetes, as 128 hex digits
-    // It has no pattern, because the host's error would quote a private key that was pasted by mistake.
+    // This option has no validation pattern on purpose. If a user pasted a private key by mistake, the host's validation error would print
+    // that key.
     public_key: Option<String>,
     /// SecretProviderClass of the Secrets Store CSI driver that provides `keyFileName`
     #[schemars(pattern("^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$"))]
@@ -76,7 +77,7 @@ enum Source {
     },
 }
 
-/// The key that a node's options name.
+/// A node key that is stored outside Kubernetes, as specified in the node's options.
 pub struct ExternalKey {
     /// The public key.
     pub id: NodeId,
@@ -94,7 +95,7 @@ pub struct Facts {
 #[derive(Debug, Serialize, Deserialize)]
 struct Location {
     location: String,
-    /// The names of the options that select a different key in the same store.
+    /// The names of the options that the user must change to select a different key in the same key store.
     options: [String; 2],
 }
 
@@ -203,7 +204,8 @@ impl ExternalKey {
         Ok(Some(Self { id, source }))
     }
 
-    /// Like [`Self::of`], for `provision`. `stored` is the node's public key, unless the node is new. Only `rotate` changes that key.
+    /// Like [`Self::of`], for the `provision` phase. The parameter `stored` holds the public key that the chain has stored, or `None` for a
+    /// new node. Only `rotate` may change that key.
     pub fn provision(
         nodes: &Nodes,
         at: &CallContext<'_>,
@@ -238,7 +240,7 @@ impl ExternalKey {
         }
     }
 
-    /// Returns Besu's arguments for a token. They are empty for a file.
+    /// Returns the Besu arguments for a key in a PKCS#11 token. Returns no arguments if the key is in a file.
     pub fn token_arguments(&self) -> Vec<String> {
         let Source::Token { label, .. } = &self.source else {
             return Vec::new();
@@ -320,7 +322,8 @@ impl ExternalKey {
     }
 }
 
-/// Warns if a new node gets its key in a Secret, although the chain's options name a store.
+/// Warns if the options specify an external key store, but a new node's private key is stored in a Secret anyway. That happens if the node
+/// lacks the option `publicKey`.
 pub fn stored_key_warning(nodes: &Nodes, at: &CallContext<'_>) -> Option<Diagnostic> {
     let (file, token): (FileOptions, TokenOptions) = (at.options().ok()?, at.options().ok()?);
     (file.public_key.is_none()
@@ -335,7 +338,7 @@ pub fn stored_key_warning(nodes: &Nodes, at: &CallContext<'_>) -> Option<Diagnos
     })
 }
 
-/// Refuses two nodes of a cluster with the same file or label, which would run with one identity.
+/// Fails if two nodes in one cluster use the same key file or the same key label. Both nodes would run with the same identity.
 pub fn check_distinct(nodes: &Nodes, at: &CallContext<'_>) -> Result<(), Diagnostics> {
     let mut users = BTreeMap::new();
     for node in nodes.own() {

@@ -21,8 +21,8 @@ pub struct ClientFacts {
     pub node_id: String,
     /// The address of the node key, which identifies the node as a validator.
     pub node_address: String,
-    /// The address of the node's account, which the genesis block funds and which signs Clique blocks. `None` for another party's node
-    /// that was imported from another tool's file.
+    /// The address of the node's account, which the genesis block funds and which signs Clique blocks. `None` if the node belongs to
+    /// another party and was imported from a foreign file format.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account_address: Option<String>,
     /// The URL that the other nodes of the chain connect to.
@@ -62,7 +62,8 @@ pub struct VoteMethods {
     pub propose: String,
     /// Discards the pending vote for an address.
     pub discard: String,
-    /// The method that counts each member's recent blocks. Only older releases call it, but other parties may still run them.
+    /// The method that counts each member's recent blocks. Only older releases of kubectl-chain call this method, but other parties may
+    /// still run those releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activity: Option<String>,
 }
@@ -96,7 +97,7 @@ pub enum Identity {
     Node,
     /// A member is identified by its account.
     Account,
-    /// By a number, such as a Raft ID.
+    /// A member is identified by a number, such as a Raft ID.
     Number,
 }
 
@@ -154,7 +155,7 @@ pub struct ConsensusFacts {
     pub numbers: BTreeMap<String, u16>,
     /// The fields of the genesis block that the consensus determines.
     pub genesis: GenesisFields,
-    /// How many members must run, if `kind` does not imply it.
+    /// The quorum rule, which says how many members must run. Needed only if the rule does not follow from the protocol (`kind`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quorum: Option<Rule>,
 }
@@ -169,12 +170,13 @@ impl ConsensusFacts {
         })
     }
 
-    /// Applies the [rule](Self::rule) to a number of members.
+    /// Returns how many of `members` must run, according to the [quorum rule](Self::rule).
     pub fn needed(&self, members: usize) -> usize {
         usize::try_from(self.rule().of(members as u128)).unwrap_or(usize::MAX)
     }
 
-    /// Returns whether `running` of `members` are a quorum.
+    /// Returns whether enough members are running to form a quorum. `members` is the total count, and `running` is the count of running
+    /// members.
     pub fn has_quorum(&self, members: usize, running: usize) -> bool {
         chain_verdict::has_quorum(self.rule(), members, running)
     }
@@ -188,7 +190,7 @@ pub struct ConsensusNode {
     pub kind: String,
     /// Whether the node is in the genesis block or the initial member list.
     pub founder: bool,
-    /// The number that was assigned to the node when it joined later, if members are identified by number.
+    /// The member number of a node that joined after the chain was created. Set only if the consensus identifies members by number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_number: Option<u16>,
 }
@@ -269,7 +271,7 @@ fn boolean(description: &str) -> Value {
     json!({"type": "boolean", "description": description})
 }
 
-/// Returns the schema of an integer of at least `least`.
+/// Returns the schema of an integer with a minimum value (`least`).
 fn number(least: u8, description: &str) -> Value {
     json!({"type": "integer", "minimum": least, "description": description})
 }

@@ -10,7 +10,8 @@ use crate::{CHAIN, CLIENT, RELEASE, STACK};
 /// When the chain of [`topology`] was created, in milliseconds since 1970.
 pub const BORN: u64 = 1_700_000_000_000;
 
-/// Returns a topology with `nodes` nodes, of which the last `late` were added after the chain was created.
+/// Returns a topology with `nodes` nodes. The parameter `late` says how many of them, counted from the end, were added after the chain was
+/// created.
 pub fn topology(nodes: u32, late: u32) -> Topology {
     let mut subjects = vec![Subject {
         id: CHAIN.to_owned(),

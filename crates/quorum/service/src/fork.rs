@@ -22,22 +22,22 @@ const MAX_COMPARED_HEIGHTS: usize = 4;
 pub struct Fork {
     /// The height that was compared. The chains may have diverged earlier.
     pub height: u64,
-    /// The IDs of the majority, which is the group of agreeing nodes with the most validators. A tie goes to the larger group, and then
-    /// to the longer chain.
+    /// The IDs of the nodes in the majority. Nodes are grouped by their block hash, and the majority is the group with the most validators.
+    /// In a tie, the group with more nodes wins, and then the group with the longer chain.
     pub majority: Vec<String>,
     /// The IDs of the nodes that have a different block than the majority.
     pub minority: Vec<String>,
     /// Whether the majority has more validators than any other group.
     pub is_decided: bool,
-    /// Whether different block hashes were observed. If not, the only evidence is that the minority fails to import another party's
-    /// blocks.
+    /// Whether different block hashes were observed. If false, the fork is only suspected: the minority nodes fail to import another
+    /// party's blocks.
     pub is_proven: bool,
 }
 
-/// Compares block hashes at the heights of the nodes, and returns the lowest disagreement. Comparing only at the lowest height
-/// would miss a fork while one node is syncing from the start.
+/// Compares the nodes' block hashes at several heights, and returns the lowest height at which the hashes differ. A single comparison at
+/// the lowest node height is not enough. It would miss a fork while one node is syncing from block 0.
 pub async fn find(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState]) -> Option<Fork> {
-    // Clique replaces its newest blocks when two signers seal at the same time.
+    // With Clique, ignore the newest blocks. They can still be replaced if two signers seal at the same time.
     let reorg_depth = match states.first() {
         Some(top) if probe.consensus.kind == "clique" => top.validators.len() as u64 + 1,
         _ => 0,
@@ -101,7 +101,8 @@ pub async fn exclude(
     forks
 }
 
-/// Returns the fork in which the node `id` is in the minority, or is separated from another party.
+/// Returns the fork that affects the node `id`, if any. The node is affected if it is in the minority, or if it is on a different branch
+/// than another party.
 pub async fn of_node(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -129,7 +130,8 @@ pub async fn of_node(
         return Some(fork(other, state.height, side == Rejection::ByOwnNode));
     }
     let other = view.ahead_of(state.height)?;
-    // The shorter branch has no block at the peer's height to compare. The only symptom is that its nodes fail to import blocks.
+    // Wait to see whether the node imports a block. A node on the shorter branch has no block at the peer's height, so hashes cannot be
+    // compared. The only symptom of the fork is that the node imports nothing.
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, SYNC_TIMEOUT_MS);
     while retry.wait(id, "").await {
         probe

@@ -1,4 +1,4 @@
-//! The operation `genesis`, which prints the file that a node of another operator needs.
+//! The operation `genesis`, which prints the genesis file. Other operators need this file for their nodes.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation;
@@ -22,7 +22,7 @@ pub fn operation() -> Operation {
     }
 }
 
-/// Prints the file that `extended` returns, or else the chain's original file.
+/// Prints the genesis file. If the callback `extended` returns an extended copy of the file, prints that copy instead of the original.
 pub fn start(
     request: Request,
     host: &dyn Host,

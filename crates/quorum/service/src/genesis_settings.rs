@@ -44,7 +44,7 @@ pub struct Settings {
     pub proposer_policy: Option<ProposerPolicy>,
 }
 
-/// A consensus object of `config`, followed by its transitions.
+/// A consensus object from the `config` of a genesis file, followed by the transitions of that consensus.
 struct Rules<'a>(Vec<&'a Value>);
 
 impl<'a> Rules<'a> {
@@ -65,7 +65,7 @@ impl<'a> Rules<'a> {
         values.filter_map(|value| value.as_u64().or_else(|| value.as_str()?.parse().ok()))
     }
 
-    /// The latest value of a setting for which 0 means "unchanged".
+    /// Returns the latest nonzero value of a setting. Use it for settings in which 0 means "unchanged".
     fn positive(&self, key: &str) -> Option<u64> {
         self.values(key).find(|value| *value > 0)
     }
@@ -77,7 +77,8 @@ impl<'a> Rules<'a> {
 }
 
 impl Imported {
-    /// Reads the client option `genesis` with `read`. The client reports an invalid file when it configures the chain.
+    /// Extracts the settings from the client option `genesis`, using the parser function `read`. Ignores an invalid file, because the
+    /// client plugin reports that error when it configures the chain.
     pub fn of(genesis: Option<&str>, read: fn(&Value) -> Option<Settings>) -> Self {
         let file = genesis.and_then(|text| File::fields(text).ok());
         Self {
@@ -256,7 +257,7 @@ pub fn default_chain_id(name: &str) -> u64 {
     1_000_000 + hash % 2_000_000_000
 }
 
-/// Returns a warning if the option `chainId` differs from the ID in a genesis block that came from another party.
+/// Returns a warning if the option `chainId` is ignored, because another party's genesis block has a different chain ID.
 pub fn ignored_chain_id(option: Option<u64>, actual: u64) -> Option<chain_plugin_sdk::Diagnostic> {
     let option = option.filter(|option| *option != actual)?;
     let message = format!(

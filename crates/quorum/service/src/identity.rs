@@ -1,4 +1,5 @@
-//! Compares the key that a running node uses with the key that the chain has stored. A node with another key starts normally.
+//! Compares the key that a running node uses with the key that the chain has stored. This check is needed because a node with the wrong key
+//! starts without any error.
 
 use chain_plugin_sdk::{Diagnostic, error};
 use quorum_formats::enode::NodeId;
@@ -9,17 +10,18 @@ use crate::Nodes;
 /// The JSON-RPC method that returns a node's enode URL.
 pub const METHOD: &str = "admin_nodeInfo";
 
-/// The reason why a node with another key does not count as a voter.
+/// The reason to report when a node does not count as a voter because it runs with the wrong key.
 pub const WRONG_KEY: &str = "runs with a wrong key";
 
-/// Returns the public key in the result of [`METHOD`], if it is not the `stored` key. GoQuorum's field `id` is only a hash.
+/// Returns the public key in the result of [`METHOD`], if it differs from the chain's stored key (`stored`). The result's field `id` cannot
+/// be used, because in GoQuorum it is only a hash of the key.
 pub fn wrong_key(info: &Value, stored: Option<NodeId>) -> Option<NodeId> {
     let url = info.get("enode")?.as_str()?.strip_prefix("enode://")?;
     let running: NodeId = url.split('@').next()?.parse().ok()?;
     (running != stored?).then_some(running)
 }
 
-/// Returns the error about the node `id`, which runs with this key.
+/// Returns the error for the node `id`, which runs with the wrong public key (`running`).
 pub fn mismatch(nodes: &Nodes, id: &str, running: NodeId) -> Diagnostic {
     let name = nodes.name(id);
     let message = format!(

@@ -7,8 +7,8 @@ use crate::facts::{ClientChain, ClientVotes, VoteMethods, known};
 use crate::fault::refuse_with;
 use crate::{CHAIN, CLIENT, Nodes};
 
-/// Rejects a chain that another party configured for a different client. `is_besu` indicates which client this chain runs. The clients
-/// need different genesis files, and only Besu's facts include voting methods.
+/// Fails if another party created the chain for a different client, because Besu and GoQuorum need different genesis files. `is_besu` is
+/// true if this party runs Besu. The other party's client is recognized by its facts: only Besu's facts include voting methods.
 pub fn check_same_client(nodes: &Nodes, host: &dyn Host, is_besu: bool) -> Result<(), Diagnostics> {
     let call = MembersCall::of(host).filter(|_| nodes.all().any(|node| node.foreign));
     if call.is_none_or(|call| call.miner_is_author == is_besu) {
@@ -31,8 +31,8 @@ pub struct MembersCall {
     pub miner_is_author: bool,
 }
 
-/// Returns the block parameter that selects the current validators. For `latest`, Besu's QBFT lists the validators of the newest block,
-/// without the effect of a vote in that block.
+/// Returns the block parameter that selects the current validators. The value `latest` does not work for Besu's QBFT: the result would
+/// ignore a vote in the newest block.
 fn newest_block(method: &str) -> Value {
     json!([if method == "qbft_getValidatorsByBlockNumber" {
         "pending"
@@ -44,7 +44,8 @@ fn newest_block(method: &str) -> Value {
 impl MembersCall {
     /// Returns the call for the chain's client, or `None` if its facts have no such method.
     pub fn of(host: &dyn Host) -> Option<Self> {
-        // The list methods of the voting APIs take a block parameter. Other list methods take one only in GoQuorum.
+        // Prefer the list method of the client's voting API, which always takes a block parameter. Any other list method takes a block
+        // parameter only in GoQuorum.
         let votes = known::<ClientVotes>(host, CHAIN, CLIENT).and_then(|client| client.votes);
         if let Some(votes) = votes {
             return Some(Self {

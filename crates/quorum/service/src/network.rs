@@ -1,4 +1,5 @@
-//! One view of the whole network: who votes, who is alive, and at which height. Quorum checks, health checks and votes use it.
+//! A view of the whole network: which members vote, which members are alive, and their block heights. Quorum checks, health checks and
+//! votes use it.
 //!
 //! The nodes of other operators cannot be queried, so the view infers their state from connections and block signatures. A connection
 //! closes as soon as a node stops, even on a halted chain. A signature proves that a validator takes part, even without a direct
@@ -25,7 +26,7 @@ use crate::fork::{Rejection, rejection};
 use crate::nodes::party_of;
 use crate::probe::{ChainProbe, NodeState};
 
-/// How many blocks a working node may lag. A node that missed a block announcement fetches the block with the next one.
+/// How many blocks a working node may lag. A node that missed a block announcement fetches that block when the next block is announced.
 pub const TOLERATED_LAG: u64 = 2;
 
 const FORKED: &str = "its ledger differs from yours";
@@ -34,13 +35,13 @@ const NOT_CONNECTED: &str = "not connected to your nodes";
 /// A node of any party, or a voter without a known node.
 #[derive(Debug, Clone, Default)]
 pub struct Member {
-    /// The subject ID. A voter without a node has its checksummed address, or `member RAFT_ID`.
+    /// The subject ID of the node. If a voter has no known node, this is its checksummed address, or the text `member RAFT_ID`.
     pub id: String,
     /// Whether this party runs the node.
     pub is_own: bool,
     /// Whether the member counts toward the quorum.
     pub votes: bool,
-    /// Whether the member takes part. One of this party's nodes counts as down if it has not answered.
+    /// Whether the member takes part in the network. A node of this party counts as down if it has not answered.
     pub state: Liveness,
     /// Why the member is not alive.
     pub reason: String,
@@ -64,7 +65,7 @@ pub struct NetworkView {
 }
 
 impl NetworkView {
-    /// Observes the network through the nodes that have answered. `states` are ordered as [`ChainProbe::states`] returns them.
+    /// Builds the view of the network from the nodes that have answered. `states` must be in the order that [`ChainProbe::states`] returns.
     /// Sends no request if all members belong to this party and have the same blocks.
     pub async fn observe(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState]) -> Self {
         let mut view = Self::observe_others(runner, probe, states).await;
@@ -101,7 +102,8 @@ impl NetworkView {
                 liveness(probe, member, &peers, &signatures)
             };
             (member.state, member.reason) = (state, reason.to_owned());
-            // A GoQuorum node that is not a voter announces no blocks, so its known height dates from when it connected.
+            // Discard an outdated height. A GoQuorum node that is not a voter announces no blocks, so its peers know only the height that
+            // it had when it connected.
             if !(member.votes || member.has_forked)
                 && signatures.is_current
                 && probe.timing.is_regular()
@@ -109,7 +111,8 @@ impl NetworkView {
             {
                 member.height = None;
             }
-            // Validators rarely announce blocks, and an old signature does not reveal a node's current height.
+            // Raise the height to the newest block that the member has signed, because validators rarely announce blocks. An old signature
+            // alone is not used, because it does not reveal the node's current height.
             if member.state == Liveness::Alive
                 && (member.height.is_some() || signatures.is_fresh(&member.id))
             {
@@ -117,7 +120,8 @@ impl NetworkView {
             }
         }
         view.peers = peers;
-        // GoQuorum disconnects only the highest peer of a longer branch. The other peers on that branch stay connected.
+        // If this party's node rejects a longer branch, treat every member that is ahead as forked. GoQuorum disconnects only the peer with
+        // the greatest height. The other peers on that branch stay connected.
         if view.ahead_of(top.height).is_some()
             && let Some((_, Rejection::ByOwnNode)) = rejection(runner, probe, &view, top).await
         {
@@ -132,7 +136,7 @@ impl NetworkView {
         view
     }
 
-    /// Returns a view with these voter IDs, in which every member is unknown.
+    /// Returns a view with these voter IDs, in which the state of every member is unknown.
     pub fn unobserved(probe: &ChainProbe, voters: &[String]) -> Self {
         let voting: BTreeSet<&String> = voters.iter().collect();
         let nodes = probe.nodes.all().map(|node| &node.id);
@@ -171,8 +175,8 @@ impl NetworkView {
             .filter(|member| member.state == Liveness::Down)
     }
 
-    /// Whether so many voters are down that no block can be produced, even after the others have caught up. If the state of some voters
-    /// is unknown, only a new block shows whether the quorum exists.
+    /// Returns whether too many voters are down to produce a block, even after all lagging voters have caught up. Voters with an unknown
+    /// state do not count as down. In that case, only a new block can prove that the quorum exists.
     pub fn has_lost_quorum(&self) -> bool {
         let waiting = self.voters();
         let waiting = waiting.filter(|member| member.state == Liveness::CatchingUp);
@@ -183,7 +187,8 @@ impl NetworkView {
         self.read(|view| judge(view, &change).outcome() == Outcome::Halts)
     }
 
-    /// Describes the reason to refuse a change, if there is one.
+    /// Checks whether `change` must be refused because too few voters would run. If so, returns the result of calling `describe` on the
+    /// shortage.
     pub fn refusal<T>(&self, change: &Change, describe: impl Fn(Shortage<'_>) -> T) -> Option<T> {
         self.read(|view| judge(view, change).refusal().map(describe))
     }
@@ -197,8 +202,8 @@ impl NetworkView {
         read(&View {
             quorums: &[quorum],
             requirements: &[],
-            // A node that is not a voter can follow the chain with any encoding. But if it were voted in, it would not count toward the
-            // quorum.
+            // Treat a running node with an incompatible encoding as unknown. Such a node can follow the chain while it is not a voter. But
+            // if it were voted in, it would not count toward the quorum.
             state: &|id| match self.state(id) {
                 Liveness::Alive if self.mismatch(id).is_some() => Some(Liveness::Unknown),
                 state => Some(state),
@@ -230,7 +235,7 @@ impl NetworkView {
         }
     }
 
-    /// Whether a member, or a peer with this address, is alive.
+    /// Returns whether `id` is alive. `id` is a member ID, or the address of a peer.
     pub fn is_alive(&self, id: &str) -> bool {
         self.state(id) == Liveness::Alive
     }
@@ -240,7 +245,7 @@ impl NetworkView {
         self.peers.get(id).is_some()
     }
 
-    /// This party's running voters that have peers, but no connection to the member `id`.
+    /// Returns this party's running voters that are not connected to the member `id`. Skips voters that have no peers at all.
     pub fn voters_without(&self, id: &str) -> impl Iterator<Item = &str> {
         let lacking =
             self.peers.of_node.iter().filter(move |(node, peers)| {
@@ -256,7 +261,8 @@ impl NetworkView {
         self.peers.are_all_known
     }
 
-    /// The highest node of another party, if that node is well ahead of `height`.
+    /// Finds the node with the greatest block height among the nodes of other parties. Returns that node only if it is ahead of `height` by
+    /// more than the tolerated lag.
     pub fn ahead_of(&self, height: u64) -> Option<&Member> {
         let known = self
             .others()
@@ -340,7 +346,8 @@ fn voter_ids(probe: &ChainProbe, state: &NodeState) -> Vec<String> {
         .collect()
 }
 
-/// Whether connections and signatures contradict each other, as they do just after a validator has stopped or started.
+/// Returns whether a validator's connection state contradicts its block signatures. This happens just after the validator has stopped or
+/// started.
 fn is_doubtful(probe: &ChainProbe, id: &str, peers: &Peers, signatures: &Signatures) -> bool {
     match peers.get(id) {
         Some(peer) => !peer.has_forked && signatures.is_idle(id),
@@ -348,7 +355,8 @@ fn is_doubtful(probe: &ChainProbe, id: &str, peers: &Peers, signatures: &Signatu
     }
 }
 
-/// Whether a validator is known only from its signatures: it proposes blocks but is in no bundle, so this party's nodes do not dial it.
+/// Returns whether a validator is known only from its block signatures. Such a validator proposes blocks, but no party has listed it in a
+/// bundle. This party's nodes therefore do not dial it.
 fn signs_indirectly(probe: &ChainProbe, id: &str, signatures: &Signatures) -> bool {
     probe.is_shared() && probe.nodes.subject(id).is_err() && signatures.took_last_turn(id)
 }

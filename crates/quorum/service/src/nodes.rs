@@ -71,7 +71,7 @@ impl Nodes {
         self.chain_command(&format!("{words} --chain"))
     }
 
-    /// Like `command`, for a command that takes the chain as its argument, such as `kubectl chain status demo -n prod`.
+    /// Builds a command line for a hint, with the chain's name as a positional argument. An example is `kubectl chain status demo -n prod`.
     pub fn chain_command(&self, words: &str) -> String {
         let namespace = self.chain().map_or("", |chain| &chain.namespace);
         format!(
@@ -81,7 +81,7 @@ impl Nodes {
     }
 }
 
-/// The party of a node from a bundle, whose ID is `node/PARTY/NAME`.
+/// Returns the party name from the ID of another party's node. Such an ID has the form `node/PARTY/NAME`.
 pub fn party_of(id: &str) -> Option<&str> {
     Some(id.strip_prefix("node/")?.split_once('/')?.0)
 }
@@ -126,11 +126,11 @@ pub fn enode(nodes: &Nodes, node: &Subject, id: NodeId) -> Result<Enode, Diagnos
     Ok(Enode::new(id, endpoint))
 }
 
-/// Returns how many peers a node needs to become ready. It needs one if another node was created before it or together with it. Later
-/// nodes do not count, so adding a node changes no other pod.
+/// Returns how many peers a node needs to become ready. The node needs one peer if another node was created earlier or at the same time.
+/// Nodes that were added later do not count, so adding a node changes no other pod.
 ///
-/// Nodes that connect through external Services need no peer, as in chains with several clusters or parties. Those Services route only
-/// to ready pods, so each node would otherwise wait for the others.
+/// A node needs no peer if nodes connect through external Services, as they do in chains with several clusters or parties. Those Services
+/// route only to ready pods, so the nodes would wait for each other forever.
 pub fn min_peers(nodes: &Nodes, node: &Subject) -> u8 {
     let from_outside = nodes.extra.peers_outside() || nodes.clusters().len() > 1;
     let is_older = |other: &Subject| other.id != node.id && other.born_ms <= node.born_ms;

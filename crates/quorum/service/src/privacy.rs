@@ -15,7 +15,7 @@ use crate::{CHAIN, DATA_VOLUME, PRIVACY, RELEASE, SOCKET_VOLUME, STACK};
 
 /// The name of the private key file.
 pub const KEY: &str = "tm.key";
-/// The name of the public key file. Later runs can read public items, so its presence also shows that the key pair exists.
+/// The name of the public key file. Later runs can read this file because it is public. They use it to detect that the key pair exists.
 pub const PUBLIC_KEY: &str = "tm.pub";
 /// The name of the socket.
 pub const SOCKET: &str = "tm.ipc";
@@ -129,7 +129,8 @@ pub fn bind_files(
             mounted,
             roll,
         )
-        // The list is read only at startup. Peers that are added later open the connection themselves.
+        // A change to the peer list restarts no pod, although the list is read only at startup. Peers that are added later open the
+        // connection themselves.
         .bind(
             container,
             &format!("/etc/quorum/peers/{list}"),

@@ -1,8 +1,8 @@
 //! The hooks `backup` and `repair` of the privacy managers.
 //!
-//! A privacy manager keeps private payloads outside of the blocks. The client treats a transaction whose payload is missing as
-//! addressed to someone else, and reports no error. A database that is older than the blocks therefore gives a different private
-//! state.
+//! A privacy manager keeps private payloads outside of the blocks. If a transaction's payload is missing, the client assumes that the
+//! transaction is for someone else, and reports no error. So if the privacy manager's database is older than the blocks, the node computes
+//! a different private state.
 
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::repair::{Arguments, Plan};

@@ -63,7 +63,8 @@ pub struct NodeState {
     pub has_pending: bool,
     /// The addresses of the validators in lower case. Empty for Raft.
     pub validators: Vec<String>,
-    /// The votes that the node casts in its blocks. Each has a lowercase address, and whether to add that address.
+    /// The votes that the node casts in its blocks. Each entry has a lowercase address, and `true` to add or `false` to remove that
+    /// address.
     pub proposals: Vec<(String, bool)>,
     /// The members of the Raft cluster. Empty if the node is not a member.
     pub raft_members: Vec<Member>,
@@ -89,8 +90,8 @@ pub enum Progress {
     Idle,
     /// A block was due, and none arrived within this many milliseconds.
     Stalled(u64),
-    /// The newest block is older than expected. Holds its age in milliseconds. Used if the block period is too long to wait for a
-    /// block.
+    /// The newest block is older than expected. Holds the block's age in milliseconds. This variant is used if the block period is so long
+    /// that the check cannot wait for a new block.
     Overdue(u64),
 }
 
@@ -103,12 +104,12 @@ pub struct ChainProbe {
     pub consensus: ConsensusFacts,
     /// When blocks are due.
     pub timing: BlockTiming,
-    /// Whether the chain joins a running network, whose nodes it does not know.
+    /// Whether the chain joins a running network. The nodes of that network are not listed in the chain.
     pub joins_network: bool,
     port: String,
     proposals_method: Option<String>,
     members: Option<MembersCall>,
-    /// The ids of nodes by their public keys and addresses, in lower case.
+    /// Maps each lowercase public key and address to the ID of its node.
     identities: BTreeMap<String, String>,
 }
 
@@ -191,7 +192,8 @@ impl ChainProbe {
         validators.any(|address| self.is_identity_of(address, id))
     }
 
-    /// Whether this party has joined a chain and has no blocks, because the other parties have not added its nodes yet.
+    /// Returns whether this party is waiting to be admitted to a chain that it has joined. Its nodes have no blocks until the other parties
+    /// add these nodes.
     pub fn awaits_admission(&self, top: &NodeState) -> bool {
         top.height == 0 && !self.is_raft() && self.nodes.all().any(|node| node.foreign)
     }
@@ -264,7 +266,7 @@ impl ChainProbe {
         })
     }
 
-    /// The states of the nodes among `ids` that answer, with the greatest height first.
+    /// Queries the nodes in `ids`, and returns the states of those that answer. The result is sorted by height, greatest first.
     pub async fn states<'a>(
         &self,
         runner: &StepRunner,
@@ -281,7 +283,8 @@ impl ChainProbe {
         self.nodes.own().map(|node| node.id.as_str())
     }
 
-    /// Waits for a block if one is due. `states` are ordered as [`Self::states`] returns them, and `down` voters are missing.
+    /// Waits for a block if one is due. `states` must be in the order that [`Self::states`] returns. The parameter `down` is the number of
+    /// voters that are down.
     pub async fn progress(
         &self,
         runner: &StepRunner,
@@ -316,7 +319,8 @@ impl ChainProbe {
             if now.iter().any(|state| state.height > top.height) {
                 return Progress::Advancing;
             }
-            // A pool can still list a transaction for a moment after its block has arrived.
+            // Report an idle chain if the pools are now empty. A pool can still list a transaction for a moment after the transaction was
+            // committed.
             if !always_due && now.iter().all(|state| !state.has_pending) {
                 return Progress::Idle;
             }
@@ -347,7 +351,8 @@ impl ChainProbe {
             .await
     }
 
-    /// Like [`Self::signers`], with Besu's commit seals of the newest `sealed` blocks.
+    /// Like [`Self::signers`], but also reads Besu's commit seals of the newest blocks. The parameter `sealed` is the number of such
+    /// blocks.
     pub(crate) async fn signers_with_seals(
         &self,
         runner: &StepRunner,
@@ -377,7 +382,7 @@ impl ChainProbe {
         let signers = heights.zip(&blocks).map(|(height, block)| {
             let recovered = (last - height < sealed).then(|| commit_seals::signers(block));
             let recovered = recovered.flatten().unwrap_or_default();
-            // Releases of GoQuorum differ in the case of the keys.
+            // Try both spellings, because GoQuorum releases capitalize this JSON key differently.
             let proposer = [
                 "/miner",
                 "/author",
@@ -399,7 +404,7 @@ impl ChainProbe {
     }
 }
 
-/// The ids of all nodes by their public keys and the addresses that they vote with, in lower case.
+/// Maps the public key and the voting addresses of each node to the node's ID. The map keys are lowercase.
 pub fn identities(nodes: &Nodes, host: &dyn Host) -> BTreeMap<String, String> {
     let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
     let by_account = consensus.is_some_and(|facts| facts.identity == Identity::Account);

@@ -1,22 +1,24 @@
 //! Works around a bug in GoQuorum's QBFT: nodes can disagree on the order in which validators propose.
 //!
-//! A node sorts the validators by the bytes of their addresses until its first restart. After that, it loads the list from its database
-//! and sorts it by checksummed text, where `F` comes before `c`. Restarted and non-restarted nodes then reject each other's proposals.
-//! Generated keys avoid this with addresses that have the same order either way.
+//! A node sorts the validators by the bytes of their addresses until its first restart. After that, it loads the list from its database and
+//! sorts it by checksummed text, where `F` comes before `c`. Restarted and non-restarted nodes then reject each other's proposals. To avoid
+//! the bug, the plugin generates only node keys whose addresses sort the same way in both orders.
 
 use quorum_formats::address::Address;
 
-/// How many leading hex digits decide the order. Two addresses rarely share that many.
+/// The number of leading hex digits that are assumed to decide the sort order. Two addresses rarely have that many leading digits in
+/// common.
 const DECIDING_DIGITS: usize = 5;
 
-/// Whether the checksummed address starts without capital letters. Such addresses have the same order as bytes and as text.
+/// Returns whether the first digits of the checksummed address contain no capital letter. Such addresses sort in the same order whether
+/// they are compared as bytes or as text.
 pub fn is_stable(address: Address) -> bool {
     let text = address.to_string();
     let mut digits = text.chars().skip("0x".len()).take(DECIDING_DIGITS);
     !digits.any(|digit| digit.is_ascii_uppercase())
 }
 
-/// Whether these addresses have one order as bytes and another as checksummed text.
+/// Returns whether sorting these addresses by their bytes gives a different order than sorting them by their checksummed text.
 pub fn is_ambiguous(validators: &[String]) -> bool {
     let parsed = validators.iter().filter_map(|text| text.parse().ok());
     let mut addresses: Vec<Address> = parsed.collect();
@@ -30,7 +32,7 @@ mod tests {
 
     #[test]
     fn a_capital_letter_can_change_the_order() {
-        // The validators of a real network in which a restarted node never got a proposal accepted.
+        // These validators come from a real network that had the bug. After a node restarted, the other nodes rejected all its proposals.
         let validators = [
             "0x158edAdE77157FFAa469f4a596EEa0231F0c8F1f",
             "0xc9540EAF6709bA917C1b366C0A0834e7b6B05d06",

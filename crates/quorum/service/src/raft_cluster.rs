@@ -43,7 +43,7 @@ pub fn has_quorum<'a>(members: impl IntoIterator<Item = &'a Member>) -> bool {
     chain_verdict::has_quorum(Needed::Majority, voters.len(), active.count())
 }
 
-/// Returns the members as the best-connected node lists them.
+/// Takes the member lists that several nodes reported, and returns the list from the best-connected node.
 pub fn best_view<'a>(views: impl Iterator<Item = &'a [Member]>) -> &'a [Member] {
     let connected = |members: &[Member]| members.iter().filter(|member| member.is_active()).count();
     let best = views.max_by_key(|view| (has_leader(view), connected(view)));

@@ -77,7 +77,8 @@ async fn restart(
         return Err(refuse_with("nodes", "", "no node responds", hint));
     };
     let view = NetworkView::observe(runner, probe, &states).await;
-    // Another party's validators are down while that party runs this operation too.
+    // Fail only if a validator of this party is down. Another party's validators may be down just because that party is running this
+    // operation too.
     if view.has_lost_quorum() && view.absent().any(|member| member.is_own) {
         return Err(vec![view.quorum_error(probe, |_| false)]);
     }
@@ -106,7 +107,8 @@ async fn restart(
         return Ok(report(text, &table, failures));
     }
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, RESUME_TIMEOUT_MS).report_changes();
-    // A running chain has added blocks since `top` was read, and adds one or two more while the validators shut down.
+    // If the chain is still producing blocks, read its height again and add a margin. The chain has grown since the first read, and adds
+    // one or two more blocks while the validators shut down.
     let mut height = top.height;
     if progress == Progress::Advancing {
         let now = probe.states(runner, validators.iter().copied()).await;

@@ -23,7 +23,7 @@ pub const NAME: &str = "resync";
 /// The time that a step may take to stop or start a node.
 pub const NODE_STEP_TIMEOUT_MS: u32 = 600_000;
 
-/// How much of the log of a node that does not respond is searched.
+/// The maximum number of log bytes to search when a node does not respond.
 const MAX_LOG_BYTES: u32 = 256 << 10;
 const LOG_WINDOW_MS: u64 = 600_000;
 const LOG_TIMEOUT_MS: u32 = 10_000;
@@ -44,7 +44,8 @@ fn shows_corruption(log: &str) -> bool {
     })
 }
 
-/// Returns the plan for a node that does not start because of its database, if another node has the blocks.
+/// Returns a repair plan if the node `id` cannot start because its database is corrupt. Returns `None` if no other node can supply the
+/// blocks.
 async fn corrupt_database(
     runner: &StepRunner,
     probe: &ChainProbe,

@@ -30,7 +30,7 @@ pub const NAME: &str = "rotate-key";
 pub const NODE: &str = "node";
 /// The name of a GoQuorum node's account key.
 pub const ACCOUNT: &str = "account";
-/// The container of GoQuorum, which rereads its list of permitted nodes at each connection.
+/// The name of GoQuorum's container. GoQuorum rereads its list of permitted nodes at each connection.
 pub const GOQUORUM: &str = "quorum";
 
 const BUNDLE: &str = "bundle.yaml";
@@ -51,7 +51,8 @@ pub fn with_keys(client: Descriptor) -> Descriptor {
         )
 }
 
-/// Returns the operation's descriptor entry for a plugin that must wait until GoQuorum has reread its node lists.
+/// Returns the descriptor entry of a key rotation that may run commands in GoQuorum's container. A plugin needs that to wait until GoQuorum
+/// has reread its node lists.
 pub fn goquorum_operation(name: &str) -> Operation {
     Operation {
         exec: vec![GOQUORUM.to_owned()],
@@ -64,7 +65,7 @@ pub fn staged_node_id(host: &dyn Host, node: &str) -> Option<String> {
     String::from_utf8(host.kept(&reference(CLIENT, node, &rotate::staged(NODE_ID)))?).ok()
 }
 
-/// Returns the replaced node IDs that a client without a list of permitted nodes must refuse.
+/// Returns the old node IDs that key rotations have replaced. A client must refuse these IDs if it has no list of permitted nodes.
 pub fn banned_node_ids(host: &dyn Host) -> Vec<String> {
     Vec::from_iter(StoredChain::read(host).banned_nodes)
 }
@@ -88,11 +89,11 @@ pub fn ignored_key(nodes: &Nodes, at: &CallContext<'_>) -> Option<Diagnostic> {
     })
 }
 
-/// A step that does not depend on the consensus.
+/// A key rotation step that concerns the nodes' peer lists. These steps are the same for every consensus.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum PeerList {
-    /// Waits until the nodes permit the staged key.
+    /// Waits until the nodes permit the new key, which is generated but not yet active.
     Permit,
     /// Waits until the nodes refuse this key, and closes its connections.
     Refuse(ClientFacts),
@@ -108,7 +109,7 @@ impl PeerList {
         plan.call(says, &json!({"peerList": self}));
     }
 
-    /// Runs the step. A node that is down reads the current list when it starts.
+    /// Runs the step. Nodes that are down need no action, because they read the current peer list when they start.
     pub async fn run(
         &self,
         runner: &StepRunner,
@@ -168,7 +169,7 @@ enum Step {
     Ban(String),
 }
 
-/// Starts the hook. `has_node_list` is whether the client accepts only listed peers.
+/// Starts the key rotation hook. `has_node_list` is true if the client accepts only the peers in its node list.
 pub fn start(
     topology: Topology,
     request: &Request,
@@ -227,7 +228,7 @@ pub fn start(
             Ok(AsyncOperation::ready(Report::from_table(&Plan::default())))
         }
         None => {
-            // Only the client's own plugin can make the nodes refuse a peer.
+            // Look up the old identity only if a client plugin runs this hook. The stack plugin cannot make the nodes refuse a peer.
             let old = known(host, &subject, CLIENT)
                 .filter(|_| key == NODE && request.role != crate::STACK_ROLE);
             let may_vote = vote::check_no_contract(request);
@@ -246,7 +247,7 @@ pub fn start(
     }
 }
 
-/// Plans the rotation of a node's key. `old` is the node's current peer identity, if that identity changes.
+/// Plans the rotation of a node's key. If the rotation changes the node's peer identity, the parameter `old` holds the current identity.
 async fn plan(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -308,7 +309,7 @@ async fn plan(
         Some(old) if has_node_list => PeerList::Refuse(old).add_to(&mut plan),
         Some(old) => {
             plan.call("ban the old key", &Step::Ban(old.node_id));
-            // Activate again. The key is already active, so this step only rolls out the changed pods.
+            // Activate the key a second time. It is already active, so this step only rolls out the changed pods.
             plan.add(
                 "restart all nodes one at a time, so that they refuse the old key",
                 Action::Activate,
@@ -340,8 +341,8 @@ pub fn parties_warning(probe: &ChainProbe) -> Option<Diagnostic> {
     })
 }
 
-/// Returns what the rotation must wait for if some parties are not connected to the node `id`. They cannot connect until they have its
-/// new key.
+/// Finds the parties that are not connected to the node `id`, and returns an instruction for them to accept the node's new key. They cannot
+/// connect until they have that key. Returns `None` if all parties are connected.
 async fn missing_bundle(runner: &StepRunner, probe: &ChainProbe, id: &str) -> Option<Wait> {
     probe.nodes.all().find(|node| node.foreign)?;
     let view = NetworkView::observe(runner, probe, &probe.states(runner, [id]).await).await;

@@ -57,7 +57,7 @@ impl Client {
         }
     }
 
-    /// Calls a method on one node, and shows `says` as the progress message.
+    /// Calls a method on one node. The parameter `says` is the progress message to show.
     pub async fn call(&self, node: &str, says: &str, method: &str, params: &Value) -> RpcResult {
         let step = step(
             node,

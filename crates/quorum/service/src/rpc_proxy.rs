@@ -11,14 +11,14 @@ use serde_json::{Value, json};
 use crate::nodes::min_peers;
 use crate::{CHAIN, Extra, Nodes, container};
 
-/// The name of the container, of its image and of its port, and the purpose of that port.
+/// The name of the proxy's container, image and port. The port's `purpose` field has this value too.
 pub const NAME: &str = "rpc-proxy";
 
 /// The default of the stack option `rpcApis`.
 pub const APPLICATION_APIS: [&str; 4] = ["eth", "net", "web3", "txpool"];
 
-/// The default CPU request of the proxy and of the client. With a smaller share than the client, the proxy delays each request on a
-/// busy Kubernetes node. Four nodes fit into a cluster with two CPUs.
+/// The default CPU request of both the proxy and the client. If the proxy requested less than the client, it would delay each request on a
+/// busy Kubernetes node. With this value, four blockchain nodes fit into a cluster with two CPUs.
 pub const CPU_REQUEST: &str = "125m";
 
 /// The folder of [`FILES`] in the container.
@@ -35,7 +35,7 @@ const FILES: [(&str, &str); 4] = [
 /// reach their `keepalive_time`. The kubelet stops the proxy after the client.
 const DRAIN_SECONDS: u32 = 6;
 
-/// The entry for the `images` of a client. The image must include the njs module, which the `slim` tags do not.
+/// The entry for the `images` of a client. The image must include the njs module. Images with a `slim` tag lack that module.
 pub fn image() -> Image {
     Image {
         name: NAME.to_owned(),
@@ -43,7 +43,8 @@ pub fn image() -> Image {
     }
 }
 
-/// The entry for the `ports` of a client. Its reach is `pod`, because the stack opens it only if the proxy is enabled.
+/// Returns the proxy's entry for the `ports` of a client. The port is declared as reachable only inside the pod, because the stack opens it
+/// only if the proxy is enabled.
 pub fn port() -> Port {
     Port {
         operators: vec![crate::STACK_ROLE.to_owned()],
@@ -56,13 +57,13 @@ pub fn is_enabled(extra: &Extra) -> bool {
     extra.options.get("rpcProxy") == Some(&Value::Bool(true))
 }
 
-/// Whether the proxy also serves the node's own JSON-RPC address, without the administrative methods.
+/// Returns whether the proxy also takes over the node's own JSON-RPC port. That port then no longer offers the administrative methods.
 pub fn guards_node(extra: &Extra) -> bool {
     is_enabled(extra) && extra.options.get("rpcAdmin") == Some(&Value::Bool(false))
 }
 
-/// Returns the address and port at which the client serves JSON-RPC over HTTP, if the proxy occupies the default port. The two cannot
-/// share a port number, because Besu checks at startup that its port is free on all addresses.
+/// Returns the address and port at which the client serves JSON-RPC over HTTP, if the proxy occupies the default port. The client and the
+/// proxy cannot share a port number, because Besu checks at startup that its port is free on all addresses.
 pub fn client_address(extra: &Extra) -> Option<(&'static str, &'static str)> {
     guards_node(extra).then_some(("127.0.0.1", "8544"))
 }
@@ -115,7 +116,8 @@ pub fn add_sidecar(
     let Some(apis) = apis(&nodes.extra) else {
         return builder;
     };
-    // A node that joins a network is not in sync before it has a peer, even if it is the chain's only node.
+    // Require at least one peer if the node joins a running network. Without a peer, such a node cannot be in sync, even if it is the only
+    // node in this chain's spec.
     let joins = crate::bootnodes::node_joins_network(nodes, at.host, node);
     let peers = min_peers(nodes, node).max(joins.into());
     let mut environment = vec![

@@ -4,14 +4,15 @@ use chain_plugin_sdk::{CallContext, Change, Delivery, RenderedBuilder};
 
 use crate::CHAIN;
 
-/// The name of the script. The client's start script runs it from its own folder.
+/// The file name of the script that updates the static peers. The client's start script expects this file in the same folder as the start
+/// script.
 pub const NAME: &str = "peers.sh";
 
-/// The text of the script. Any edit restarts all nodes. Despite a comment in the script, Besu dials a peer at most once in 30 s,
-/// because it remembers a failed dial.
+/// The text of the script that updates the static peers. Any edit restarts all nodes. Besu remembers a failed dial, so it dials a peer at
+/// most once in 30 s. A comment in the script says otherwise, and is wrong.
 pub const SCRIPT: &str = include_str!("static_peers/peers.sh");
 
-/// Mounts the script, which the client renders for the chain, in `folder`.
+/// Mounts the static peers script in `folder`. The client plugin renders that script once for the whole chain.
 pub fn mount(
     builder: RenderedBuilder,
     at: &CallContext<'_>,

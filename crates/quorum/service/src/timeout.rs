@@ -14,7 +14,7 @@ pub(crate) fn default_seconds() -> u64 {
     DEFAULT_SECONDS
 }
 
-/// Returns the time `seconds` after the start of an operation.
+/// Returns the deadline of an operation in milliseconds: its start time plus the timeout (`seconds`).
 pub(crate) fn deadline_ms(request: &Request, seconds: u64) -> u64 {
     request.now_ms.saturating_add(seconds.saturating_mul(1000))
 }

@@ -1,8 +1,8 @@
 //! The clients' `before-change` hook, which checks that all nodes can load a changed transition before it activates.
 //!
-//! A node that reaches a transition's block without knowing the transition keeps the old rules and forks. The hook therefore queries
-//! the chain's height. It rejects a block that is in the past or is due before all nodes have restarted, and reports the earliest safe
-//! block.
+//! A node that reaches a transition's block without knowing the transition keeps the old rules and forks. The hook therefore queries the
+//! chain's height. It rejects an activation block that is in the past, or that the chain would reach before all nodes have restarted. The
+//! error names the earliest safe block.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -121,7 +121,7 @@ struct Query {
     port: String,
     /// The current time in seconds.
     now: u64,
-    /// The starts of the transitions that are new, changed or removed.
+    /// The activation block or time of each new, changed or removed transition.
     changed: Vec<Start>,
     /// The requested transitions.
     after: BTreeMap<Start, Transition>,
@@ -191,8 +191,8 @@ impl Query {
         Ok(report(lines.join("\n"), notes))
     }
 
-    /// Refuses changes to transitions that are already active. Also refuses transitions that start too early, unless the user accepts
-    /// that.
+    /// Refuses changes to transitions that are already active. Also refuses a transition that would activate before all nodes have
+    /// restarted, unless the user has accepted that risk.
     fn check_starts(&self, height: u64) -> Result<Diagnostics, Diagnostics> {
         let restarts = self.restarting.saturating_mul(RESTART_MS);
         let mut notes = Vec::new();
@@ -235,7 +235,7 @@ impl Query {
         Ok(notes)
     }
 
-    /// Fails if too few of the contract's validators belong to known nodes to form a quorum.
+    /// Checks the validators that the contract lists. Fails if the validators with known nodes are too few for a quorum.
     async fn check_contract(&self, runner: &StepRunner, contract: &str) -> Result<(), Diagnostics> {
         let params = json!([{"to": contract, "data": GET_VALIDATORS}, "latest"]);
         let answer = self.ask(runner, "eth_call", &params).await;

@@ -86,7 +86,7 @@ impl Transition {
         self.time.map_or(Start::Block(self.block), Start::Time)
     }
 
-    /// Returns the keys that are set, each with a description of its change.
+    /// Returns the names of the settings that this transition changes, each with a description of the change.
     pub fn rules(&self) -> Vec<(&'static str, String)> {
         let all = [
             (
@@ -157,8 +157,8 @@ pub fn schema() -> Value {
     })
 }
 
-/// Parses the transitions in a client's options, sorted by start. Returns `None` if the option is not set, so that the rendered output
-/// of such a chain is unaffected.
+/// Parses the transitions in a client's options, sorted by activation block or time. Returns `None` if the option is not set, so that a
+/// chain without the option renders the same output as before.
 pub fn read(options: &Value) -> Result<Option<Vec<Transition>>, Diagnostics> {
     if options.is_null() {
         return Ok(None);

@@ -1,5 +1,5 @@
-//! The hook `quorum`: reports the [view of the network](NetworkView) to the host. If no node answers, the validators are those that
-//! were stored after the last vote, or else the founders.
+//! The hook `quorum`: reports the [view of the network](NetworkView) to the host. If no node answers, the hook reports the validator list
+//! that was stored after the last vote. If no list is stored, it reports the initial validators.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::quorum::{Group, Groups, Liveness, Member, ViewArguments, Wait};
@@ -93,7 +93,8 @@ pub fn ready_nodes(probe: &ChainProbe, request: &Request) -> Result<Vec<String>,
     Ok(ready)
 }
 
-/// Answers the hook. `recorded` has the stored voters. `waits` receives the state of the highest node, if a node answers.
+/// Builds the report of the `quorum` hook. The parameter `recorded` holds the stored voters. The callback `waits` receives the state of the
+/// node with the greatest block height, or `None` if no node answers.
 pub async fn answer(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -112,8 +113,8 @@ pub async fn answer(
     } else {
         NetworkView::observe(runner, probe, &states).await
     };
-    // A voter without a node is an orphan: its node was removed without a vote. Exceptions are voters that are seen running, and voters
-    // of a network that the chain joins.
+    // Separate the orphans from the other members. An orphan is a voter whose node was removed without a vote. A voter is not an orphan if
+    // it is seen running, or if the chain joins an external network.
     let (orphans, others): (Vec<_>, Vec<_>) = view.others().partition(|member| {
         !probe.joins_network
             && member.state != Liveness::Alive

@@ -1,11 +1,12 @@
 //! Adds or removes a validator by voting with all of this party's validators until the vote is decided.
 //!
-//! Each round lists the validators and the pending votes, casts the missing votes, and waits. A request with a lost response is
-//! therefore never repeated blindly, and a rerun continues where the last run stopped. Once the vote is decided, the pending proposals
-//! are discarded, because they would count again in a later vote. The new validator list is stored for the disruption budget.
+//! The operation runs in a loop. Each iteration lists the validators and the pending votes, casts the missing votes, and waits. So if a
+//! response is lost, the request is repeated only when necessary. A rerun continues where the last run stopped. Once the vote is decided,
+//! the pending proposals are discarded, because they would count again in a later vote. The new validator list is stored for the disruption
+//! budget.
 //!
-//! A vote is refused if too few validators would be running afterward. This applies to removing a validator while others are down, and
-//! to adding a validator that is down or still syncing.
+//! A vote is refused if too few validators would be running afterward. This applies to removing a validator while others are down, and to
+//! adding a validator that is down or still syncing.
 
 mod ballots;
 mod waits;
@@ -57,7 +58,8 @@ pub(crate) struct Vote {
     quorum_failures: u8,
     /// The deadline for the new validator to connect and catch up.
     connect_by_ms: u64,
-    /// The time by which any votes that other parties cast before this run must have appeared in blocks.
+    /// How long to wait for votes that other parties cast before this operation started. By this time, such votes must have appeared in
+    /// blocks.
     counted_by_ms: Option<u64>,
     deadline_ms: u64,
     last_error: String,
@@ -183,8 +185,8 @@ impl Vote {
         Err(refuse_with("encoding", "", message, hint))
     }
 
-    /// Describes what the new validator must still do before the vote. A validator that does not take part costs a round change in each
-    /// of its turns. Fails if the validator is still catching up at the deadline.
+    /// Describes what the new validator must still do before the vote can start. The vote waits because an inactive validator would cause a
+    /// round change in each of its turns. Fails if the validator is still catching up at the deadline.
     fn awaited_target(
         &self,
         view: &NetworkView,
@@ -260,7 +262,7 @@ impl Vote {
             ballots::supporters(runner, &self.probe, top, self.target, self.join).await;
         missing.retain(|member| !supporters.contains(&member.id));
         let cast = count - missing.len();
-        // A vote appears in the next block that its validator proposes.
+        // Allow time for every validator to propose one block. A vote becomes visible only in the next block that its validator proposes.
         let turn_ms = self.probe.timing.period_ms.saturating_mul(count as u64 + 1);
         let remaining_ms = self.deadline_ms.saturating_sub(runner.now_ms());
         let counted_by_ms = *self
@@ -329,8 +331,8 @@ impl Vote {
         Ok(report(text, &table, notes))
     }
 
-    /// Warns if the other parties can commit blocks alone. A GoQuorum node rejects a longer branch only if the chain already had other
-    /// parties when the node started.
+    /// Warns if the other parties can commit blocks without this party. This party's nodes could then lose their blocks in a fork. A
+    /// GoQuorum node is protected against a longer branch only if the chain already had other parties when the node started.
     fn fork_warning(&self, members: &[String]) -> Option<Diagnostic> {
         let nodes = members
             .iter()
@@ -362,7 +364,8 @@ impl Vote {
         member_id(&self.probe, &self.lowercase_target())
     }
 
-    /// Returns an error message if the chain may have a quorum now, and too few validators would be known to run after the vote.
+    /// Returns an error message if the vote could break the quorum, because too few validators are known to run afterward. Returns `None`
+    /// if the chain has certainly lost its quorum already.
     fn quorum_loss(&self, view: &NetworkView) -> Option<String> {
         let mut change = Change::default();
         let changed = if self.join {

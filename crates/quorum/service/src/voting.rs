@@ -115,7 +115,7 @@ pub fn voting_address(host: &dyn Host, node: &str, identity: Identity) -> Option
     text.parse().ok()
 }
 
-/// Returns the address that the argument `validator` means: a node name, an address, an enode URL or a node's public key.
+/// Resolves the argument `validator` to an address. The argument may be a node name, an address, an enode URL or a node's public key.
 pub(crate) fn parse_validator(
     text: &str,
     nodes: &Nodes,
@@ -147,15 +147,15 @@ pub(crate) fn parse_validator(
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct StoredChain {
-    /// The addresses of the validators after the last vote that an operation saw decided.
+    /// The addresses of the validators. An operation stores this list each time it observes that a vote has passed.
     pub validators: Vec<String>,
-    /// The replaced node IDs, if the client has no list of permitted nodes.
+    /// The old node IDs that key rotations have replaced. Stored only if the client has no list of permitted nodes.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub banned_nodes: BTreeSet<String>,
     /// The node IDs of removed parties.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub former_nodes: BTreeSet<String>,
-    /// The votes that wait for other parties, by the lowercase address that is voted on.
+    /// The votes that still need other parties to vote. The map key is the lowercase address of the validator to add or remove.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub open_votes: BTreeMap<String, OpenVote>,
 }

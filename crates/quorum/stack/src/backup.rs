@@ -1,4 +1,4 @@
-//! The hook `backup`: which nodes can be restored from one copy.
+//! The hook `backup`, which reports the nodes that can all be restored from the backup of a single node.
 
 use chain_plugin_sdk::backup::{Replicas, Rules};
 use chain_plugin_sdk::descriptor::Operation;
@@ -13,7 +13,8 @@ use crate::options::Options;
 /// The name of the operation.
 pub const NAME: &str = "backup-rules";
 
-/// The files that belong to one node only. The clients read their keys from Secrets, but a volume from another tool can hold keys too.
+/// The files that are specific to one node. The list includes key files. The clients read their keys from Secrets, but a volume that
+/// another deployment tool created can still contain keys.
 const OWN_FILES: [&str; 11] = [
     "besu/key",
     "besu/txpool.dump",
@@ -63,8 +64,8 @@ pub fn describe(topology: Topology, host: &dyn Host) -> Result<Report, Diagnosti
     Ok(report(text, &json!(rules), Vec::new()))
 }
 
-/// Returns the nodes that can be restored from one copy. Returns `None` with Raft or a privacy manager, whose data is specific to each
-/// node, and for third-party clients, whose volume layout is unknown.
+/// Returns the nodes that can all be restored from the backup of a single node. Returns `None` if the chain uses Raft or a privacy manager,
+/// because each node then has its own data. Also returns `None` for a third-party client, because its volume layout is unknown.
 fn replicas(nodes: &Nodes, consensus: &str) -> Option<Replicas> {
     let client = nodes.extra.service(CLIENT)?.plugin.as_str();
     let is_shared = matches!(client, "besu" | "goquorum")

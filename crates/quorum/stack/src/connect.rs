@@ -99,7 +99,7 @@ fn endpoint(
 ) -> Option<Endpoint> {
     let mut serving = preferred_nodes(nodes);
     let first = *serving.first()?;
-    // With a privacy manager, each node has its own private state, so no other node can replace it.
+    // With a privacy manager, offer only one node. Each node then has its own private state, so the nodes are not interchangeable.
     if nodes.extra.service(PRIVACY).is_some() {
         serving.truncate(1);
     }
@@ -121,7 +121,8 @@ fn endpoint(
     })
 }
 
-/// An item that the client keeps for the chain, or inherits from the stack.
+/// Returns a chain-wide item that the client plugin has stored. If the client inherits the item from the stack, the stack has stored it
+/// instead.
 pub fn client_item(host: &dyn Host, name: &str) -> Option<String> {
     let bytes = [STACK_ROLE, CLIENT]
         .into_iter()
@@ -168,7 +169,8 @@ fn add_account(
     Ok(Vec::new())
 }
 
-/// Returns the privacy managers' public keys: one for the node behind the URLs, and one for each node by name.
+/// Returns variables with the public keys of the privacy managers. One variable is for the node that the connection URLs point to. In
+/// addition, each node gets a variable that contains its name.
 fn privacy_keys(nodes: &Nodes, host: &dyn Host) -> Vec<Variable> {
     let key = |node: &Subject| Some(known::<PrivacyNode>(host, &node.id, PRIVACY)?.public_key);
     let own = preferred_nodes(nodes).first().and_then(|node| key(node));

@@ -52,7 +52,8 @@ impl Client {
         }
     }
 
-    /// The formats that the client's stack reads or writes. If a folder has files of several formats, the host takes the first.
+    /// Returns the file formats that this client's stack reads or writes. If a folder has files of several formats, the host uses the
+    /// format that is listed first.
     pub fn formats(self) -> Vec<Format> {
         let owned = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
         let format = |name: &str, detect: &[&str], keys: &[&str], read| Format {
@@ -99,7 +100,8 @@ impl Client {
         all.into_iter().map(location).collect()
     }
 
-    /// Converts files of one of the [`formats`](Self::formats). This client is preferred if the files suit both clients.
+    /// Converts files that have one of the [`formats`](Self::formats). If the files suit both Besu and GoQuorum, the chain uses the client
+    /// `self`.
     pub fn convert(
         self,
         format: &str,
@@ -128,7 +130,7 @@ impl Client {
     }
 }
 
-/// The size of each companion file, by its path in its location.
+/// The sizes of the files that accompany the converted file, such as key files. Each map key is a path relative to the searched folder.
 type Listing = std::collections::BTreeMap<String, u64>;
 
 fn text(file: &Blob) -> Result<&str, Diagnostics> {

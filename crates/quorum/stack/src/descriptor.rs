@@ -74,7 +74,8 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
         ),
         on: [(Phase::Render, render)].into(),
         needs: vec![
-            // Rendering checks which roles the client supports. The converter also needs the client's facts, to export the node list.
+            // The render phase needs the client's facts to check which roles the client supports. The converter also needs these facts to
+            // export the node list.
             need(Phase::Render, CLIENT, Phase::Provision, "node", true),
             need(Phase::Operate, CLIENT, Phase::Configure, CHAIN, true),
             need(Phase::Operate, CLIENT, Phase::Provision, "node", true),

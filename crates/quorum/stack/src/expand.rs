@@ -16,7 +16,8 @@ use crate::exposure::{Exposure, ServiceType};
 use crate::names;
 use crate::options::{self, Options};
 
-/// The kinds of subject, other than nodes, that have their own pod. Each takes its kind and name from the role that renders it.
+/// The kinds of subject, other than nodes, that have their own pod. For these subjects, the kind and the name both equal the name of the
+/// role that renders the pod.
 pub const AUXILIARY_KINDS: [&str; 2] = [EXPLORER, MONITOR];
 
 struct NewSubjects<'a> {
@@ -210,7 +211,7 @@ fn host_port(host: &str, number: u16) -> String {
     }
 }
 
-/// Refuses more nodes than fit into the client's node list, which is one key of a `ConfigMap`.
+/// Fails if the chain has too many nodes for the client's node list. That list must fit into one `ConfigMap` entry.
 fn check_node_count(spec: &ExpandSpec, places: &[PlannedNode<'_>]) -> Result<(), Diagnostics> {
     /// Maximum size of a `ConfigMap`.
     const MAX_BYTES: usize = 1 << 20;

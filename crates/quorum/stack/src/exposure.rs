@@ -1,8 +1,8 @@
 //! Exposes nodes outside the cluster. Each node gets an external Service in addition to its internal Service.
 //!
-//! If the user sets no base port, the cluster assigns the `NodePorts`. Otherwise each node gets a block of eight ports, at an offset
-//! that depends on its ordinal. Each named port has a fixed position in the block, so adding a node never changes another node's ports.
-//! The API server checks that the numbers are in the cluster's `NodePort` range.
+//! If the user sets no base port, the cluster assigns the `NodePorts`. Otherwise each node gets a range of eight ports, at an offset that
+//! depends on its ordinal. Each named port has a fixed position in that range, so adding a node never changes another node's ports. The API
+//! server checks that the numbers are in the cluster's `NodePort` range.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::descriptor::Port;
@@ -15,7 +15,7 @@ use crate::options::Options;
 /// How many `NodePorts` are reserved for one node.
 const PORTS_PER_NODE: u32 = 8;
 
-/// The names of the ports, in their order within a node's block of `NodePorts`.
+/// The names of the ports, in their order within a node's range of `NodePorts`.
 const PORT_ORDER: [&str; 6] = ["rpc", "ws", "p2p", "raft", "tm", "tm-third-party"];
 
 /// The type of the external Services.
@@ -38,7 +38,7 @@ pub struct Exposure {
     /// The type of the external Services.
     #[serde(rename = "type", deserialize_with = "or_default")]
     pub kind: ServiceType,
-    /// The base port of the `NodePort` blocks.
+    /// The base port, from which the `NodePort` range of each node is computed.
     pub port: Option<u16>,
     /// The option `exposePeersOnly`.
     #[serde(skip)]
@@ -96,7 +96,7 @@ impl Exposure {
         u16::try_from(number).ok()
     }
 
-    /// Checks that the port blocks of all nodes up to ordinal `last` end before port 65536.
+    /// Checks that all `NodePort` numbers stay below 65536. The parameter `last` is the highest ordinal of any node.
     pub fn check(&self, last: u32) -> Result<(), Diagnostics> {
         let Some(port) = self.port else {
             return Ok(());

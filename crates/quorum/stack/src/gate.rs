@@ -1,8 +1,8 @@
 //! The hook `gate`: waits until a restarted node takes part in the consensus again, so that the next node may be restarted.
 //!
-//! A client is ready before it takes part: GoQuorum as soon as it listens, Besu with its first peer. Equal heights are not enough
-//! either. A validator can have all blocks and still lack connections, or be in another round than the others. If the next
-//! validator stopped then, the chain would halt until the rounds line up. So a validator must propose a block first.
+//! Pod readiness is not enough. GoQuorum is ready as soon as it listens, and Besu as soon as it has one peer. Equal heights are not enough
+//! either. A validator can have all blocks and still lack connections, or be in another round than the others. If the next validator
+//! stopped then, the chain would halt until the rounds line up. So the hook waits until the restarted validator has proposed a block.
 
 use std::fmt;
 
@@ -132,9 +132,9 @@ struct Gate<'a> {
     start_height: u64,
     /// The number of other nodes that answered when the check started.
     peers: u64,
-    /// The newest block that is known not to be a proposal of the restarted node.
+    /// The height up to which blocks have been searched. The restarted node has proposed none of the searched blocks.
     scanned_height: u64,
-    /// The height since which the check has been waiting only for the node's proposal.
+    /// The height at which the check started to wait for the node's proposal. Set once all other conditions are met.
     waiting_since: Option<u64>,
 }
 
@@ -245,7 +245,8 @@ impl Gate<'_> {
         Some(Missing::Proposal)
     }
 
-    /// Fails if the other validators cannot read the node's proposals, instead of waiting for one until the timeout.
+    /// Fails immediately if the other validators cannot read the node's proposals. Without this check, the hook would wait for an accepted
+    /// proposal until the timeout.
     async fn check_encoding(&self) -> Result<(), Diagnostics> {
         let probe = self.probe;
         let states = probe.states(self.runner, probe.own_ids()).await;
@@ -263,7 +264,8 @@ impl Gate<'_> {
         ))
     }
 
-    /// Whether the node has missed three turns, on a chain where GoQuorum nodes can disagree on the order of the validators.
+    /// Detects the GoQuorum bug in which nodes disagree on the order of the validators. Returns true if the chain's validator addresses can
+    /// trigger that bug, and the node has missed three turns.
     fn disagrees_on_order(&mut self, state: &NodeState) -> bool {
         let since = *self.waiting_since.get_or_insert(state.height);
         let blocks = state.height.saturating_sub(since);
@@ -271,8 +273,9 @@ impl Gate<'_> {
             && self.probe.has_ambiguous_order(&state.validators)
     }
 
-    /// Aborts the rollout, because the next restart would halt the chain. If other parties run validators, the user cannot fix the
-    /// problem alone, so the rollout continues with a warning.
+    /// Handles a node whose proposals are rejected because the nodes disagree on the order of the validators. Aborts the rollout, because
+    /// the next restart would halt the chain. If other parties also run validators, only warns instead, because the user cannot restart all
+    /// validators alone.
     fn order_mismatch(&self, state: &NodeState) -> Result<Report, Diagnostics> {
         let (probe, name) = (self.probe, self.probe.nodes.name(self.id));
         let message = format!(
@@ -287,8 +290,8 @@ impl Gate<'_> {
         Err(refuse_with(NAME, "", message, probe.nodes.command(&remedy)))
     }
 
-    /// Handles an overdue block. If the chain would be halted even without this restart, returns the reason, and the rollout continues
-    /// because it may be the fix. Fails if the chain halted after the restart.
+    /// Handles an overdue block. If this restart did not cause the halt, returns the actual cause. The rollout then continues, because it
+    /// may fix that cause. Fails if the chain halted after the restart.
     async fn halted_anyway(
         &self,
         height: u64,

@@ -33,7 +33,8 @@ pub const NAME: &str = "health";
 /// A node that imports blocks is not ready while it lags by more than this many blocks.
 const FAR_BEHIND: u64 = 10;
 
-/// The codes of errors that prevent the chain from committing, unless the error concerns only one node.
+/// The codes of the errors that mean that the chain cannot commit transactions. An error that concerns only one node does not count, even
+/// if it has such a code.
 const OUTAGES: [&str; 6] = [
     "quorum",
     "stalled",
@@ -87,7 +88,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     let mismatch = |state: &NodeState| Some(identity::mismatch(nodes, &state.id, state.wrong_key?));
     let mut mismatches: Diagnostics = states.iter().filter_map(mismatch).collect();
     if !mismatches.is_empty() {
-        // A node with the wrong key causes most other findings, so report only the mismatches and a lost quorum.
+        // Report only the wrong node keys and a lost quorum. Most other findings would just be symptoms of a wrong key.
         let view = NetworkView::observe(runner, probe, &states).await;
         mismatches.extend(
             view.has_lost_quorum()
@@ -118,7 +119,8 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     if needs_network && let Some(note) = joined::disconnected(probe, view, &states) {
         return vec![note];
     }
-    // Nodes that are behind another party have an outdated list of voters. If they stall, the rest of the network may still work.
+    // If this party's nodes are behind another party and import no blocks, report only that. These nodes have an outdated list of voters,
+    // and the rest of the network may still work.
     if view.ahead_of(top.height).is_some() {
         let behind = lagging_nodes(runner, probe, view, &states).await;
         if behind.iter().any(|note| note.severity == Severity::Error) {
@@ -153,11 +155,11 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
             error("no-peers", &state.id, message).hint(nodes.command(&format!("restart {name}"))),
         );
     }
-    // The errors above explain a stall, and waiting for a block would only delay them.
+    // If errors were already found, report them without waiting for a block. These errors already explain why the chain stalls.
     if findings.iter().any(|note| note.severity == Severity::Error) {
         return findings;
     }
-    // After an absent validator's turn, a stale timer in GoQuorum sometimes costs one more round.
+    // Allow one extra round. After the turn of an absent validator, a stale timer in GoQuorum sometimes delays the block by that much.
     let longer_gap = probe.timing.max_gap_ms(true, absent + 1);
     if probe.has_rounds() && longer_gap.is_some_and(|gap| gap <= MAX_WATCH_MS) {
         absent += 1;
@@ -177,8 +179,8 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     findings
 }
 
-/// Returns whether to report a lost quorum. Returns false if errors about single nodes already explain it. Also returns false if
-/// unresponsive voters still produce blocks, as they do when only their cluster's API server is unreachable.
+/// Returns whether to report a lost quorum. Returns false if errors about individual nodes already explain the loss. Also returns false if
+/// voters do not respond but still produce blocks. That happens when only the API server of their cluster is unreachable.
 async fn has_lost_quorum(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -215,7 +217,8 @@ async fn commits(
         if let Some(cause) = pool::endless_loop(runner, probe, &node.id, &waiting).await {
             return vec![cause];
         }
-        // A transaction that cannot be executed does not trigger a block.
+        // If no pending transaction is executable, check the progress again as if the pools were empty. Such transactions do not trigger a
+        // block.
         if waiting.is_empty() && !probe.timing.is_regular() {
             for state in &mut states {
                 state.has_pending = false;
@@ -231,7 +234,8 @@ async fn commits(
     notes
 }
 
-/// The note for nodes that import old blocks. Applications cannot use nodes that are far behind.
+/// Returns the note for nodes that are still importing old blocks. `is_far` is true if the nodes are so far behind that applications cannot
+/// use them.
 fn catching_up(probe: &ChainProbe, message: String, is_far: bool) -> Diagnostic {
     if !is_far {
         return warning("behind", "", message);
@@ -245,7 +249,7 @@ fn catching_up(probe: &ChainProbe, message: String, is_far: bool) -> Diagnostic 
 
 fn fork_errors(probe: &ChainProbe, fork: &Fork) -> Diagnostics {
     let nodes = &probe.nodes;
-    // Clique nodes switch to the heavier chain once they are connected.
+    // A Clique fork is not permanent. Once the nodes are connected, they switch to the heavier chain.
     let heals = probe.consensus.kind == "clique";
     let code = if heals { "fork" } else { PERMANENT };
     let errors = fork.minority.iter().map(|id| {
@@ -289,7 +293,8 @@ fn stall(
             );
             error("stalled", "", message)
         }
-        // Not an error: GoQuorum waits a whole empty-block period after it starts, but commits a transaction at once.
+        // An overdue first block is not an error. After it starts, GoQuorum waits a whole empty-block period, but it still commits a
+        // transaction immediately.
         Progress::Overdue(_) if top.height == 0 => return None,
         Progress::Overdue(age) => {
             let message = format!("the newest block is {} s old", age / 1000);
@@ -316,7 +321,8 @@ fn stall_remedy(probe: &ChainProbe) -> String {
     }
 }
 
-/// An error for each node that is behind and imports no blocks, and a note for each node that is still catching up.
+/// Checks the nodes that are behind. Returns an error for each such node that imports no blocks, and a note for each node that is still
+/// catching up.
 async fn lagging_nodes(
     runner: &StepRunner,
     probe: &ChainProbe,

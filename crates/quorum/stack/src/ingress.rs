@@ -2,8 +2,8 @@
 //! `<chain>-rpc` is published like a node named `rpc`.
 //!
 //! The shared Ingress is rendered as one object, because Kubernetes assigns its whole path list to one field manager. Clients are
-//! configured to respond on every path, so the Ingress controller need not rewrite paths. A client that serves JSON-RPC on only one
-//! path declares that path in its port, and is reached at that path under its node's host name.
+//! configured to respond on every path, so the Ingress controller need not rewrite paths. If a client serves JSON-RPC on only one path, it
+//! declares that path in its port. Applications then use that path with the node's own host name.
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
@@ -59,8 +59,8 @@ fn backend(node: &Subject, port: &Port) -> Value {
     json!({"service": {"name": names::workload_of(node), "port": {"number": port.number}}})
 }
 
-/// Returns the chain-wide Ingress, if enabled, and a warning about any nodes that it omits because they are outside the chain's
-/// namespace.
+/// Returns the chain-wide Ingress, if it is enabled. The Ingress omits nodes outside the chain's namespace. If there are such nodes, also
+/// returns a warning.
 pub fn of_chain(nodes: &Nodes, options: &Options) -> Option<(Value, Option<Diagnostic>)> {
     match options.ingress {
         Ingress::None => return None,
@@ -99,7 +99,7 @@ pub fn of_chain(nodes: &Nodes, options: &Options) -> Option<(Value, Option<Diagn
     Some((object(&name, host, all, options), note))
 }
 
-/// Returns the Service in front of all nodes, if the primary cluster has one that applications can use.
+/// Returns the name of the Service that routes to all nodes. Returns `None` if the primary cluster has no such Service for applications.
 fn failover_service(nodes: &Nodes) -> Option<String> {
     rpc_service::for_applications(nodes).filter(|_| nodes.clusters().contains(""))
 }
@@ -117,7 +117,7 @@ fn paths(nodes: &Nodes, node: &Subject, options: &Options, prefix: &str) -> Vec<
     let entry = |port: &Port| {
         let (path, kind) = path(port, prefix);
         let target = rpc_service::public_port(nodes, port);
-        // Refer to the proxy's port by name, because that is how the host recognizes it.
+        // Refer to the proxy's port by name, because the host recognizes that port only by its name.
         let backend = if target == port {
             backend(node, port)
         } else {
@@ -152,7 +152,7 @@ pub fn url(
     scheme: &str,
 ) -> Option<String> {
     routed_ports(nodes, options).find(|routed| *routed == port)?;
-    // Without a host name, the node's own URL has the address that the controller assigned.
+    // If no host name is configured, use the address that the Ingress controller assigned. The node's external URL contains that address.
     let assigned = || {
         let endpoint = node
             .endpoints

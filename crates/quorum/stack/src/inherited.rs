@@ -100,7 +100,8 @@ fn features() -> Value {
     ])
 }
 
-/// Generates the funded accounts, and publishes where the client must serve JSON-RPC. Fails if its ports do not fit the proxy.
+/// Generates the funded accounts, and publishes the address at which the client must serve JSON-RPC. Fails if the client declares different
+/// port numbers than the RPC proxy requires.
 pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
     let port = nodes
         .extra
@@ -125,7 +126,7 @@ pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Dia
     Ok(provisioned)
 }
 
-/// Adds the peer list and the RPC proxy, if the client needs the stack.
+/// Adds the peer list and the RPC proxy, if the client lists the stack under `needs` in its descriptor.
 pub fn render(
     mut builder: RenderedBuilder,
     nodes: &Nodes,
@@ -146,7 +147,8 @@ pub fn render(
     })
 }
 
-/// Returns a node's URL with the query that its client publishes, and with an address that other clusters and parties can reach.
+/// Returns a node's enode URL, with an address that other clusters and parties can reach. The query string is copied from the URL in the
+/// client's facts.
 fn enode(nodes: &Nodes, node: &Subject, at: &CallContext<'_>) -> Result<String, Diagnostics> {
     let client: ClientFacts = at.fact(&node.id, CLIENT)?;
     let id = client.node_id.parse().map_err(fault_at("enode", ""))?;

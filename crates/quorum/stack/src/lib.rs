@@ -75,12 +75,12 @@ impl Network {
         expand::expand(root, spec, existing, next, now_ms)
     }
 
-    /// Generates the funded accounts for a client that needs the stack.
+    /// Generates the funded accounts, if the client lists the stack under `needs` in its descriptor.
     pub fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         inherited::provision(&self.nodes, at)
     }
 
-    /// Generates the genesis file for a client that needs the stack.
+    /// Generates the genesis file, if the client lists the stack under `needs` in its descriptor.
     pub fn configure(&self, at: &CallContext<'_>) -> Result<Configured, Diagnostics> {
         inherited::genesis::configure(&self.nodes, at)
     }
@@ -96,7 +96,7 @@ impl Network {
         }
         let name = names::workload_of(subject);
         let mut labels = BTreeMap::from([(objects::NODE, name)]);
-        // The group is based on the spec instead of the votes, because changing a label restarts the pod.
+        // Choose the pod's spread group from the spec, and ignore later validator votes. Changing this label would restart the pod.
         if !is_initial_validator(subject) {
             labels.insert(SPREAD_GROUP, "non-validator");
         }

@@ -57,7 +57,7 @@ pub fn services(
 ) -> RenderedBuilder {
     let name = names::workload_of(subject);
     let selector = selector(&nodes.topology.chain, Some(name));
-    // Ingresses reach the proxy through this Service.
+    // Add the RPC proxy's port to the internal Service, because Ingresses reach the proxy through that Service.
     let proxy = rpc_service::proxy_port(nodes).filter(|_| subject.kind == "node");
     let mut inside: Vec<Value> = ports(nodes, subject)
         .chain(proxy)
@@ -69,8 +69,8 @@ pub fn services(
     inside.extend(discovery_entry(&inside).filter(|_| discovery));
     let mut spec = json!({"type": "ClusterIP", "selector": selector, "ports": inside});
     if let (true, Some(spec)) = (subject.kind == "node", spec.as_object_mut()) {
-        // Peers must be able to dial a node before its JSON-RPC is ready. A refused connection is retried only after 35 seconds, and
-        // validators that miss each other wait longer in each round.
+        // Publish the address of an unready pod, because peers must be able to dial a node before its JSON-RPC is ready. A peer retries a
+        // refused connection only after 35 seconds. Meanwhile, the round timeout of the disconnected validators keeps growing.
         spec.insert("publishNotReadyAddresses".to_owned(), json!(true));
     }
     builder = builder.object(&json!({
@@ -104,7 +104,7 @@ pub fn services(
     }))
 }
 
-/// The UDP port with the numbers of the p2p port in `entries`.
+/// Returns a UDP entry for peer discovery. It has the same port numbers as the p2p entry in `entries`.
 fn discovery_entry(entries: &[Value]) -> Option<Value> {
     let is_p2p = |entry: &&Value| entry.get("name").is_some_and(|name| name == P2P);
     let mut udp = entries.iter().find(is_p2p)?.as_object()?.clone();

@@ -95,7 +95,7 @@ impl Query {
         })
     }
 
-    /// The new transactions according to the highest node, if the host needs them.
+    /// Reads the new transactions from the node with the greatest block height. Returns `None` if the host has not asked for transactions.
     async fn transactions(
         &self,
         runner: StepRunner,

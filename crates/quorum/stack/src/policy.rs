@@ -1,6 +1,7 @@
-//! The `NetworkPolicy` of the chain: its pods reach each other, DNS and the control plane of a service mesh, and everyone reaches the ports for clients.
+//! The `NetworkPolicy` of the chain. It lets the chain's pods reach each other, DNS, and the control plane of a service mesh. It also lets
+//! anyone reach the ports that are meant for applications.
 //!
-//! Egress is restricted too, so the policy allows DNS explicitly. Otherwise no peer's host name would resolve.
+//! The policy restricts egress too, so it must allow DNS explicitly. Without that rule, no peer's host name would resolve.
 
 use chain_plugin_sdk::Host;
 use chain_plugin_sdk::descriptor::Port;
@@ -51,13 +52,13 @@ pub fn policy(nodes: &Nodes, host: &dyn Host) -> Value {
             {"port": 5353, "protocol": "UDP"}, {"port": 5353, "protocol": "TCP"},
         ]}),
     ];
-    // A selector cannot match pods of other parties, clusters or namespaces, or pods that connect through external addresses. Those
-    // pods may also listen on any port.
+    // Check whether some peers are out of reach of a pod selector. A selector cannot match pods of other parties, clusters or namespaces,
+    // or pods that connect through external addresses. Those pods may also listen on any port.
     let is_spread = !nodes.in_one_namespace() || nodes.extra.peers_outside();
     if is_spread {
         ingress.push(json!({"ports": peers}));
     }
-    // The same applies to bootnodes, and to the peers that discovery finds.
+    // A pod selector also cannot match bootnodes or discovered peers, so they need separate rules.
     let peering: Vec<Peering> = nodes.own().map(|node| Peering::of(host, node)).collect();
     let has_bootnodes = peering.iter().any(|node| node.external_peers);
     if let Some(p2p) = all().find(|port| has_bootnodes && port.name == P2P) {

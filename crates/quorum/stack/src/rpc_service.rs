@@ -54,7 +54,7 @@ pub fn add(builder: RenderedBuilder, nodes: &Nodes) -> RenderedBuilder {
     if let Some(labels) = selector.as_object_mut() {
         labels.insert(HOST_KIND.to_owned(), json!("node"));
     }
-    // With a named target port, the Service excludes the pods that have not restarted with the proxy yet.
+    // Refer to the target port by name. The Service then excludes old pods that do not have the RPC proxy yet.
     let entry = |port: &Port| {
         let target = &public_port(nodes, port).name;
         json!({"name": port.name, "port": port.number, "targetPort": target, "protocol": "TCP"})
@@ -64,7 +64,7 @@ pub fn add(builder: RenderedBuilder, nodes: &Nodes) -> RenderedBuilder {
     let service = json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": {"name": name},
-        // Filters and pending nonces exist on one node only, so each application stays with its node.
+        // Session affinity keeps each application on one node, because filters and pending nonces exist only on that node.
         "spec": {"type": "ClusterIP", "selector": selector, "sessionAffinity": "ClientIP", "ports": ports},
     });
     let clusters = nodes.clusters().into_iter();
@@ -73,7 +73,7 @@ pub fn add(builder: RenderedBuilder, nodes: &Nodes) -> RenderedBuilder {
     })
 }
 
-/// A warning if the chain publishes the client's own port, although the client supports the proxy.
+/// Returns a warning if the chain publishes the client's unfiltered JSON-RPC port, although it could use the RPC proxy.
 pub fn unfiltered_warning(nodes: &Nodes) -> Option<Diagnostic> {
     nodes.extra.port(CLIENT, rpc_proxy::NAME)?;
     let options = Options::of(&nodes.extra.options).ok()?;

@@ -1,8 +1,8 @@
 //! The `status` hook, which reports a node's state, whether it is a consensus member, and whether the chain produces blocks.
 //!
 //! The hook sends five JSON-RPC requests concurrently. The client's facts provide the method that lists the members. If the consensus
-//! produces blocks at a fixed interval, the hook polls the height until it grows or a block is long overdue. If that would take more
-//! than a minute, it checks the age of the latest block instead.
+//! produces blocks at a fixed interval, the hook polls the height until it grows or a block is long overdue. If this wait could take more
+//! than a minute, the hook checks the age of the latest block instead.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join};
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Report, Request, Topology, error};
@@ -177,7 +177,8 @@ impl StatusQuery {
         rpc::result(Some(&outcome))
     }
 
-    /// Polls the height until it exceeds `first`. Returns the last height, and an error message if the height did not grow.
+    /// Polls the height until it exceeds the initial height (`first`). Returns the last height, and an error message if the height did not
+    /// grow.
     async fn wait_for_new_block(
         &self,
         runner: &StepRunner,

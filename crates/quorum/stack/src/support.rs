@@ -5,7 +5,7 @@ use quorum_service::facts::{ClientSupport, known};
 use quorum_service::fault::refuse_with;
 use quorum_service::{CLIENT, CONSENSUS, Nodes};
 
-/// Checks the filled roles against the client's facts.
+/// Checks that the client supports every role for which the chain has a plugin. The client's facts list the supported roles.
 pub fn check(nodes: &Nodes, at: &CallContext<'_>) -> Result<(), Diagnostics> {
     let Some(node) = nodes.own().next() else {
         return Ok(());

@@ -1,7 +1,8 @@
 //! The hook `test`: commits a transfer of 0 wei from an account to itself, through the port that applications use.
 //!
-//! The hook never sends from an application's account. If gas is free, each run has a new account. Otherwise the sender is the
-//! chain's test account, whose key is derived from the key of the funded account. Concurrent runs then sign the same transaction.
+//! The hook never sends from an application's account. If gas is free, each run sends from a new account. If gas has a price, the sender is
+//! the chain's test account, and concurrent runs sign the same transaction. The test account's key is derived from the key of the funded
+//! account.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;
@@ -23,10 +24,11 @@ use crate::{connect, rpc_service};
 /// The name of the operation and of its hook.
 pub const NAME: &str = "test";
 
-/// The pause between two requests for the receipt, which is the precision of the latency.
+/// The pause between two requests for the receipt. It determines the precision of the measured latency.
 const POLL_INTERVAL_MS: u32 = 100;
 
-/// Fragments of the errors with which a healthy node rejects a transaction because of its price, sender, signature or API.
+/// Substrings of the error messages that a healthy node returns when its rules forbid a transaction. These rules concern the price, the
+/// sender, the signature or the API.
 const RULES: [&str; 8] = [
     "gas price",
     "authorized",
@@ -169,7 +171,8 @@ impl Test {
         Err(error(NAME, "", message).hint(nodes.chain_command("doctor")))
     }
 
-    /// Whether the chain produces blocks, and its validators may have stricter rules than the node that accepted the transaction.
+    /// Returns whether the validators may be refusing a transaction that `node` has accepted. That is possible if the validators may have
+    /// stricter rules than `node`. Returns false if the chain is not producing blocks.
     async fn validators_may_refuse(&self, node: &NodeState, is_underpriced: bool) -> bool {
         let probe = &self.probe;
         let is_observer =
@@ -182,8 +185,8 @@ impl Test {
                 .is_some_and(|now| now.height > node.height)
     }
 
-    /// Returns the longest expected time until a transaction commits. GoQuorum builds each block one period in advance. While it delays
-    /// an empty block, it needs more than a round to notice a transaction.
+    /// Returns the longest expected time until a transaction commits. GoQuorum builds each block one period in advance. While GoQuorum is
+    /// delaying an empty block, it also needs more than one round to notice a new transaction.
     fn longest_latency_ms(&self) -> u64 {
         let timing = self.probe.timing;
         let delays = timing.idle_period_ms > Some(timing.period_ms);
@@ -270,7 +273,8 @@ impl Test {
             .sign(key)
             .map_err(|error| Failure::Excluded(error.to_string()))?;
         let (hash, sent_ms) = (signed.hash(), retry.elapsed_ms());
-        // A node refuses a transaction that an earlier attempt or a concurrent run has sent.
+        // Ignore a send error if the node already has the transaction. An earlier attempt or a concurrent run may have sent it, and nodes
+        // refuse duplicates.
         if let Err(error) = self
             .call(node, "eth_sendRawTransaction", json!([signed.to_hex()]))
             .await

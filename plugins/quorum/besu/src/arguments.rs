@@ -15,7 +15,7 @@ use crate::options::{CONTAINER, Options};
 use crate::settings::{Settings, canonical};
 use crate::{genesis, keys, pool};
 
-/// Returns the arguments of the node that a call is about, including the user's.
+/// Returns the command-line arguments for this call's node, including the user's extra arguments.
 pub fn of_node(
     nodes: &Nodes,
     at: &CallContext<'_>,
@@ -43,8 +43,8 @@ pub fn of_node(
         &pool,
         &peering,
     );
-    // A release without the flag would exit if it got the flag. So treat the user's flag like the option, instead of passing it
-    // through.
+    // Remove the legacy encoding flag from the user's arguments, and treat it like the plugin option instead. The flag is added back only
+    // for releases that support it, because other releases would exit.
     let legacy = canonical(LEGACY_FLAG);
     settings.0.retain(|setting| setting.flag != legacy);
     if options.writes_legacy() && Feature::BothEncodings.is_in(version) {
@@ -148,9 +148,11 @@ fn own_arguments(
     set("rpc-http-enabled", "true");
     set("rpc-http-host", "0.0.0.0");
     set("rpc-http-api", &apis);
-    // The limit exceeds the number of connections that the RPC proxy can open. At its limit, Besu also refuses the kubelet's probes.
+    // Set the limit higher than the number of connections that the RPC proxy can open. If Besu reached its limit, it would also refuse the
+    // kubelet's probes.
     set("rpc-http-max-active-connections", "2560");
-    // Applications query events from block 0. With Besu's limit of 5,000 blocks, they fail once the chain is seven hours old.
+    // Remove the limit on the block range of log queries, because applications query events from block 0. With Besu's default limit of
+    // 5,000 blocks, these queries fail once the chain is seven hours old.
     if Feature::LogRange.is_in(version) && !options.settings().has_config_file() {
         set("rpc-max-logs-range", "0");
     }
@@ -184,7 +186,8 @@ fn own_arguments(
     all
 }
 
-/// The arguments on which the volume, the keys, the Services, the probes and the operations depend.
+/// Returns the arguments that are reserved for the plugin. The volume, the node key, the Services, the probes and the operations depend on
+/// their values.
 pub fn reserved() -> Value {
     let file = |path: String| json!({"values": [path], "required": true});
     json!({

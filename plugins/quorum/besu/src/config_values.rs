@@ -32,7 +32,7 @@ const INT: Format = Format::Number(-MAX_INT - 1, MAX_INT);
 const LONG: Format = Format::Number(i64::MIN, i64::MAX);
 const POSITIVE_LONG: Format = Format::Number(1, i64::MAX);
 
-/// Formats, each with its keys.
+/// Pairs of a value format and the JSON keys that must have this format.
 type Keys = &'static [(Format, &'static str)];
 
 /// The forks in the order in which they must activate. Besu checks that order even between a timestamp and a block number.

@@ -13,7 +13,7 @@ const CODE_LIMIT: u64 = 24_576;
 /// The size limit for creation code in Shanghai and later forks (EIP-3860). Besu has no setting for it.
 const CREATION_CODE_LIMIT: u64 = 49_152;
 
-/// The notes for the `config` of a genesis file and the forks that follow.
+/// Returns the notes about contracts, based on the `config` of a genesis file and the forks that are scheduled later (`times`).
 pub fn of(config: &Value, times: &Times) -> Diagnostics {
     let fork = times
         .keys()

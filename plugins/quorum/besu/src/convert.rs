@@ -1,4 +1,4 @@
-//! Reads the files of a Besu network that runs without this tool: a node's `config.toml`, and the live objects of Consensys' charts.
+//! Reads the files of a Besu network that runs without kubectl-chain: a node's `config.toml`, and the live objects of Consensys' charts.
 
 mod chart;
 mod config_file;

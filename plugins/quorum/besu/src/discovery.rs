@@ -28,7 +28,7 @@ impl Discovery {
         let by_address = of_genesis.discoverable();
         let by_address = by_address.filter(|enode| host_name(enode).is_none());
         let rejects_genesis = by_address.count() + of_genesis.records.len() < listed.len();
-        // A template starts a new network.
+        // A genesis file with `generateExtraData` does not count as imported. It is only a template for a new network.
         let is_imported = options.genesis.is_some() && !options.generate_extra_data;
         let is_from_genesis =
             is_imported && options.bootnodes.is_empty() && options.genesis_bootnodes;
@@ -56,7 +56,8 @@ impl Discovery {
     /// The names and values of the arguments, for a node that advertises the IP address `host`.
     pub fn arguments(&self, host: String) -> Vec<(&'static str, String)> {
         let mut all = vec![("discovery-enabled", self.peering.discovery.to_string())];
-        // Java rejects a URL with an underscore in its host name. Such a bootnode is only a static peer.
+        // Exclude bootnodes with an underscore in their host name from discovery, because Java rejects such URLs. These bootnodes are used
+        // only as static peers.
         let enodes = self.bootnodes.discoverable();
         let enodes = enodes.filter(|enode| host_name(enode).is_none_or(|name| !name.contains('_')));
         let enodes: Vec<_> = enodes.collect();
@@ -69,7 +70,7 @@ impl Discovery {
             all.push(("p2p-host", host));
         }
         if enodes.iter().any(|enode| host_name(enode).is_some()) {
-            // Without the second flag, Besu exits if a name does not resolve at startup.
+            // Set both DNS flags. Without `Xdns-update-enabled`, Besu exits if a host name does not resolve at startup.
             let flags = ["Xdns-enabled", "Xdns-update-enabled"];
             all.extend(flags.map(|name| (name, true.to_string())));
         }

@@ -1,8 +1,8 @@
-//! The hook that chooses the BFT encoding for a change of the nodes, so that validators with different versions keep understanding
-//! each other.
+//! The hook that chooses the BFT message encoding when nodes change. Its goal is that validators with different Besu versions can always
+//! read each other's messages.
 //!
-//! The hook sets `bftEncoding: transitional` before the first restart, and asks the host to call it again after the rollout. It then
-//! removes the value. The version of another operator's node can make the hook refuse a change, but never causes a restart.
+//! The hook sets `bftEncoding: transitional` before the first restart. It asks the host for a second call after the rollout, and removes
+//! the value in that call. The version of another operator's node can make the hook refuse a change, but never causes a restart.
 
 mod path;
 #[cfg(test)]
@@ -96,7 +96,7 @@ struct Change {
     options: Options,
     /// Whether the option `bftEncoding` has changed since the last revision.
     has_new_option: bool,
-    /// Whether the command's flags or its file state the version.
+    /// Whether the user has specified the Besu version in this command, with a flag or in the chain file.
     states_version: bool,
     may_restart: bool,
     allow_quorum_loss: bool,
@@ -220,7 +220,8 @@ impl Change {
         }
         let is_temporary = flag && foreign.is_empty() && !path::is_needed_at_the_end(validators);
         let mut options = self.stale_version();
-        // Set or clear the option explicitly, because the host keeps a chosen value if a later chain file omits it.
+        // Set or clear the option explicitly. If the hook once chose a value, the host keeps that value even when a later chain file omits
+        // the option.
         if flag || current {
             options.insert(OPTION, json!(flag.then_some(BftEncoding::Transitional)));
         }
@@ -236,7 +237,8 @@ impl Change {
         Ok(report(text, &chosen, warnings))
     }
 
-    /// Refuses an image of unknown version if the encoding depends on that version. Otherwise an unknown version causes only a warning.
+    /// Checks the images whose Besu version is unknown. Fails if the choice of encoding depends on such a version. Returns only a warning
+    /// if it does not.
     fn check_stated_versions(
         &self,
         nodes: &Nodes,
@@ -275,7 +277,8 @@ impl Change {
                 let message = format!("{message}; assuming {assumed}");
                 warnings = vec![warning("encoding", "", message).hint(state("VERSION"))];
             }
-            // Compare the assumed version with the running one. Besu exits if it gets a flag that only a newer version knows.
+            // Compare the assumed Besu version with the version that the node runs. If the running version is too old for the legacy
+            // encoding flag, Besu would exit.
             let seen = validators.iter().find(|validator| validator.id == *id);
             let running = seen.and_then(|validator| validator.version.as_ref());
             let knows_flag = |version: Option<&Version>| Feature::BothEncodings.is_in(version);
@@ -293,8 +296,8 @@ impl Change {
         Ok(warnings)
     }
 
-    /// Returns the message and the hint for a change that would leave the validators with incompatible encodings. `lacks_consent` is
-    /// true if the other encoding would be safe, but would restart more nodes.
+    /// Returns the message and the hint for a change that would leave the validators with incompatible encodings. `lacks_consent` is true
+    /// if switching the encoding would avoid this, but would need the user's consent to restart more nodes.
     fn explain(
         &self,
         nodes: &Nodes,

@@ -69,7 +69,8 @@ pub fn read(
     check_periods(config, consensus)?;
     let mut warnings = ignored_options(at, options, config, &block)?;
     let later_fields = later_fields(&file, &block)?;
-    // A chain that was migrated from GoQuorum keeps its genesis hash. Votes may have changed its validators, so skip their check.
+    // Skip the validator check for a chain that was migrated from GoQuorum. Such a chain keeps its original genesis block, but votes may
+    // have changed the validators since then.
     if options.from_goquorum || setting(config, "ibft").is_some() {
         return Ok((
             chain_id,

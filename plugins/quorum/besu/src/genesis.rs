@@ -136,7 +136,8 @@ fn first_fork(nodes: &Nodes, at: &CallContext<'_>) -> Result<Fork, Diagnostics> 
 /// The settings that activate a fork and all earlier forks.
 fn fork_settings(fork: Fork, options: &Options) -> Vec<(&'static str, Value)> {
     if fork == Fork::Shanghai {
-        // Earlier releases started Shanghai at block 1. The same keys and options must give the same genesis block.
+        // Activate Shanghai at block 1, as earlier releases of this plugin did. The same node keys and options must always give the same
+        // genesis block.
         let mut settings = vec![
             (Fork::London.key(), json!(1)),
             (fork.key(), json!(TIMESTAMP + 1)),
@@ -144,7 +145,8 @@ fn fork_settings(fork: Fork, options: &Options) -> Vec<(&'static str, Value)> {
         settings.extend((options.min_gas_price == 0).then_some(("zeroBaseFee", json!(true))));
         return settings;
     }
-    // Omit the key for Paris if a later fork is active. Shanghai includes Paris, and a private network has no merge.
+    // Omit the genesis setting for Paris if a later fork is active. Shanghai includes the rules of Paris, and a private network never goes
+    // through the merge.
     let is_named = |other: &Fork| *other == fork || (*other < fork && *other != Fork::Paris);
     let forks = Fork::ALL.into_iter().filter(is_named);
     let mut settings: Vec<_> = forks.map(|fork| (fork.key(), json!(0))).collect();
@@ -172,7 +174,7 @@ fn generate(
     let chain_id = options.chain_id(&nodes.topology.chain);
     let version = Options::release_of(at)?;
     let mut settings = bft(consensus, version.as_ref())?;
-    // A chain whose keys come from an earlier release must get the same genesis file as it did then.
+    // If an earlier release generated the nodes' keys, generate the same genesis file as that release did.
     if !gas_limit::has_previous_default(nodes, at) {
         check_timeout(consensus)?;
     }
@@ -245,7 +247,7 @@ fn check_timeout(consensus: &ConsensusFacts) -> Result<(), Diagnostics> {
     }
 }
 
-/// Returns the key that a release reads the empty block period from. An unknown release gets the newest key.
+/// Returns the JSON key of the empty block period for this Besu version. If the version is unknown, returns the key of the newest release.
 pub fn empty_period_key(version: Option<&Version>) -> &'static str {
     if Feature::StableEmptyPeriod.is_in(version) {
         "emptyblockperiodseconds"
@@ -286,7 +288,8 @@ fn bft(
     }
     if let Some(period) = facts.empty_block_period_ms {
         let period = seconds(period, "the empty block period")?;
-        // Write both keys, because the file must survive upgrades and releases after 26.8 read only the newer key.
+        // Write the setting under both its old and its new name. The file must still work after an upgrade, and releases after 26.8 read
+        // only the new name.
         for key in [empty_period_key(version), empty_period_key(None)] {
             config.insert(key.to_owned(), period.clone());
         }

@@ -132,7 +132,8 @@ fn besu_config(
         }
     }
     if start > 0 {
-        // Besu only validates these blocks. It accepts any interval that is at least the block period.
+        // Use the shortest block period for the blocks before the switch to QBFT. Besu only validates these old blocks, and accepts any
+        // interval that is at least the block period.
         let before = json!({"blockperiodseconds": 1, "epochlength": qbft.get("epochlength")});
         config.insert("ibft".to_owned(), Value::Object(rules(&before)?));
         qbft.insert("startblock".to_owned(), json!(start));
@@ -181,7 +182,7 @@ fn rules(given: &Value) -> Result<Object, Diagnostics> {
         }
     }
     if let Some(period) = setting(given, "emptyblockperiodseconds") {
-        // Releases before 26.5 read the second name.
+        // Write the setting under both names, because Besu releases before 26.5 read only `xemptyblockperiodseconds`.
         for name in ["emptyblockperiodseconds", "xemptyblockperiodseconds"] {
             rules.insert(name.to_owned(), period.clone());
         }
@@ -189,7 +190,7 @@ fn rules(given: &Value) -> Result<Object, Diagnostics> {
     Ok(rules)
 }
 
-/// Returns Besu's settings for a validator contract, or an empty object if `given` has no contract.
+/// Returns Besu's settings for a validator contract. Returns an empty object if the GoQuorum settings (`given`) have no contract.
 fn validator_contract(given: &Value) -> Object {
     let mut rules = Object::new();
     if let Some(contract) =

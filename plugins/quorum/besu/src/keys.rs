@@ -11,7 +11,8 @@ use serde::Deserialize;
 
 /// The name of the item that holds the node's private key.
 pub const NODE_KEY: &str = "nodekey";
-/// The name of the item that holds the public key. Later runs can read public items, so its presence also shows that the key exists.
+/// The name of the item that holds the node's public key. Later runs can read this item because it is public. They use it to detect that
+/// the node key exists.
 pub const NODE_ID: &str = "node-id";
 
 /// An existing key that the user gives to a node. Not `Debug`, so that it is never printed.

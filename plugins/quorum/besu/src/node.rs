@@ -27,7 +27,7 @@ use crate::{arguments, genesis, keys, plugin_jars, schedule};
 
 /// The client's data directory.
 pub const DATA: &str = "/var/lib/besu";
-/// The folder on the data volume that appears as [`DATA`], unless the option `dataAtRoot` is set.
+/// The folder on the data volume that is mounted at [`DATA`], unless the option `dataAtRoot` is set.
 pub const DATA_FOLDER: &str = "besu";
 /// The directory in which public files are mounted.
 pub const FILES: &str = "/etc/besu";
@@ -114,7 +114,8 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     if options.from_goquorum {
         builder = builder.file(IMPORT, include_str!("import.sh"));
     }
-    // A joined or migrated chain shares its ID with the original chain, which may already have claimed that ID in this cluster.
+    // Claim the chain ID only for a new, standalone chain. A joined or migrated chain shares its ID with the original chain, which may
+    // already have claimed that ID in this cluster.
     if !options.from_goquorum && !bootnodes::is_shared(nodes, at.host) {
         let facts: ClientChain = at.fact(CHAIN, CLIENT)?;
         builder = builder.claim(format!("{CHAIN_ID_CLAIM}/{}", facts.chain_id));
@@ -127,8 +128,8 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     Ok(builder.build())
 }
 
-/// Returns the script that dials the other nodes. During a takeover, it prefers the name of a node's old pod, which resolves only
-/// while that pod runs. The old pods cannot dial the new pods, because they know only each other's names.
+/// Returns the script that dials the other nodes. During a takeover, the script prefers the host name of a node's old pod. That name
+/// resolves only while the old pod runs. The new pods must dial, because the old pods know only the names of other old pods.
 fn peers_script(nodes: &Nodes, options: &Options) -> String {
     let cases = nodes.own().filter_map(|node| {
         let former = options.former_hosts.get(&node.name)?;
@@ -170,13 +171,14 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         }}})
     };
     let version = options.release(&at.image(CONTAINER));
-    // The proxy checks the sync state. Unlike Besu's check, it keeps a node in the Service when the node's last peer stops.
+    // If the RPC proxy is enabled, the proxy checks the sync state, so Besu only needs to be alive. Unlike Besu's readiness check, the
+    // proxy keeps a node in the Service when the node's last peer stops.
     let ready = if rpc_proxy::is_enabled(&nodes.extra) {
         "/liveness".to_owned()
     } else {
         format!("/readiness?minPeers={}", min_peers(nodes, node))
     };
-    // A node that is added later syncs the blocks from its peers.
+    // Only the initial nodes import GoQuorum's blocks. A node that is added later syncs the blocks from its peers.
     let imports = options.from_goquorum && nodes.is_founder(node);
     let script = if imports { IMPORT } else { START };
     let pod = RenderedBuilder::new().pod(&json!({

@@ -24,8 +24,8 @@ pub const CONTAINER: &str = "besu";
 /// The default image.
 pub const DEFAULT_IMAGE: &str = "hyperledger/besu:26.11.2";
 
-/// The kind of the claim that keeps chain IDs unique. Two chains with the same ID would accept each other's transactions. The stack's
-/// other clients use the same kind.
+/// The kind of the claim with which a chain reserves its chain ID. IDs must be unique, because two chains with the same ID would accept
+/// each other's transactions. The stack's other clients use the same kind of claim.
 pub const CHAIN_ID_CLAIM: &str = "quorum-chain-id";
 
 /// The default genesis balance of each address in `accounts`, in wei.
@@ -34,7 +34,7 @@ const BALANCE: &str = "1000000000000000000000000000";
 /// The pattern of an account address.
 const ADDRESS: &str = "^0x[0-9a-fA-F]{40}$";
 
-/// The pattern of a host name. A script uses such a name without quotes.
+/// The pattern of a host name. It allows only safe characters, because a shell script uses the name without quotes.
 const HOST: &str = "^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$";
 
 /// The encoding in which validators with Besu 26.6 or later write their messages.
@@ -144,7 +144,8 @@ pub struct Options {
     pub container: Container,
 }
 
-/// The rules by which a genesis file selects the consensus plugin. A file with both keys has migrated to QBFT.
+/// Returns the rules that select the consensus plugin from the content of a genesis file. If the file has both `ibft2` and `qbft`, the
+/// network has migrated to QBFT.
 fn consensus_rules() -> Value {
     json!({"consensus": [
         {"plugin": "qbft", "when": {"/config/qbft": null}},
@@ -168,7 +169,8 @@ pub fn schema() -> Value {
     let mut options = schema::of::<Options>();
     if let Some(keywords) = options.as_object_mut() {
         keywords.insert("x-chain-advisories".to_owned(), advisories());
-        // Besu records its version in the data folder, and exits if a newer version has opened that folder.
+        // This argument allows a downgrade. By default, Besu records its version in the data folder, and exits if a newer version has
+        // opened that folder.
         let argument = "--version-compatibility-protection=false";
         let barriers = besu_releases::database_changes().map(|(version, format, revert)| {
             json!({
@@ -216,7 +218,7 @@ impl Options {
         besu_releases::of_image(image).or_else(|| self.version.as_ref()?.parse().ok())
     }
 
-    /// Returns the [version](Self::release) that a call is about.
+    /// Returns the [Besu version](Self::release) for the options and the image of this call.
     pub fn release_of(at: &CallContext<'_>) -> Result<Option<Version>, Diagnostics> {
         Ok(Self::of(at)?.release(&at.image(CONTAINER)))
     }
@@ -227,7 +229,7 @@ impl Options {
         self.settings().switch(LEGACY_FLAG).or(by_option)
     }
 
-    /// Returns whether a release that has both encodings writes the legacy encoding.
+    /// Returns whether these options select the legacy encoding. This matters only for releases that support both encodings.
     pub fn writes_legacy(&self) -> bool {
         let is_chosen = self.bft_encoding == Some(BftEncoding::Transitional);
         self.pinned_encoding().unwrap_or(is_chosen)

@@ -11,7 +11,8 @@ const FOLDER: &str = "/opt/besu/plugins";
 /// Where the init containers mount the volume.
 const TARGET: &str = "/chain-plugins";
 
-/// Copies the JARs from the folders `$2...` to `$1`. `$0` is the error if there is no JAR, or empty if none is required.
+/// A shell script that copies the JARs from the folders `$2...` to `$1`. `$0` is the error message to print if no JAR is found. If `$0` is
+/// empty, finding no JAR is not an error.
 const COPY: &str = r#"target=$1 found=; shift; for folder; do for jar in "$folder"/*.jar; do [ ! -f "$jar" ] || { cp -f "$jar" "$target" && found=1; } || exit; done; done; [ -n "$found" ] || [ -z "$0" ] || { echo "$0" >&2; exit 1; }"#;
 
 /// Adds the init containers to a pod, and their volume to the container `client`.
@@ -21,7 +22,7 @@ pub fn add(pod: RenderedBuilder, client: &mut Value, images: &[String]) -> Rende
     };
     let mount = json!([{"name": VOLUME, "mountPath": FOLDER, "readOnly": true}]);
     fields.insert("volumeMounts".to_owned(), mount);
-    // The volume hides the JARs in the client's own image, so they are copied too.
+    // Also copy the JARs from the client's own image, because the mounted volume hides them.
     let own = (json!(fields.get("image")), "");
     let missing = "this image has no JAR in /plugins or /opt/besu/plugins";
     let sources = images.iter().map(|image| (json!(image), missing));

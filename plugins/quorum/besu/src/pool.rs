@@ -25,7 +25,8 @@ const LAYERED_FLAGS: [&str; 6] = [
     "--tx-pool-min-score",
 ];
 
-/// The settings from Besu's enterprise profile that work with the layered pool, and that no other flag sets.
+/// The settings to copy from Besu's enterprise profile. Includes only settings that work with the layered pool and are not set by another
+/// flag.
 const ENTERPRISE_SETTINGS: [(&str, &str); 3] = [
     ("sync-min-peers", "1"),
     ("remote-connections-limit-enabled", "false"),
@@ -39,8 +40,8 @@ const SELECTION_TIME_MS: u64 = 5000;
 /// Besu's default time limit for building a block when [`SELECTION_TIME_MS`] does not apply, in percent of the block period.
 const SELECTION_TIME_PERCENT: u64 = 75;
 
-/// The flags for the option `profile`. Besu does not start with both its enterprise profile and the layered pool, because the
-/// profile sets one of [`SEQUENCED_FLAGS`].
+/// Returns the flags for the option `profile`. Besu's enterprise profile cannot be combined with the layered pool. The profile sets one of
+/// [`SEQUENCED_FLAGS`], so Besu would not start.
 pub fn profile(options: &Options, version: Option<&Version>) -> Vec<(&'static str, String)> {
     if options.profile == "none" {
         Vec::new()
@@ -67,8 +68,8 @@ pub fn arguments(
             .map(|gas| ("target-gas-limit", gas.to_string())),
     );
     let mut set = |name, value: &str| flags.push((name, value.to_owned()));
-    // Save the pool across restarts. Otherwise a restart drops accepted transactions, and the gap blocks all later nonces of their
-    // senders.
+    // Save the pool across restarts. Without this, a restart drops accepted transactions. The missing nonces then block all later
+    // transactions from the same senders.
     if Feature::SavedPool.is_in(version) {
         set("tx-pool-enable-save-restore", "true");
     }
@@ -100,8 +101,9 @@ pub fn arguments(
     flags
 }
 
-/// Returns the flag that keeps the suggested gas price and tip at 0 if gas is free. Without the flag, both follow recent blocks, in
-/// which Hardhat and Foundry pay 1 wei. The flag is not set with an imported genesis file, whose network may charge for gas.
+/// Returns the flag that keeps the suggested gas price and tip at 0 if gas is free. Without the flag, Besu derives both values from recent
+/// blocks, where transactions from Hardhat and Foundry pay 1 wei. Returns `None` for an imported genesis file, because that network may
+/// charge for gas.
 pub fn free_gas(options: &Options, version: Option<&Version>) -> Option<(&'static str, String)> {
     let is_free = options.min_gas_price == 0 && options.genesis.is_none();
     let is_supported = Feature::PriceWithoutSampling.is_in(version);
@@ -110,8 +112,8 @@ pub fn free_gas(options: &Options, version: Option<&Version>) -> Option<(&'stati
 
 /// Returns the pool that Besu uses, or `None` if the user's configuration file may select the pool.
 ///
-/// The layered pool is preferred. A full sequenced pool drops the newest transaction, so transactions behind a missing nonce can
-/// fill that pool and block all senders for 13 hours.
+/// The layered pool is preferred. When the sequenced pool is full, it drops the newest transaction. Transactions that wait for a missing
+/// nonce can therefore fill that pool and block all senders for 13 hours.
 fn implementation(options: &Options, version: Option<&Version>) -> Option<String> {
     let settings = options.settings();
     if let Some(setting) = settings.get("tx-pool") {

@@ -22,7 +22,8 @@ use crate::fork::{Fork, GAS_CAP, PATH};
 use crate::options::Options;
 use crate::{genesis, transitions};
 
-/// Activation times in seconds since 1970. A fork without a time activates together with the next fork that has one.
+/// The activation time of each fork, in seconds since 1970. If a fork has no entry, it activates together with the next fork that has an
+/// entry.
 pub type Times = BTreeMap<Fork, u64>;
 
 /// The options that select forks.
@@ -151,7 +152,8 @@ fn add_forks(
         }
         (previous, earliest) = (fork, time);
     }
-    // Without `londonBlock`, London activates with the first time-based fork. Without a base fee, gas costs the same as before.
+    // Set `zeroBaseFee`, so that gas costs the same as before London. If the file has no `londonBlock`, London activates together with the
+    // first time-based fork.
     if first < Fork::London && !times.is_empty() {
         take(config, "zeroBaseFee");
         config.insert("zeroBaseFee".to_owned(), json!(true));
@@ -170,7 +172,7 @@ fn add_forks(
 pub fn check_image(at: &CallContext<'_>) -> Result<(), Diagnostics> {
     let schedule: Schedule = at.options()?;
     let generated: GenesisFork = at.fact(CHAIN, CLIENT)?;
-    // Earlier releases accepted Shanghai with any image.
+    // Check the requested fork only if it is later than Shanghai. Earlier releases of this plugin accepted Shanghai with any image.
     let requested = schedule.fork.filter(|fork| *fork > Fork::Shanghai);
     let forks = schedule
         .times()
@@ -206,7 +208,7 @@ pub fn withdrawals_bug(
     Ok(is_affected.then(|| warning(INVALID_SETTING, "", message).hint(hint)))
 }
 
-/// Returns the fork times of other parties that are missing from `own`, or that differ from it.
+/// Returns the fork times of other parties that do not match this party's times (`own`).
 fn of_other_parties(nodes: &Nodes, at: &CallContext<'_>, own: &Times) -> Times {
     let foreign = nodes.all().filter(|node| node.foreign);
     let schedules = foreign.filter_map(|node| known::<NodeSchedule>(at.host, &node.id, CLIENT));
@@ -216,7 +218,8 @@ fn of_other_parties(nodes: &Nodes, at: &CallContext<'_>, own: &Times) -> Times {
         .collect()
 }
 
-/// Refuses a new node if another party has scheduled a fork that the node lacks. The node would halt at that fork.
+/// Refuses to add a node if another party has scheduled a fork that is missing from this party's schedule. The new node would halt at that
+/// fork.
 pub fn check_new_node(nodes: &Nodes, at: &CallContext<'_>, own: &Times) -> Result<(), Diagnostics> {
     let mut missing = of_other_parties(nodes, at, own);
     missing.retain(|fork, _| !own.contains_key(fork));

@@ -1,7 +1,8 @@
 //! Besu's own settings that the user gives to a node, from `extraArgs` and from `env`.
 //!
-//! Besu reads each setting as the flag `--some-name`, as the variable `BESU_SOME_NAME`, or as a key of its configuration file, in
-//! this order. The converter turns a file into options and `extraArgs`, so everything else sees only these two sources.
+//! Besu reads each setting as the flag `--some-name`, as the variable `BESU_SOME_NAME`, or as a key of its configuration file, in this
+//! order of precedence. The converter turns a configuration file into options and `extraArgs`. The rest of the plugin therefore handles
+//! only flags and variables.
 
 pub mod check;
 pub mod heap;
@@ -35,7 +36,7 @@ pub const LISTS: [&str; 7] = [
     "rpc-ws-api",
 ];
 
-/// The list flags that accept a wildcard only as their sole item.
+/// The list flags in which a wildcard cannot be combined with other items.
 const WILDCARD_LISTS: [&str; 3] = [
     "graphql-http-cors-origins",
     "host-allowlist",
@@ -73,7 +74,8 @@ impl Setting {
         }
     }
 
-    /// Returns the setting of a variable, if Besu reads one from it. `BESU_OPTS` is for Java.
+    /// Returns the Besu setting that an environment variable sets, if any. `BESU_OPTS` is not a Besu setting, because it holds Java
+    /// options.
     pub fn variable(variable: &Variable) -> Option<Self> {
         let flag = variable.name.strip_prefix("BESU_");
         Some(Self {
@@ -159,8 +161,8 @@ impl Settings {
         self.has("profile") || self.has("config-file")
     }
 
-    /// Merges the plugin's `own` arguments with the user's settings. A setting replaces the plugin's flag, or extends its list. A
-    /// variable never replaces a `reserved` flag, because the host expects that flag among the arguments.
+    /// Merges the plugin's arguments (`own`) with the user's settings. A user's setting replaces the plugin's flag, or extends it if the
+    /// flag is a list. An environment variable never replaces a flag in `reserved`, because the host expects that flag on the command line.
     pub fn merge(&self, mut own: Vec<String>, reserved: &Value) -> Vec<String> {
         own.retain(|argument| {
             let name = argument.split('=').next().unwrap_or_default();
@@ -193,8 +195,8 @@ impl Settings {
     }
 }
 
-/// Removes duplicate WebSocket APIs, because Besu exits if a name appears twice. A list that comes from another object could contain
-/// any name, so it replaces the other lists.
+/// Removes duplicate WebSocket APIs, because Besu exits if a name appears twice. If one list comes from another Kubernetes object, its
+/// content is unknown. In that case, keeps only that list.
 fn remove_repeated_apis(all: &mut Vec<Setting>) {
     const FLAG: &str = "rpc-ws-api";
     let is_unknown = |setting: &Setting| setting.flag == FLAG && setting.text().contains("$(");

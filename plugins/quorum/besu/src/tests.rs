@@ -1,4 +1,5 @@
-//! Checks that genesis files match those that Besu writes for the same keys, and that pods wait for their peers' host names.
+//! Tests for the plugin. Its genesis file must match the file that Besu writes for the same node keys. Pods must wait until the host names
+//! of their peers resolve.
 
 use chain_plugin_sdk::{Binding, Content, Delivery, Rendered, Source, TestHost};
 use quorum_formats::extra_data::bft::{Bft, Dialect};
@@ -228,7 +229,8 @@ fn a_privacy_manager_is_refused_with_what_takes_its_place() {
     assert!(fault.hint.unwrap().contains("Paladin"));
 }
 
-/// Renders the subject `of` in a chain with `founders` initial validators. Returns the result and its first container.
+/// Renders one subject, whose ID is the parameter `of`. The parameter `founders` is the number of initial validators. Returns the rendered
+/// output and its first container.
 fn pod(nodes: u32, late: u32, founders: usize, of: &str, options: &Value) -> (Rendered, Value) {
     let mut facts = consensus("qbft");
     facts.members.truncate(founders);

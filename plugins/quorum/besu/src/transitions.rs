@@ -35,7 +35,8 @@ pub fn of(at: &CallContext<'_>) -> Result<Option<Vec<Transition>>, Diagnostics> 
     Ok(transitions::of(at)?.filter(|all| !all.is_empty()))
 }
 
-/// Adds the transitions of the chain to `config`, which has the scheduled forks. `original` is the `config` of the genesis file.
+/// Adds the chain's transitions to `config`, which must already contain the scheduled forks. The parameter `original` is the unmodified
+/// `config` of the genesis file.
 pub fn add(
     config: &mut Map<String, Value>,
     original: &Value,
@@ -62,8 +63,8 @@ fn first_fork_time(config: &Map<String, Value>) -> Option<u64> {
     forks.filter_map(|(_, time)| time.as_u64()).min()
 }
 
-/// Refuses a block number that Besu would read as a time, and the reverse. `is_time_based` is true if the chain has had a time-based
-/// fork since it was created.
+/// Refuses a block number that Besu would read as a time, and a time that Besu would read as a block number. `is_time_based` is true if the
+/// chain has had a time-based fork since it was created.
 fn check_start(
     transition: &Transition,
     first_fork: Option<u64>,
@@ -82,8 +83,8 @@ fn check_start(
             "it precedes the chain's first time-based fork",
             format!("use time {fork} or later"),
         ),
-        // Besu would halt at the first block after the switch: it builds that block with the rules at the parent's time, but validates
-        // it with the rules at the block's own time.
+        // Refuse a switch to a validator contract that is scheduled by time, because Besu would halt at the next block. Besu builds that
+        // block with the rules at the parent's timestamp, but validates it with the rules at the block's own timestamp.
         (Some(_), _) if transition.validator_contract.is_some() => (
             "Besu cannot switch to `validatorContract` at a time",
             "switch at a block on a chain with `fork: berlin`, and then move the chain to a later fork".to_owned(),

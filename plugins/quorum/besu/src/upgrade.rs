@@ -1,7 +1,7 @@
 //! Moves a running chain to a later fork.
 //!
-//! The hook `choose-options` picks the activation time, which the host stores in the spec. It also picks a new time if an
-//! interrupted `apply` has missed the first one. The hook `before-restart` ends a rollout that has become too slow.
+//! The hook `choose-options` picks the activation time, which the host stores in the spec. It also picks a new time if an interrupted
+//! `apply` has missed the first one. The hook `before-restart` aborts a rollout that is too slow to finish before that time.
 
 mod survey;
 
@@ -135,9 +135,9 @@ struct Upgrade {
     stored: Times,
     /// The fork times that the nodes will get.
     times: Times,
-    /// The requested fork, if it needs a time.
+    /// The fork that the user has requested, if it does not have an activation time yet.
     unscheduled: Option<Fork>,
-    /// The last block at which a rule changes by block number. It matters only if a time-based fork would follow that block.
+    /// The highest block number at which a fork or a transition activates. It matters only if a time-based fork is to be scheduled.
     last_block_rule: u64,
     has_new_block_rule: bool,
     allow_quorum_loss: bool,
@@ -259,8 +259,8 @@ impl Upgrade {
                 self.times.insert(fork, next);
             }
             let mut replaced = survey.loaded(fork);
-            // Ignore times that belong to a later fork. A node reports such a time for every earlier fork that activates together with
-            // that fork.
+            // Ignore activation times that belong to a later fork. If several forks activate together, a node reports the time of the
+            // latest fork for each of them.
             replaced.retain(|time| {
                 self.stored
                     .range(fork..)
@@ -295,8 +295,8 @@ impl Upgrade {
         Ok(self.report(&lines, notes))
     }
 
-    /// Rejects a time-based fork while a transition by block number is still ahead. After such a fork, Besu validates blocks by the
-    /// last numbered transition, even if the chain has not reached that block.
+    /// Rejects a time-based fork if the chain has not yet reached the block of a scheduled transition. After a time-based fork, Besu
+    /// applies the last block-based transition immediately, even before the chain reaches that block.
     fn check_block_rules(&self, survey: &Survey) -> Result<(), Diagnostics> {
         let (block, height) = (self.last_block_rule, survey.height());
         let is_new = self.has_new_block_rule || self.stored.is_empty();
@@ -316,7 +316,7 @@ impl Upgrade {
         Err(refuse_with("fork", PATH, message, hint))
     }
 
-    /// Returns all times, so that the host keeps them if the chain file omits them.
+    /// Returns the hook's report with all fork times. The host then keeps these times even if the chain file omits them.
     fn report(&self, lines: &[String], notes: Diagnostics) -> Report {
         let forks = self.stored.keys().chain(self.times.keys());
         let options = forks.map(|fork| (fork.key().to_owned(), json!(self.times.get(fork))));

@@ -99,7 +99,7 @@ impl Plugin for Constellation {
             other_nodes: Vec::new(),
             verbosity: options.verbosity,
         };
-        // The script resolves the peers' names and adds this argument itself.
+        // Remove the argument `--othernodes`. The start script adds it after it has resolved the peers' host names.
         let mut arguments = arguments.arguments();
         arguments.retain(|argument| !argument.starts_with("--othernodes"));
         let builder = RenderedBuilder::new().container(&json!({
@@ -115,8 +115,8 @@ impl Plugin for Constellation {
     }
 }
 
-/// Returns a URL in which the script replaces `@NAME@` with an IP address. Constellation always uses its own TLS, so the scheme is
-/// `https` for every host.
+/// Returns a URL with the placeholder `@NAME@`, which the start script replaces with an IP address. Constellation always uses its own TLS,
+/// so the scheme is `https` for every host.
 fn url(host: &str, port: u16) -> String {
     let host = host.strip_prefix("https://").unwrap_or(host);
     format!("https://@{host}@:{port}/")

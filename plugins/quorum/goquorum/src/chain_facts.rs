@@ -18,7 +18,7 @@ pub struct ChainFacts {
     /// Whether a signer with a locked account is an error instead of a warning.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signers_unlocked: Option<bool>,
-    /// The gas limit to enforce with flags. Without them, the client would move the limit away from this value.
+    /// The gas limit that command-line flags must enforce. Without these flags, the client would move the limit away from this value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gas_limit: Option<u64>,
 }

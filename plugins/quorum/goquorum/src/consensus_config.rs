@@ -44,7 +44,7 @@ pub fn has_timeout_in_genesis(version: &Version) -> bool {
     *version >= Version::new(22, 4, 2)
 }
 
-/// Returns the request timeout to pass as a flag if the genesis file has none, or `None` if the client's default applies.
+/// Returns the request timeout to pass as a flag, for a genesis file that has no timeout. Returns `None` if the client's default applies.
 pub fn timeout_of_flag(facts: &ConsensusFacts) -> Option<u64> {
     facts
         .request_timeout_ms
@@ -52,8 +52,8 @@ pub fn timeout_of_flag(facts: &ConsensusFacts) -> Option<u64> {
         .filter(|timeout| *timeout != REQUEST_TIMEOUT_MS)
 }
 
-/// Returns whether the consensus is Istanbul or QBFT, whose periods and timeouts are genesis settings or flags depending on the
-/// version.
+/// Returns whether the consensus is Istanbul or QBFT. For these two, the client version decides whether periods and timeouts are genesis
+/// settings or flags.
 pub fn is_bft(kind: &str) -> bool {
     matches!(kind, "istanbul" | "qbft")
 }

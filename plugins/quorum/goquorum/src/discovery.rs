@@ -10,12 +10,12 @@ use crate::options::Options;
 
 const PATH: &str = "/bootnodes";
 
-/// The bootnodes of the option. GoQuorum reads none from the genesis file.
+/// Returns the bootnodes from the option `bootnodes`. GoQuorum does not read bootnodes from the genesis file.
 pub fn bootnodes(options: &Options) -> Bootnodes {
     Bootnodes::parse(&options.bootnodes, PATH)
 }
 
-/// Refuses bootnodes with Raft, and returns the warnings about them otherwise.
+/// Checks the bootnodes and returns warnings about them. Fails if a Raft chain has bootnodes.
 pub fn check(options: &Options, consensus: &str) -> Result<Diagnostics, Diagnostics> {
     let all = bootnodes(options);
     let peering = all.peering(false);

@@ -108,7 +108,8 @@ pub fn read(
     })
 }
 
-/// Refuses a file for Besu's IBFT 2.0, which has no key that GoQuorum knows and would pass as a Raft file.
+/// Refuses a genesis file that was written for Besu's IBFT 2.0. GoQuorum finds no known consensus in such a file, so it would be mistaken
+/// for a Raft file.
 fn check_client(text: &str) -> Result<(), Diagnostics> {
     let file = File::fields(text).map_err(fault_at("genesis", PATH))?;
     if setting(&file, "config")
@@ -197,7 +198,7 @@ fn check_kind(
     Ok(kind)
 }
 
-/// Rejects a client version that can read the initial validators only from the extra data, if the file stores them elsewhere.
+/// Checks that this client version can read the initial validators from `source`. Old versions can read them only from the extra data.
 fn check_member_source(source: MemberSource, version: &Version) -> Result<(), Diagnostics> {
     let (place, since) = match source {
         MemberSource::ExtraData => return Ok(()),

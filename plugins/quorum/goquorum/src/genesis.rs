@@ -59,7 +59,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
         mut notes,
     } = genesis_info;
     let minimum = gas_limit::lowered_minimum(&text);
-    // A chain whose keys come from an earlier release must render the same pods as it did then.
+    // If an earlier release generated the nodes' keys, render the same pods as that release did.
     let (gas_limit, note) = if gas_limit::has_previous_default(nodes, at) {
         (minimum, None)
     } else {
@@ -78,7 +78,8 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
             bytes: founders.render().into_bytes(),
         });
     }
-    // An `istanbul` object has no block period, so the flag must stay even after an upgrade to 22.4 or later.
+    // If the genesis file has no block period, pass the period as a flag, even after an upgrade to 22.4 or later. This applies to files
+    // with an `istanbul` object.
     let by_flag = !period_in_genesis && consensus_config::is_bft(&consensus.kind);
     let timeout_by_flag = match &options.genesis {
         Some(_) => by_flag,
@@ -106,7 +107,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
     })
 }
 
-/// Names the compiler setting for the fork that a new chain starts with.
+/// Returns a note that tells the user which `solc --evm-version` matches the initial fork of a new chain.
 fn compiler_note(options: &Options, version: &Version) -> Diagnostic {
     let fork = match options.berlin_block {
         Some(0) => "berlin",
@@ -161,7 +162,7 @@ fn generate(
     if config.multiple_private_states {
         check_private_states(at)?;
     }
-    // Do not lower the minimum for Raft, which ignores it and has no time limit for a block.
+    // Do not lower the minimum gas limit for Raft. Raft ignores that minimum, and has no time limit for building a block.
     let can_lower = consensus.kind != "raft"
         && *version >= FIRST_WITH_MINIMUM_GAS
         && !gas_limit::has_previous_default(nodes, at);

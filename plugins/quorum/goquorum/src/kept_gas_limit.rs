@@ -1,6 +1,6 @@
 //! Keeps the gas limit constant. By default, GoQuorum moves the limit from its value in block 0 toward the client's built-in bounds.
-//! Equal values of `--miner.gastarget` and `--miner.gaslimit` prevent that with every consensus, because the client applies both flags
-//! after its minimum.
+//! Setting `--miner.gastarget` and `--miner.gaslimit` to the same value prevents that with every consensus, because these flags override
+//! the client's built-in minimum.
 
 use chain_plugin_sdk::{Diagnostic, warning};
 use quorum_formats::version::Version;
@@ -8,13 +8,13 @@ use quorum_service::gas_limit::{GOQUORUM_MINIMUM, PREVIOUS};
 
 use crate::options::Options;
 
-/// The first version with both flags.
+/// The first GoQuorum version that has both `--miner.gastarget` and `--miner.gaslimit`.
 const FIRST_WITH_FLAGS: Version = Version::new(2, 2, 2);
 
-/// Returns the gas limit to enforce with flags. Also returns a warning if the limit will move away from `initial`, its value in
-/// block 0. `minimum` is the lowered minimum of the genesis file.
+/// Returns the gas limit to enforce with flags. Also returns a warning if the limit will move away from its value in block 0 (`initial`).
+/// The parameter `minimum` is the minimum gas limit in the genesis file, if it is below GoQuorum's built-in minimum.
 ///
-/// The limit of an imported file is kept only on request, because its network may have moved to another limit long ago.
+/// The limit in an imported genesis file is enforced only if the user asks for it. That network may have moved to another limit long ago.
 pub fn select(
     initial: u64,
     minimum: Option<u64>,

@@ -17,7 +17,8 @@ use crate::options::{ImportedKeys, Options};
 
 /// The name of the item that holds the node's private key.
 pub const NODE_KEY: &str = "nodekey";
-/// The name of the item that holds the public key. Later runs can read public items, so its presence also shows that the keys exist.
+/// The name of the item that holds the node's public key. Later runs can read this item because it is public. They use it to detect that
+/// the node's keys exist.
 pub const NODE_ID: &str = "node-id";
 /// The name of the item that holds the account's keystore file.
 pub const KEYSTORE: &str = "keystore";
@@ -26,7 +27,8 @@ pub const ACCOUNT: &str = "account-address";
 /// The name of the item that holds the keystore's password.
 pub const PASSWORD: &str = "password";
 
-/// The maximum number of node keys to try until an address has a stable proposer order. About one address in three does.
+/// The maximum number of attempts to generate a node key whose address keeps its place in the proposer order after a restart. About one
+/// address in three has this property.
 const MAX_KEY_ATTEMPTS: usize = 64;
 
 /// The public parts of a node's identity.

@@ -106,7 +106,7 @@ impl Plugin for GoQuorum {
             resources: requests(quorum_service::rpc_proxy::CPU_REQUEST, "1Gi"),
             permissions: vec![external_key::PERMISSION.to_owned()],
             operations: operations::operations(),
-            // This budget also covers scrypt with its standard parameters, which needs 256 MiB at once.
+            // These resource limits are also enough for scrypt with its standard parameters, which needs 256 MiB at once.
             budget: genesis_settings::budget().into(),
             ..Descriptor::default()
         })

@@ -78,7 +78,8 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     if let Some(text) = &options.permission_config {
         builder = builder.file(permissions::FILE, permissions::checked(text)?);
     }
-    // A joined chain shares its ID with the other party's chain, which may already have claimed that ID in this cluster.
+    // Claim the chain ID only if no other operator shares the network. A joined chain has the same ID as the other party's chain, which may
+    // already have claimed that ID in this cluster.
     if !bootnodes::is_shared(nodes, at.host) {
         let facts: ClientChain = at.fact(CHAIN, CLIENT)?;
         builder = builder.claim(format!("{CHAIN_ID_CLAIM}/{}", facts.chain_id));
@@ -165,7 +166,8 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         }
     }
     if let Some((address, port)) = rpc_proxy::client_address(&nodes.extra) {
-        // Append these flags, because the last value wins. They then also override a user's flag that repeats the default address.
+        // Put the address and port flags last, because the last value of a flag wins. They must also override a user's flag that sets the
+        // default address.
         let prefix = if arguments.iter().any(|flag| flag == "--http") {
             "--http."
         } else {
@@ -227,7 +229,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     if socket.is_some() {
         builder = builder.volume(CONTAINER, SOCKETS, SOCKET_VOLUME, "");
     } else {
-        // With a privacy manager, a backup stops all nodes.
+        // Allow a backup of running nodes only if there is no privacy manager. With a privacy manager, a backup stops all nodes.
         builder = builder.pod(&quorum_service::checkpoint::rules());
     }
     builder = bind_files(builder, at, &consensus.kind, socket.is_some(), genesis_file);
@@ -274,11 +276,12 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     Ok(builder.build())
 }
 
-/// Returns the variable with the flags that keep a BFT node on its branch of a fork. By default, GoQuorum replaces final blocks
-/// with any longer branch.
+/// Returns the environment variable with the flags that keep a BFT node on its own branch of a fork. By default, GoQuorum replaces final
+/// blocks with any longer branch.
 ///
-/// A normal sync can find its common ancestor up to two blocks below the head, so 3 is the lowest safe threshold. Older blocks
-/// move to the freezer, which a crash would truncate without `--gcmode archive`. The health check reads the two modules' logs.
+/// The lowest safe value of `--immutabilitythreshold` is 3, because a normal sync can find its common ancestor up to two blocks below the
+/// head. Older blocks move to the freezer database, which a crash would truncate without `--gcmode archive`. The flag `--vmodule` enables
+/// the log messages that the health check reads.
 fn finality_flags(
     options: &Options,
     consensus: &ConsensusFacts,
@@ -408,7 +411,8 @@ fn further_arguments(options: &Options, version: &Version, nodes: &Nodes) -> Vec
         "--keystore".to_owned(),
         format!("{KEYS}/{}", keys::KEYSTORE),
         format!("{vhosts}=*"),
-        // A node dials at most a third of this number. With the default of 50, more than 17 nodes may not form a full mesh.
+        // Raise the peer limit, because a node dials at most a third of that limit. With the default of 50, more than 17 nodes may not form
+        // a full mesh.
         "--maxpeers=1000".to_owned(),
     ];
     if !options.cors_origins.is_empty() {
@@ -433,7 +437,8 @@ fn further_arguments(options: &Options, version: &Version, nodes: &Nodes) -> Vec
     all
 }
 
-/// The arguments on which the volume, the keys, the Services, the probes and the operations depend.
+/// Returns the arguments that are reserved for the plugin. The volume, the key files, the Services, the probes and the operations depend on
+/// their values.
 pub fn reserved_arguments() -> Value {
     let file = |name: &str| json!({"values": [format!("{KEYS}/{name}")], "required": true});
     let number = |port: u16| json!({"values": [port.to_string()]});

@@ -15,7 +15,8 @@ use serde_json::{Value, json};
 /// The name of the container and of its image.
 pub const CONTAINER: &str = "quorum";
 
-/// The kind of the claim that keeps chain IDs unique. Two chains with the same ID would accept each other's transactions.
+/// The kind of the claim with which a chain reserves its chain ID. IDs must be unique, because two chains with the same ID would accept
+/// each other's transactions.
 pub const CHAIN_ID_CLAIM: &str = "quorum-chain-id";
 
 /// The scrypt cost of the account's keystore file.
@@ -142,7 +143,8 @@ impl ImportedKeys {
     }
 }
 
-/// The rules by which a genesis file selects the consensus plugin, in the order in which the client tests them.
+/// Returns the rules that select the consensus plugin from the content of a genesis file. They are in the same order as the client's own
+/// checks.
 fn consensus_rules() -> Value {
     let starts_with = |algorithm: &str| json!({"/config/transitions/0/block": 0, "/config/transitions/0/algorithm": algorithm});
     json!({"consensus": [
@@ -171,7 +173,7 @@ pub fn schema() -> Value {
 }
 
 impl Options {
-    /// Returns the name of the first option that is set but applies only to a generated genesis file.
+    /// Some options apply only to a generated genesis file. Returns the name of the first such option that is set.
     pub fn of_new_genesis(&self) -> Option<&'static str> {
         let given = [
             ("berlinBlock", self.berlin_block.is_some()),

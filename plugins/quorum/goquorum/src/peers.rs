@@ -16,7 +16,7 @@ pub const LIST: &str = "permissioned-nodes.json";
 /// The name of the file that lists the founders. A founder's position in it is its Raft ID.
 pub const FOUNDERS: &str = "static-nodes.json";
 
-/// Builds a node list from the nodes in `these`, keeping their order.
+/// Builds a node list from the given nodes (`these`), keeping their order.
 pub fn list<'a>(
     nodes: &Nodes,
     at: &CallContext<'_>,
@@ -67,7 +67,7 @@ pub fn distinct<'a>(
     Ok(())
 }
 
-/// The enode URLs that nodes will have after an unfinished rotation.
+/// Returns the future enode URLs of the nodes that are in the middle of a key rotation. Each URL contains the node's new public key.
 pub fn successors(nodes: &Nodes, at: &CallContext<'_>) -> Result<Vec<Enode>, Diagnostics> {
     let mut enodes = Vec::new();
     for node in nodes.own() {

@@ -12,8 +12,9 @@ use crate::options::Options;
 
 const FLAG: &str = "miner.recommit";
 
-/// The recommit interval as a multiple of the request timeout, if empty blocks are not delayed. Rebuilding is then useless, because
-/// each block starts a new candidate. Rounds double in length, so this interval lets the first eight rounds expire.
+/// The recommit interval as a multiple of the request timeout, if empty blocks are not delayed. In that case, the client need not rebuild
+/// its candidate block, because it starts a new candidate after each block. Rounds double in length, so this long interval lets the timers
+/// of the first eight rounds expire.
 const ROUNDS: u64 = 256;
 
 /// The time by which the recommit interval exceeds the request timeout, if empty blocks are delayed. On an idle chain, the client

@@ -24,7 +24,7 @@ use crate::options::Options;
 /// The script that runs `geth init` if the list has changed, and then runs the normal start script.
 pub const SCRIPT: &str = "transitions.sh";
 
-/// The first client version that supports each key of a transition.
+/// The name of each transition setting, with the first client version that supports the setting.
 const SINCE: [(&str, Version); 6] = [
     ("blockPeriod", Version::new(22, 4, 0)),
     ("consensus", Version::new(22, 4, 0)),
@@ -79,8 +79,9 @@ pub fn of_node(
     Ok(all)
 }
 
-/// Returns the flags that widen the client's gas limit bounds, if a transition's limit is outside the defaults. If `initial` is set,
-/// the flags keep that limit, so that neither full nor empty blocks move it.
+/// Returns the flags that widen the client's gas limit bounds, if a transition's limit is outside the default bounds. The parameter
+/// `initial` is the gas limit of block 0, if that limit must be enforced. The flags then prevent both full and empty blocks from moving the
+/// limit.
 pub fn arguments(all: &[Transition], initial: Option<u64>) -> Vec<String> {
     let limits = || {
         all.iter()
@@ -210,10 +211,10 @@ fn extend(
         entries.push(serde_json::to_value(entry).map_err(fault_at("transitions", PATH))?);
     }
     if entries.is_empty() {
-        // Once the client has had transitions, it rejects a file without any.
+        // Add a transition that never activates. Once a node has loaded transitions, the client rejects a genesis file that has none.
         entries.push(json!({"block": NEVER}));
     }
-    // The client stops reading at the first entry for a future block.
+    // Sort by block number, because the client stops reading at the first entry for a future block.
     entries.sort_by_key(block_of);
     sizes.sort_by_key(block_of);
     config.insert("transitions".to_owned(), Value::Array(entries));

@@ -28,8 +28,8 @@ const RULES: &str = "rules.yml";
 /// The list of clients, for Prometheus's file-based service discovery. Prometheus rereads it when it changes.
 const TARGETS: &str = "targets.json";
 
-/// Returns the configuration: the scrape job of qubernetes, with its targets in a separate file. The job is named after the client
-/// plugin if that plugin declares a metrics path, and `geth` otherwise.
+/// Returns the Prometheus configuration. It has the same scrape job as qubernetes, but lists the targets in a separate file. If the client
+/// plugin declares a metrics path, the job is named after that plugin. The default job name is `geth`.
 fn config_text(nodes: &Nodes) -> String {
     let port = nodes.extra.port(CLIENT, "metrics");
     let named = port.filter(|port| !port.path.is_empty());

@@ -43,7 +43,8 @@ pub fn formats() -> Vec<Format> {
         "qubernetes-generated.yaml",
         "quick-start.yaml",
     ];
-    // These keys identify the current schema, an export of external nodes, and the two variants of the schema before 0.1.3.
+    // These YAML keys identify four kinds of file: the current schema, an export of external nodes, and the two variants of the schema
+    // before 0.1.3.
     let keys = [
         "genesis nodes",
         "external_nodes",
@@ -195,7 +196,8 @@ fn network(
     ))
 }
 
-/// Builds the entry of the node at `index`. A `late` node is not a validator in the genesis file and must be voted in.
+/// Builds the entry of the node at `index`. The parameter `late` is true if the node is not a validator in the genesis file, and must be
+/// voted in.
 fn entry(node: &NodeEntry, index: usize, client: &Overlay, privacy: &Overlay, late: bool) -> Value {
     let mut entry = json!({"name": node.name});
     if let (true, Some(entry)) = (late, entry.as_object_mut()) {

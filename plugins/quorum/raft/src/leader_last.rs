@@ -12,7 +12,7 @@ pub const NAME: &str = "raft-role";
 /// The timeout for a node's answer. If the node does not answer, it restarts in the normal order.
 const REQUEST_TIMEOUT_MS: u32 = 3000;
 
-/// Asks the node that the request is about for its role.
+/// Starts the hook, which asks the node in `request` for its Raft role.
 pub fn start(topology: &Topology, request: Request) -> AsyncOperation {
     let ask = rpc::request(&rpc::port(topology), "raft_role", &json!([]));
     AsyncOperation::new(request.now_ms, |runner| async move {

@@ -1,7 +1,7 @@
 //! Changes the membership of the Raft cluster through its members.
 //!
-//! A request whose answer was lost may have been carried out, so the members are listed after every request. A Raft ID counts only
-//! when `raft_cluster` lists it: two nodes that are added at the same time can get the same answer.
+//! A request may have been executed even if its response was lost, so the member list is read after every request. A new Raft ID is trusted
+//! only after `raft_cluster` lists it. If two nodes are added at the same time, both responses can contain the same ID.
 
 use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::async_operation::StepRunner;
@@ -24,7 +24,7 @@ const MAX_ATTEMPTS: u32 = 60;
 pub struct Members {
     /// The name of the JSON-RPC port.
     pub port: String,
-    /// The ids of the nodes that may be asked, in order. A node that does not list the members is dropped.
+    /// The IDs of the nodes to send requests to, in order. If a node does not return a member list, it is removed from these candidates.
     pub candidates: Vec<String>,
 }
 
@@ -70,7 +70,8 @@ impl Members {
         number.ok_or_else(|| refuse("raft", "", "the new member has no Raft ID"))
     }
 
-    /// The first candidate that lists the members, and its list.
+    /// Asks the candidate nodes in order for the member list. Returns the ID of the first node that provides a list, together with that
+    /// list.
     async fn list(&mut self, runner: &StepRunner) -> Result<(String, Vec<Member>), Diagnostics> {
         let mut last_error = "no other member is available".to_owned();
         while let Some(node) = self.candidates.first() {

@@ -34,7 +34,7 @@ enum Change {
     Number(String, u16),
     /// `raft-promote`.
     Promote(MemberName),
-    /// `raft-remove`: the member, its node if it has one, and whether to protect the quorum.
+    /// `raft-remove`: removes a member. The fields are the member, the ID of its node (if any), and whether to protect the quorum.
     Remove(MemberName, Option<String>, bool),
 }
 
@@ -89,7 +89,8 @@ impl Change {
                 return Ok(Self::Join(subject, Goal::member(node_id, enode)));
             }
             "leave" => {
-                // The facts about a removed node may already be deleted; its Raft ID is still stored.
+                // Identify the member by its public key or by its stored Raft ID. The facts with the public key may already be deleted for
+                // a removed node.
                 let by_key = node_id(host, &subject).map(|(key, _)| MemberName::Node(key));
                 let member = by_key.or_else(|| raft_id(host, &subject).map(MemberName::RaftId));
                 return Ok(match member {
@@ -143,7 +144,7 @@ impl Change {
                 has_id(&node, number)
             }
             Self::Leave(node, member) => {
-                // The host has checked the quorum before this hook.
+                // Skip the quorum check here, because the host has checked the quorum before it called this hook.
                 members.reach(runner, &Goal::Removed(member), false).await?;
                 stored.left.insert(node.clone());
                 stored.store(runner).await?;

@@ -1,4 +1,5 @@
-//! The `quorum` hook, which reports the voting members as a member lists them. If no member responds, it uses the stored list.
+//! The `quorum` hook, which asks a Raft member for the voting members and reports them. If no member responds, the hook uses the stored
+//! list.
 //!
 //! A node becomes a member before it starts (`join`), and stops being a member before it is removed (`leave`). A removed node therefore
 //! never counts as down. New nodes count as down until they start, which matters if many are added at once.
@@ -90,7 +91,7 @@ mod tests {
         json!({"raftId": index + 1, "nodeId": id, "role": role, "nodeActive": active})
     }
 
-    /// Runs the hook on three founders and one later node. The `ready` nodes respond with `answers`.
+    /// Runs the hook on three initial nodes and one node that was added later. The nodes listed in `ready` respond with `answers`.
     fn told(host: &TestHost, ready: &[&str], answers: &[Option<Value>]) -> (Quorum, Value) {
         let what = fixture::request(CONSENSUS, NAME, "chain", &json!({"ready": ready}));
         let mut run = RunningOperation::start(fixture::topology(4, 1), what, host).unwrap();

@@ -37,7 +37,7 @@ impl StoredRaftId {
 pub struct StoredMembership {
     /// The ids of nodes that were removed from the chain. A founder that is added again gets a new Raft ID.
     pub left: BTreeSet<String>,
-    /// The ids of nodes that are still part of the chain, but whose membership `raft-remove` has ended.
+    /// The IDs of the nodes that `raft-remove` has removed from the Raft cluster, but that are still part of the chain.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub without_vote: BTreeSet<String>,
 }

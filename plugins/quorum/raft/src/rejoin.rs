@@ -1,10 +1,11 @@
 //! The hook `repair`: gives a node a new Raft ID.
 //!
 //! The leader remembers how much of the log each member has acknowledged. A member that returns with an empty log panics with
-//! `tocommit is out of range`, and could vote twice in one term. So the old ID is removed and the node joins as a new member. The
-//! client's start script sets the old Raft state aside when the ID changes.
+//! `tocommit is out of range`, and could vote twice in one term. So the old ID is removed and the node joins as a new member. The client's
+//! start script sets the old Raft state aside when the ID changes.
 //!
-//! An interrupted repair leaves the node stopped. The next run removes whichever ID the node has by then, and adds it again.
+//! An interrupted repair leaves the node stopped. The next run removes the node's current Raft ID, whether old or new, and adds the node
+//! again.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;

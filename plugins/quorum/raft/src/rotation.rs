@@ -1,5 +1,5 @@
-//! The hook `rotate`: a node with a new key is a new member. GoQuorum refuses two members with one address, so the node is stopped
-//! while its membership changes.
+//! The hook `rotate`, which replaces a node's key. With a new key, the node must join Raft as a new member. GoQuorum refuses two members
+//! with the same address, so the node is stopped while its membership changes.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::rotate::{Action, Arguments, Plan};

@@ -134,7 +134,7 @@ fn request(operation: &str, subject: &str, args: &Value) -> Request {
     fixture::request(CONSENSUS, operation, subject, args)
 }
 
-/// Runs an operation until it ends, or for at most `most` turns to simulate a killed process.
+/// Runs an operation until it ends. To simulate a killed process, stops early after a maximum number of turns (`most`).
 fn drive(members: &mut Members, what: Request, host: &TestHost, most: usize) -> Option<Turn> {
     let mut run = MembershipChange::start(fixture::topology(5, 2), what, host).unwrap();
     let mut turn = run.next(Vec::new(), host);

@@ -1,7 +1,7 @@
 //! Records how a node was created: the Tessera version that initialized its database, and which secrets the user provided.
 //!
-//! Kept items never change, so later runs know which H2 version wrote the files, regardless of the current image. Nodes from earlier
-//! plugin versions have no such record, and skip these checks.
+//! The record is stored once and never changes. Later runs therefore know which version of the H2 database wrote the files, regardless of
+//! the current image. Nodes from earlier plugin versions have no such record, and skip these checks.
 
 use chain_plugin_sdk::descriptor::KeptSpec;
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
@@ -52,7 +52,7 @@ impl Birth {
     }
 }
 
-/// Returns the descriptor entries of the kept items.
+/// Returns the descriptor entries of the items that are stored for each node: the creation record, the database password and the TLS key.
 pub fn kept_items() -> [KeptSpec; 3] {
     [
         kept(BIRTH, false),
@@ -61,7 +61,7 @@ pub fn kept_items() -> [KeptSpec; 3] {
     ]
 }
 
-/// Creates the kept items of a new node.
+/// Returns the items to store for a new node: its creation record, and any secrets that the user provided.
 pub fn items(at: &CallContext<'_>, version: &Version) -> Result<Vec<Item>, Diagnostics> {
     let secrets: Secrets = at.options()?;
     let birth = Birth {

@@ -38,7 +38,7 @@ const HOST: &str = "%TESSERA_HOST%";
 /// The first version with privacy enhancements.
 const FIRST_WITH_ENHANCEMENTS: Version = Version::new(1, 0, 0);
 
-/// The script that fills the node's own settings, if any, into the configuration.
+/// The script that inserts node-specific settings, if any, into the shared configuration.
 const SETTINGS: &str = "settings.sh";
 /// The placeholders for the node's public key and name. The script replaces them along with the password placeholder.
 const KEY_PLACEHOLDER: &str = "%TESSERA_KEY%";

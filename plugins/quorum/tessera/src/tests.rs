@@ -192,7 +192,7 @@ fn the_script_puts_the_nodes_name_in_and_takes_an_old_socket_away() {
     assert!(!run().status.success());
 }
 
-/// Creates a node with this version and these options. Returns a test host with its kept items, as a later run sees them.
+/// Creates a node with this version and these options. Returns a test host that holds the node's stored items, to simulate a later run.
 fn born(version: &str, options: &Value) -> TestHost {
     let image = [("tessera", format!("t:{version}"))];
     let images = [(image[0].0, image[0].1.as_str())];

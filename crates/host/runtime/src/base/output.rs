@@ -9,7 +9,7 @@ const CONTAINER_LISTS: [&str; 2] = ["/spec/containers", "/spec/initContainers"];
 
 /// The result of a phase.
 pub(crate) trait Output {
-    /// Adds whatever `base` has and `self` does not replace.
+    /// Copies into `self` each part of `base` that `self` does not override.
     fn inherit(&mut self, base: Self);
 
     fn notes(&mut self) -> &mut [Diagnostic];
@@ -54,7 +54,7 @@ impl Output for Rendered {
             .iter_mut()
             .filter(|own| own.place == Place::Pod)
         {
-            // Invalid JSON is reported when the pod is assembled.
+            // Skip invalid JSON here. The error is reported later, when the pod is assembled.
             let Ok(mut changes) = serde_json::from_str(&own.body) else {
                 continue;
             };
@@ -92,8 +92,8 @@ fn inherit_facts(own: &mut String, base: &str) {
     }
 }
 
-/// Applies the containers of `changes` that `pod` also has, and removes them from `changes`. The base decides whether a
-/// container is a sidecar.
+/// Merges each container in `changes` into the container with the same name in `pod`, and removes the merged container from `changes`. The
+/// base plugin decides whether a container is a sidecar.
 fn move_containers(changes: &mut Value, pod: &mut Value) {
     for list in CONTAINER_LISTS {
         for container in pod
@@ -122,7 +122,8 @@ fn change_container(container: &mut Map<String, Value>, change: Map<String, Valu
             ("env" | "ports", Some(Value::Array(base)), Value::Array(own)) => {
                 inherit(own, base, |a, b| a.get("name") == b.get("name"));
             }
-            // A command that starts with `--` keeps the launcher of the base: `LAUNCHER… -- PROGRAM…`.
+            // The base plugin's command has the form `LAUNCHER… -- PROGRAM…`. If the derived plugin's command starts with `--`, keep the
+            // launcher and replace only the program.
             ("command", base, Value::Array(own))
                 if own.first().is_some_and(|word| word == "--") =>
             {

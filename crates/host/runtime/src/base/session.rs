@@ -34,7 +34,8 @@ impl BaseSession {
         }
     }
 
-    /// Calls each part that implements `phase` for the subject, and merges the results.
+    /// Runs `phase` for the subject in the derived plugin and in its base, and merges the results. Skips a plugin that does not implement
+    /// the phase.
     pub fn call<T: Output>(
         &mut self,
         derived: &mut Session,
@@ -73,9 +74,9 @@ impl BaseSession {
 }
 
 impl Derivation {
-    /// Replaces the derived plugin's images with placeholders that carry the base's default tag, because the base may read its
-    /// program's version from the tag. An image of the base's own program is left unchanged. Returns each placeholder with its real
-    /// image.
+    /// Hides the derived plugin's images from the base plugin, because the base may read its program's version from the image tag. Each
+    /// image is replaced by a placeholder that has the base's default tag. An image of the base's own program is left unchanged. Returns
+    /// each placeholder with its real image.
     fn hide_images(&self, call: &mut Call) -> Vec<(String, String)> {
         let hide = |(name, image): &mut (String, String)| {
             self.declared.images.iter().find(|own| own.name == *name)?;
@@ -94,7 +95,8 @@ impl Derivation {
     }
 }
 
-/// Returns the options that one part (the derived plugin or its base) declares. A plugin may refuse unknown options.
+/// Filters `options` down to the options that `part` declares, because a plugin may refuse unknown options. `part` describes either the
+/// derived plugin or its base.
 pub(crate) fn options_for(part: &Descriptor, options: &str) -> String {
     let mut options: Map<String, Value> = serde_json::from_str(options).unwrap_or_default();
     let declared = part.options.get("properties");

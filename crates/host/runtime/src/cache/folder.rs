@@ -46,7 +46,7 @@ pub fn read(path: &Path, name: &str) -> Option<Vec<u8>> {
     let length = code.len();
     bytes.truncate(length);
     if age(&meta) > DAY {
-        // This fails in a read-only cache, but such a cache evicts nothing either.
+        // Ignore errors. The update fails in a read-only cache, but no file is ever evicted from such a cache.
         let _ = file.set_modified(SystemTime::now());
     }
     Some(bytes)

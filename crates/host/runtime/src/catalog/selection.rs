@@ -1,6 +1,7 @@
 //! Selects the builds that one chain uses, when the catalog has several builds of a plugin.
 //!
-//! A selection replaces the default build of a name until it is reset. It never replaces a plugin that was given by path.
+//! A selected build replaces the plugin's default build until the selection is reset. A plugin that the user gave by path is never
+//! replaced.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +16,8 @@ use chain_model::state::Head;
 use chain_model::state::Revision;
 
 impl Catalog {
-    /// Selects the builds that a revision records, instead of any earlier selection. Plugins in `accepted` keep their default build.
+    /// Clears any earlier selection, and selects the plugin builds that are recorded in `revision`. The plugins named in `accepted` keep
+    /// their default build.
     pub fn select_recorded(&mut self, revision: &Revision, accepted: &BTreeSet<String>) {
         for name in self.displaced.keys().cloned().collect::<Vec<_>>() {
             self.deselect(&name);
@@ -47,7 +49,8 @@ impl Catalog {
         }
     }
 
-    /// Replaces the add-ons of a stored chain with placeholders, which run no code. With `only_missing`, available builds stay.
+    /// Replaces the add-ons of a stored chain with placeholders, which run no code. If `only_missing` is set, replaces an add-on only if
+    /// its build is not available.
     pub fn select_placeholders(
         &mut self,
         spec: &ChainSpec,
@@ -64,7 +67,7 @@ impl Catalog {
         }
     }
 
-    /// Makes a build that a chain stores available to the chains that record it, with these permissions.
+    /// Adds a plugin build that was read from a chain, and grants it `permissions`. Any chain that records this build can then use it.
     pub fn add_accepted(&self, mut build: Plugin, permissions: BTreeSet<String>) {
         build.replaces = self.built_in_named(build.name());
         self.accepted().push(Arc::new(build.accepted(permissions)));
@@ -74,7 +77,8 @@ impl Catalog {
         self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the values of `--accept-plugin`, and the name of each default build that one of them selects as `NAME@VERSION`.
+    /// Returns the values of `--accept-plugin`. For each value `NAME@VERSION` that matches the plugin's default build, the result also
+    /// contains the plain `NAME`.
     pub fn accepted_names(&self, words: &[String]) -> BTreeSet<String> {
         let selected = words.iter().filter_map(|word| {
             let (name, version) = word.split_once('@')?;
@@ -83,7 +87,7 @@ impl Catalog {
         selected.chain(words.iter().cloned()).collect()
     }
 
-    /// The build that a new chain gets for this name.
+    /// Returns the default build of the plugin `name`, which is the build that a new chain uses.
     pub fn default_build(&self, name: &str) -> Option<&SharedPlugin> {
         let displaced = self.displaced.get(name);
         displaced.map_or_else(|| self.plugins.get(name), Option::as_ref)
@@ -106,15 +110,15 @@ impl Catalog {
         found.cloned()
     }
 
-    /// Whether a chain may use another build than the default build of some plugin.
+    /// Returns whether any build other than the default builds is available to chains.
     pub fn has_other_builds(&self) -> bool {
         self.all().any(|plugin| plugin.replaces.is_some())
             || !self.kept_builds().is_empty()
             || !self.accepted().is_empty()
     }
 
-    /// Returns a copy of the catalog that also lists every kept build. It is used to parse the flags of those builds before the chain
-    /// is known.
+    /// Returns a copy of the catalog that also lists the builds that are not installed but that chains may still use. The copy is used to
+    /// parse the flags of those builds before the chain is known.
     #[must_use]
     pub fn with_kept_builds(&self) -> Self {
         let mut catalog = self.clone();
@@ -125,7 +129,8 @@ impl Catalog {
         catalog
     }
 
-    /// Reads the kept builds on first use. An unusable build counts as missing, so the error for a chain says how to install it.
+    /// Returns the builds that are not installed but that chains may still use. Reads them on first use. An unusable build is treated as
+    /// missing, so that a chain that needs it gets an error with the install command.
     pub fn kept_builds(&self) -> &[SharedPlugin] {
         let Some((folder, builds)) = &self.kept else {
             return &[];
@@ -136,7 +141,8 @@ impl Catalog {
                 let path = folder.component(&entry.digest);
                 let origin = path.display().to_string();
                 let mut plugin = Plugin::installed(entry, path).ok()?;
-                // Keep the origin, because hints need the path. The name alone means the default build.
+                // Keep the build's path as its origin, because hints must show that path. A plugin name without a path would select the
+                // default build.
                 plugin.origin = origin;
                 plugin.replaces = self.built_in_named(plugin.name());
                 Some(Arc::new(plugin))

@@ -74,7 +74,7 @@ pub fn read(from: impl Read) -> io::Result<Vec<(Vec<u8>, PluginOrigin)>> {
             components.push(bytes);
         }
     }
-    // The gzip checksum is at the end. In a complete archive, one empty block remains before it.
+    // Read to the end, so that the gzip checksum is verified. A complete tar archive still has one empty block left at this point.
     if io::copy(&mut archive.into_inner(), &mut io::sink())? == 0 {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
@@ -85,7 +85,7 @@ pub fn read(from: impl Read) -> io::Result<Vec<(Vec<u8>, PluginOrigin)>> {
     Ok(components.into_iter().map(with_origin).collect())
 }
 
-/// Returns the last component of an entry's path ("" unless it is a regular file), and its content.
+/// Returns the file name and the content of an archive entry. The name is empty if the entry is not a regular file.
 fn read_entry(mut entry: tar::Entry<'_, impl Read>) -> io::Result<(String, Vec<u8>)> {
     let size = entry.size();
     if size > MAX_FILE_BYTES {

@@ -101,8 +101,8 @@ pub(super) fn from_components(folder: &Dir, path: &Path) -> io::Result<Vec<Insta
     Ok(newest.into_values().map(|(_, entry)| entry).collect())
 }
 
-/// Removes the components that the index does not list. If `alone` is set, also removes the temporary files of killed processes. Failed
-/// removals are retried on the next change.
+/// Removes the components that the index does not list. If the flag `alone` is true, also removes temporary files that killed processes
+/// left behind. Failed removals are retried on the next change.
 pub(super) fn remove_unnamed(folder: &Dir, plugins: &[InstalledPlugin], alone: bool) {
     let named: Vec<String> = plugins
         .iter()

@@ -1,7 +1,8 @@
-//! Builds that chains may still use: those that an update replaced, and those that were given by path.
+//! Saves plugin builds that are not installed, but that chains may still use. These are builds that an update replaced, and builds that the
+//! user gave by path.
 //!
-//! Each build is two files in a subfolder, named by its digest: the component and its index entry. Earlier releases ignore the
-//! subfolder. A build is deleted only when the user asks for it.
+//! Each build has two files in a subfolder: the component and its index entry. Both are named after the build's digest. Earlier releases
+//! ignore the subfolder. A build is deleted only when the user asks for it.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ use super::{InstalledError, InstalledPlugin, file_name, index};
 use crate::component::Plugin;
 use chain_process::own_folder::{self, open_or_create, replace};
 
-/// The folder of kept builds.
+/// The folder of plugin builds that are not installed, but that chains may still use.
 #[derive(Debug, Clone)]
 pub struct KeptBuilds {
     path: PathBuf,
@@ -54,7 +55,8 @@ impl KeptBuilds {
         self.path.join(file_name(digest))
     }
 
-    /// Keeps a build. An entry without a source does not replace an existing entry, which may include the source and the signer.
+    /// Saves a build in the folder. If `entry` has no source, an existing entry for the build is not overwritten, because the existing
+    /// entry may include the source and the signer.
     pub fn add(&self, component: &[u8], entry: &InstalledPlugin) -> Result<(), InstalledError> {
         let write = || -> io::Result<()> {
             let (folder, file) = (open_or_create(&self.path)?, file_name(&entry.digest));

@@ -31,7 +31,7 @@ pub struct InstalledPlugin {
     pub digest: String,
     /// The contract version that the plugin was built for.
     pub contract: ContractVersion,
-    /// The argument that the user passed to install the plugin, which updates use again. Empty if unknown.
+    /// The argument that the user passed to install the plugin. An update of the plugin reuses this argument. Empty if unknown.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub source: String,
     /// A public address of this exact build. Empty if unknown.
@@ -150,7 +150,8 @@ impl InstalledPlugins {
         KeptBuilds::in_folder(&self.path)
     }
 
-    /// Adds a plugin. Returns the plugin with the same name that it replaces, whose build is [kept](Self::kept).
+    /// Adds a plugin. If it replaces a plugin with the same name, returns the replaced plugin. The replaced build is [saved](Self::kept)
+    /// for chains that still use it.
     pub fn add(
         &self,
         component: &[u8],
@@ -199,7 +200,7 @@ impl InstalledPlugins {
         let mut all = self.read(&folder)?;
         let changed = || -> io::Result<T> {
             if all.is_empty() {
-                // Write an index first, because components without an index would look like a lost index.
+                // Write the index before any component. A folder that has components but no index would look as if its index had been lost.
                 index::write(&folder, &all)?;
             }
             let changed = change(&folder, &mut all)?;

@@ -1,7 +1,8 @@
 //! Logs the calls into one sandbox and the plugin's own log lines for `-v=4`.
 //!
-//! A plugin may log a key before it returns the key to the host, so lines are held until the call ends. A plugin can also derive
-//! keys that the host never sees. Once it has received a secret, everything in its lines that looks like a key is masked.
+//! A plugin may log a private key before it returns that key to the host, so log lines are buffered until the call ends. A plugin can also
+//! derive keys that the host never sees. So after a plugin has received a secret, any text in its log lines that looks like a key is
+//! masked.
 
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ use crate::contract::host::Level;
 use chain_model::redact::{Redactor, mask_encoded_values};
 use chain_process::log_target::PLUGIN;
 
-/// Longer lines are replaced by their length, because a truncated secret is hard to recognize.
+/// The maximum length of a log line. For a longer line, only its length is logged. Truncating the line could cut a secret, which would then
+/// be hard to detect and mask.
 const MAX_LINE_BYTES: usize = 16 * 1024;
 
 /// The log of one sandbox.
@@ -57,7 +59,7 @@ impl CallLog {
         }
     }
 
-    /// Holds a line of the plugin until the call ends.
+    /// Buffers one of the plugin's log lines until the call ends.
     pub(super) fn add_line(&mut self, level: Level, message: &str) {
         if self.is_enabled {
             let line = match message.len() {
@@ -78,7 +80,7 @@ impl CallLog {
         }
     }
 
-    /// Logs the lines of a call, and then the call.
+    /// Writes the plugin's buffered log lines, followed by one line that summarizes the call.
     pub(super) fn finish(&mut self, plugin: &str, call: &str, is_ok: bool, elapsed: Duration) {
         for (level, line) in std::mem::take(&mut self.lines) {
             let level = match level {

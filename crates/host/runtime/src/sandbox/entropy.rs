@@ -32,7 +32,7 @@ pub enum EntropyRefusal {
 }
 
 impl Entropy {
-    /// Derives the stream for one plugin instance and subject from the run's seed.
+    /// Derives the random stream for one plugin instance and one subject. `run` is the random seed of the current command.
     pub fn stream(run: &[u8; 32], plugin: &str, instance: &str, subject: &str) -> Self {
         let mut hash = Sha256::new();
         hash.update(run);

@@ -14,7 +14,7 @@ use super::keys::Key;
 pub struct Connect {
     endpoints: BTreeMap<String, Endpoint>,
     pub variables: BTreeMap<String, Value>,
-    /// The key for each private variable.
+    /// Maps the name of each secret variable to the entry of `keys` that provides its value.
     credentials: BTreeMap<String, String>,
 }
 
@@ -28,7 +28,7 @@ struct Endpoint {
 }
 
 impl Connect {
-    /// Returns the hook, or None if the section is empty. An error has the field and a message.
+    /// Returns the `connect` hook, or `None` if the section is empty. On failure, returns the name of the invalid field and a message.
     pub fn operation(
         &self,
         ports: &[Port],

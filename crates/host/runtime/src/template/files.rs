@@ -12,7 +12,7 @@ use crate::error::PluginError;
 
 /// The subfolders that contain templates.
 const FOLDERS: [&str; 4] = ["templates", "files", "secrets", "once"];
-/// The maximum number of files and folders in them.
+/// The maximum total number of files and folders in the template subfolders.
 const MAX_ENTRIES: usize = 256;
 
 /// Templates by their path in the plugin's folder.

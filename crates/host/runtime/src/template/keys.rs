@@ -1,4 +1,4 @@
-//! The keys that `plugin.yaml` declares.
+//! The cryptographic keys that `plugin.yaml` declares.
 
 use chain_plugin_sdk::descriptor::KeptSpec;
 use serde::{Deserialize, Serialize};
@@ -67,7 +67,8 @@ impl Key {
         self.encoding != Some(Encoding::Raw)
     }
 
-    /// Validates the key and applies the defaults. Returns the secret item and the public item that store it.
+    /// Validates the key's declaration and applies the defaults. Returns the declarations of the two items that store the key: one secret
+    /// and one public.
     pub fn complete(&mut self, name: &str, default_kind: &str) -> Result<[KeptSpec; 2], String> {
         let is_pair = self.is_pair();
         if is_pair && (self.length.is_some() || self.option.is_some()) {

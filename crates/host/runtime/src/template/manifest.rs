@@ -80,7 +80,7 @@ struct Fields {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct NeedEntry {
-    /// The role. The YAML reader also accepts a single word for a map with the key `name`.
+    /// The name of the role. The alias `name` allows a short form: the YAML reader treats a single word as a map with the key `name`.
     #[serde(alias = "name")]
     role: String,
     phase: Option<Phase>,
@@ -90,7 +90,7 @@ struct NeedEntry {
     optional: bool,
 }
 
-/// The fields of the SDK's types, which ignore unknown fields.
+/// The valid field names of several SDK types. They are listed here because the SDK types silently ignore unknown fields.
 const KNOWN_FIELDS: [(&str, &[&str]); 3] = [
     (
         "ports",
@@ -231,7 +231,7 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
     })
 }
 
-/// Describes a value of the wrong shape. `prefix` is the path of the node that was read.
+/// Converts a deserialization error to a manifest error. `prefix` is the path of the YAML node that was being read.
 pub(super) fn invalid(error: &DeserializeError, prefix: &str) -> ManifestError {
     ManifestError {
         line: error.mark.line,
@@ -269,7 +269,7 @@ pub(super) fn error_at(root: &Node, field: &str, key: &str, message: &str) -> Ma
     }
 }
 
-/// Checks what the types of [`Fields`] cannot express.
+/// Checks the rules that the Rust types in [`Fields`] cannot enforce.
 fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(), ManifestError> {
     for (field, value) in [
         ("name", &fields.name),
@@ -413,7 +413,8 @@ fn by_phase<T>(
     entries.into_iter().map(parse).collect()
 }
 
-/// Builds a JSON Schema from its properties. `required: true` moves from a property to the schema's list.
+/// Builds a JSON Schema from its properties. If a property has `required: true`, removes that entry and adds the property to the schema's
+/// `required` list.
 fn options_schema(
     mut properties: BTreeMap<String, Map<String, Value>>,
     data_format: Option<String>,
@@ -441,7 +442,7 @@ fn options_schema(
     Value::Object(schema)
 }
 
-/// Converts a node to JSON. Each string with template syntax moves to `templates`, under the name `plugin.yaml:LINE:COLUMN`.
+/// Converts a YAML node to JSON. Moves each string that uses template syntax into `templates`, under the name `plugin.yaml:LINE:COLUMN`.
 pub(super) fn extract_templates(node: &Node, templates: &mut Templates) -> Value {
     match &node.kind {
         Kind::Scalar { text, .. } if text.contains("{{") || text.contains("{%") => {

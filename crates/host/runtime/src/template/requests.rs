@@ -44,12 +44,12 @@ struct Request {
     ignore_error: Option<String>,
 }
 
-/// The names of the keys that each request reads.
+/// For each request, the names of the secret keys that its templates read.
 #[derive(Default)]
 pub struct UsedKeys(BTreeMap<String, BTreeSet<String>>);
 
 impl UsedKeys {
-    /// Returns the keys of the requests that a hook sends.
+    /// Returns the names of the secret keys that are needed to send the requests of `hook`.
     pub fn of_hook(&self, hook: &str) -> Vec<String> {
         let is_sent = |request: &str| match request {
             "send" | "receipt" => hook == "test",
@@ -181,8 +181,8 @@ impl Requests {
     }
 }
 
-/// Marks the templates that read `secrets` or `results`, and adds the names of their keys to `read`. Fails unless the
-/// names are among the declared keys and the earlier results.
+/// Marks each template that reads `secrets` or `results`. Adds the name of each secret key that a template uses to the set `read`. Fails if
+/// a template uses an undeclared key, or a result that does not come from an earlier call.
 fn mark(
     value: &mut Value,
     templates: &Templates,
@@ -220,7 +220,7 @@ fn mark(
     Ok(())
 }
 
-/// Returns each `NAME` in `VARIABLE.NAME` and `VARIABLE['NAME']`, in the tags of a template.
+/// Searches the tags of a template for `VARIABLE.NAME` and `VARIABLE['NAME']`, and returns each `NAME`.
 fn members<'a>(source: &'a str, variable: &'a str) -> impl Iterator<Item = &'a str> {
     let is_word = |character: char| character.is_alphanumeric() || character == '_';
     source

@@ -1,4 +1,4 @@
-//! The fields of `plugin.yaml` that only a stack has, and the releases and hooks that follow from them.
+//! The fields of `plugin.yaml` that only a stack plugin has. This module derives the stack's releases and hooks from these fields.
 
 use std::collections::BTreeMap;
 

@@ -48,7 +48,7 @@ pub fn parse(json: &str) -> Result<Block, BlockError> {
     })
 }
 
-/// Returns the value of a key in any case. `null` counts as absent.
+/// Returns the value of the JSON key `name`, ignoring the case of the key. `null` counts as absent.
 #[must_use]
 pub fn setting<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
     let mut all = object.as_object()?.iter();
@@ -56,7 +56,7 @@ pub fn setting<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
     Some(value).filter(|value| !value.is_null())
 }
 
-/// Parses a string or number field with `read`. Fails if the value has another type, or if `read` rejects it.
+/// Parses a string or number field with the function `read`. Fails if the value has another type, or if that function rejects it.
 pub fn field<T>(
     object: &Value,
     key: &'static str,

@@ -1,7 +1,7 @@
 //! Detects genesis files that `geth init` would reject, before anything is applied.
 //!
-//! In a cluster, the error would appear much later, in an init container. Some clients even continue with a chain of their own. Each
-//! check here mirrors a rule of the client.
+//! In a cluster, the error would appear much later, in an init container. Some client versions even continue after the error, and start a
+//! different chain. Each check here mirrors a rule of the client.
 
 use std::collections::BTreeSet;
 
@@ -127,7 +127,7 @@ impl ChainConfig {
         self.check_transitions()
     }
 
-    /// Rejects keys that are newer than the client, which would silently ignore them.
+    /// Rejects genesis settings that this client version does not support yet. The client would silently ignore them.
     fn check_keys(&self, client: &Version) -> Result<(), ConfigError> {
         let keys = [
             (
@@ -293,7 +293,8 @@ fn ascending(list: &'static str, blocks: impl Iterator<Item = u64>) -> Result<()
     Ok(())
 }
 
-/// Checks that each configured fork has all its predecessors configured, at the same or an earlier block. Muir Glacier is optional.
+/// Checks the order of the forks. If a fork is configured, all earlier forks must be configured too, at the same or an earlier block. Muir
+/// Glacier is optional.
 fn fork_order(forks: &Forks) -> Result<(), ConfigError> {
     let mut last: Option<(&'static str, Option<u64>)> = None;
     for (name, block, optional) in [

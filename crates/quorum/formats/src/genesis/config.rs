@@ -104,8 +104,8 @@ impl Default for Forks {
 const CODE_SIZE: u64 = 32;
 
 impl CodeSize {
-    /// Returns the setting that qubernetes writes for this client version, or `Default` if the client takes the limit from a
-    /// transition. Versions compare numerically, so 10.0 and 20.10 are later than 2.6.
+    /// Returns the size limit setting that qubernetes writes for this client version. Returns `Default` if the client takes the limit from
+    /// a transition. Versions compare numerically, so 10.0 and 20.10 are later than 2.6.
     #[must_use]
     pub fn of_version(client: &Version) -> Self {
         if has_code_size_in_transitions(client) {

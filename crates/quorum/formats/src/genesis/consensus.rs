@@ -28,8 +28,9 @@ pub struct IstanbulConfig {
     pub epoch: u64,
     /// The proposer policy: 0 for round robin, 1 for sticky.
     pub policy: u64,
-    /// The first block that needs ceil(2N/3) confirmations instead of 2F + 1. With 2, 3 or 6 validators, 2F + 1 is not a majority, so
-    /// both sides of a network partition can produce blocks. Unlike in `ibft` and `qbft`, `None` means never.
+    /// The first block that needs ceil(2N/3) confirmations instead of 2F + 1. With 2, 3 or 6 validators, 2F + 1 is not a majority, so both
+    /// sides of a network partition can produce blocks. Here, `None` means that the chain always uses 2F + 1. In `ibft` and `qbft`, `None`
+    /// does not mean that.
     #[serde(rename = "ceil2Nby3Block", skip_serializing_if = "Option::is_none")]
     pub ceil_2n_by_3_block: Option<u64>,
     /// The first block that uses QBFT (clients 21.7 and later). If it is 0, the genesis block has QBFT extra data.
@@ -257,7 +258,7 @@ impl Consensus {
     }
 }
 
-// serde passes the field by reference.
+// Serializes an optional number in decimal. The parameter is a reference because serde passes the field by reference.
 #[allow(clippy::ref_option)]
 pub(crate) fn decimal<S: Serializer>(
     value: &Option<Quantity>,

@@ -24,7 +24,7 @@ pub enum Kind {
     Qbft,
     /// `clique`.
     Clique,
-    /// No key: a flag of the client selects Raft.
+    /// Raft. It has no key in `config`, because a command-line flag of the client selects it.
     Raft,
 }
 

@@ -176,7 +176,7 @@ fn named(
     Ok(names)
 }
 
-/// Checks a setting that is no longer configurable, and reports it as ignored if it differs from the fixed value `now`.
+/// Checks a setting that is no longer configurable. Reports the setting as ignored if it differs from the fixed value (`now`).
 fn fixed(
     section: &mut Section<'_>,
     key: &'static str,

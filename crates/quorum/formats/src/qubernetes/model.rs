@@ -68,7 +68,7 @@ pub struct Image {
     pub version: String,
     /// The repository. Defaults to `quorumengineering`.
     pub repository: String,
-    /// `Docker_Repo_Full`: the complete reference of the image, which qubernetes never pulls.
+    /// `Docker_Repo_Full`: the complete reference of the image. Qubernetes never pulls an image that is given this way.
     pub full_reference: Option<String>,
 }
 
@@ -142,7 +142,7 @@ impl Geth {
 pub struct NodeEntry {
     /// The line on which the entry starts.
     pub line: usize,
-    /// The node's name. It is also the name of its Service, and the prefix of `-deployment` and `-pvc`.
+    /// The node's name, which is also the name of its Service. Its Deployment is `NAME-deployment`, and its PVC is `NAME-pvc`.
     pub name: String,
     /// The node's key directory, relative to [`ExistingFiles::key_dir_base`].
     pub key_dir: String,

@@ -17,10 +17,10 @@ pub struct IgnoredKey {
     pub reason: String,
 }
 
-/// The reason for a key that qubernetes does not know.
+/// The reason that is reported for a YAML key that qubernetes does not know.
 const UNKNOWN_KEY: &str = "ignored: not a qubernetes key";
 
-/// A YAML value with the one-based line number that messages report for it.
+/// A YAML value, and the one-based line number to show in messages about that value.
 #[derive(Clone, Copy)]
 pub(super) struct LocatedNode<'a> {
     /// The line of the value's key. For a list item or the whole file, the line on which the value starts.

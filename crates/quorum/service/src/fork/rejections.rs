@@ -26,7 +26,8 @@ pub enum Rejection {
     ByPeer,
 }
 
-/// Returns a node of another party that cannot share blocks with `own`. Reads the log only if such a node is absent or ahead.
+/// Searches the log of this party's node (`own`) for a node of another party that is on an incompatible branch. Returns that node's ID, and
+/// which side rejects the blocks. Reads the log only if a node of another party is disconnected or ahead.
 pub async fn rejection<'a>(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -81,7 +82,7 @@ mod tests {
 
     use super::*;
 
-    /// The lines are from GoQuorum 24.4.1. The peer has the private key 1.
+    /// The log lines are from GoQuorum 24.4.1. The peer's private key is the number 1.
     #[test]
     fn only_a_refused_ancestor_or_repeated_refusals_count() {
         let key = "79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798\

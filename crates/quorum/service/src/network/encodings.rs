@@ -1,7 +1,7 @@
 //! Finds the Besu validators that cannot read each other's messages.
 //!
-//! Such validators have all blocks and all peers, so only their versions reveal that they take no part. The quorum counts the
-//! largest group in which all validators understand each other.
+//! Such validators look healthy, because they have all blocks and all peers. Only their versions reveal that they do not take part in the
+//! consensus. The quorum counts the largest group in which all validators understand each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,11 +30,11 @@ pub struct Client {
 pub struct Mismatch {
     /// The node's own client.
     pub client: Client,
-    /// The ID of a validator that counts toward the quorum, and whose encoding is incompatible with this node.
+    /// The ID of a validator that this node is incompatible with. That validator counts toward the quorum.
     pub other: String,
     /// The other validator's client.
     pub other_client: Client,
-    /// False if the mismatch depends on a flag that cannot be seen.
+    /// False if the mismatch is only possible, because it depends on a Besu flag whose value is unknown.
     pub is_certain: bool,
 }
 
@@ -61,7 +61,7 @@ impl Mismatch {
         )
     }
 
-    /// Returns the change that lets the node `id` take part.
+    /// Returns a hint that tells the user how to fix the mismatch, so that the node `id` can take part in the consensus.
     pub fn remedy(&self, probe: &ChainProbe, id: &str) -> String {
         let nodes = &probe.nodes;
         let is_own = |id: &str| nodes.subject(id).is_ok_and(|node| !node.foreign);
@@ -81,7 +81,8 @@ impl Mismatch {
         };
         match (older_client.encoding, newer_client.encoding) {
             (_, Encoding::Current) => upgrade(newer),
-            // `apply` sets the flag on this party's validators automatically, and removes it later.
+            // Suggest a plain `apply`. It sets the legacy encoding flag on this party's validators automatically, and removes the flag
+            // later.
             (Encoding::Legacy, _) if is_own(newer) && is_own(older) => apply,
             (Encoding::Legacy, _) if is_own(newer) => {
                 format!("{apply} --client-bft-encoding legacy")
@@ -119,7 +120,8 @@ pub(super) async fn classify(
     if let Some(top) = states.first().filter(|_| is_in_doubt) {
         learn_from_seals(runner, probe, top, &mut clients).await;
     }
-    // The plugin announces the flag in the identity of this party's nodes, unless the user has set an identity.
+    // A node of this party that reports no identity does not have the legacy encoding flag. The plugin sets an identity together with that
+    // flag, unless the user has set a custom identity.
     for state in states {
         if let Some((client, name)) = clients.get_mut(&state.id).zip(state.client.as_ref())
             && let Encoding::Both { writes_legacy } = &mut client.encoding
@@ -145,8 +147,8 @@ pub(super) async fn classify(
     }
 }
 
-/// Infers each proposer's encoding flag from the seals of its blocks. A validator seals only proposals that it can read, so a seal from
-/// a release that reads only one encoding reveals the flag.
+/// Infers whether each proposer has the legacy encoding flag, from the commit seals of its blocks. A validator seals only proposals that it
+/// can read. So if a sealing validator can read only one encoding, the proposer must have written that encoding.
 async fn learn_from_seals(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -176,15 +178,16 @@ async fn learn_from_seals(
     }
 }
 
-/// Compares each node with the largest group of `voters` that understand each other.
+/// Finds the largest group of `voters` that can read each other's messages. Returns the mismatch of each node that is incompatible with
+/// that group.
 fn mismatches(clients: &BTreeMap<String, Client>, voters: &[&str]) -> BTreeMap<String, Mismatch> {
     let voters = voters.iter().filter_map(|id| clients.get_key_value(*id));
     let group = |belongs: fn(Encoding) -> bool| -> Vec<(&String, &Client)> {
         let members = voters.clone().filter(|(_, voter)| belongs(voter.encoding));
         members.collect()
     };
-    // The last group wins a tie, because the validators outside it need only a flag. Otherwise the excluded validators would need an
-    // upgrade.
+    // In a tie, the last group wins, which is the group that writes the legacy encoding. The validators outside that group need only a flag
+    // to join it. If another group won, the excluded validators would need an upgrade.
     let groups = [
         group(|encoding| encoding > Encoding::Current),
         group(|encoding| encoding.writes_legacy() == Some(false)),

@@ -11,10 +11,10 @@ use crate::identity::WRONG_KEY;
 use crate::probe::{ChainProbe, NodeState};
 use crate::raft_cluster;
 
-/// The reason that is reported for a node without connections while another node of this party runs.
+/// The reason to report for a node that has no connections although another node of this party is running.
 pub const NO_PEERS: &str = "no peers";
 
-/// Sets the state of this party's members in `view`. The other members must already be observed.
+/// Sets the state of this party's members in `view`. The states of all other members must already be set.
 pub(super) async fn classify(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -26,7 +26,7 @@ pub(super) async fn classify(
     let ahead = ahead.filter(|member| member.state == Liveness::Alive);
     let newest = ahead.and_then(|member| member.height).unwrap_or(own);
     let lags = |state: &NodeState| newest.saturating_sub(state.height) > TOLERATED_LAG;
-    // Query the suspects a second time. Under traffic, a node may seem behind only because it answered first.
+    // Query the nodes that seem to lag a second time. On a busy chain, a node may seem behind only because it answered first.
     let suspects = states.iter().filter(|state| lags(state));
     let later = probe.states(runner, suspects.map(|state| state.id.as_str()));
     let later = later.await;

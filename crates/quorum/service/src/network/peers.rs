@@ -24,13 +24,13 @@ pub(super) struct Peer {
 #[derive(Debug, Default)]
 pub(super) struct Peers {
     by_id: BTreeMap<String, Peer>,
-    /// The IDs of the peers of each node that listed its peers.
+    /// For each node that listed its peers, the IDs of those peers.
     pub of_node: BTreeMap<String, BTreeSet<String>>,
     /// The versions of the peers that run Besu, by member ID.
     pub clients: BTreeMap<String, ClientName>,
     /// Whether any node listed its peers.
     pub are_listed: bool,
-    /// Whether every node listed its peers, and all of them are nodes of known parties.
+    /// Whether every node listed its peers, and all of these peers are nodes of known parties.
     pub are_all_known: bool,
 }
 
@@ -42,7 +42,8 @@ struct Head<'a> {
 }
 
 impl Peers {
-    /// Asks the nodes of `states`, and compares the announced blocks with the ledger of `top`.
+    /// Asks each node in `states` for its peers. Compares the blocks that the peers have announced with the blocks of the reference node
+    /// (`top`).
     pub async fn read(
         runner: &StepRunner,
         probe: &ChainProbe,
@@ -139,8 +140,9 @@ fn peer_id(probe: &ChainProbe, entry: &Value) -> Option<String> {
     }
 }
 
-/// Returns a peer's latest block. Besu reports the block number, or 0 until it is known. GoQuorum reports only the total difficulty, to
-/// which each BFT block adds 1. With another consensus, a greater difficulty only proves that the peer is ahead.
+/// Returns a peer's latest block. Besu reports the block number, or 0 while the number is unknown. GoQuorum reports only the total
+/// difficulty. Each BFT block adds 1 to the difficulty, so the height can be derived. With any other consensus, a greater difficulty proves
+/// only that the peer is ahead.
 fn head<'a>(entry: &'a Value, top: &NodeState, is_bft: bool) -> Option<Head<'a>> {
     let mut protocols = entry.get("protocols")?.as_object()?.values();
     let (status, hash) =

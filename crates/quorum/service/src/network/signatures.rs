@@ -26,14 +26,14 @@ pub(super) struct Signatures {
     /// The newest block that was read.
     end: u64,
     validators: u64,
-    /// Whether every working validator has signed one of the blocks.
+    /// Whether enough blocks were read that every working validator must have signed at least one.
     is_complete: bool,
-    /// Whether the next block is not overdue.
+    /// Whether the chain is on schedule, which means that the next block is not overdue.
     pub is_current: bool,
 }
 
 impl Signatures {
-    /// Reads the newest blocks of `top`.
+    /// Reads the signatures of the newest blocks from the node with the greatest height (`top`).
     pub async fn read(runner: &StepRunner, probe: &ChainProbe, top: &NodeState) -> Self {
         let validators = top.validators.len() as u64;
         let age = runner.now_ms().saturating_sub(top.time_ms);
@@ -82,7 +82,7 @@ impl Signatures {
         }
     }
 
-    /// Reads blocks, and returns how many of them name their signers.
+    /// Reads blocks and records their signers. Returns the number of blocks whose signers could be determined.
     async fn add(
         &mut self,
         runner: &StepRunner,
@@ -115,7 +115,7 @@ impl Signatures {
         self.newest(id) > Some(self.start)
     }
 
-    /// Whether the chain is producing blocks and a validator proposed a block in its last turn.
+    /// Returns whether the validator `id` proposed a block in its last turn. Returns false if the chain is not producing blocks.
     pub fn took_last_turn(&self, id: &str) -> bool {
         (self.is_current || self.has_advanced())
             && self.newest(id) > Some(self.end.saturating_sub(self.validators))

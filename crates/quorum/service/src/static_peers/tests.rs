@@ -1,4 +1,4 @@
-//! Runs the script beside a JSON-RPC server that keeps static peers as Besu does.
+//! Tests the static peers script against a fake JSON-RPC server, which manages static peers like Besu.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -64,7 +64,7 @@ impl Node {
         command
     }
 
-    /// Replaces a file at once, as the kubelet does.
+    /// Replaces a file atomically, as the kubelet does.
     fn write(&self, name: &str, text: &str) {
         let new = self.folder.path().join("new");
         fs::write(&new, text).unwrap();
@@ -137,7 +137,7 @@ fn a_name_that_resolves_late_or_changes_is_dialed_at_its_current_address() {
         ("", placeholder),
         ("10.0.0.1 late\n", url('a', "10.0.0.1")),
         ("10.0.0.2 late\n", url('a', "10.0.0.2")),
-        // A DNS outage keeps the last addresses.
+        // During a DNS outage, the script keeps the last known addresses.
         ("", url('a', "10.0.0.2")),
     ] {
         node.write("hosts", hosts);

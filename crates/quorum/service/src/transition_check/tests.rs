@@ -21,7 +21,8 @@ fn answer(method: &str, validators: u32) -> Value {
     json!(format!("0x{:064x}{validators:064x}{words}", 32))
 }
 
-/// Runs the check on a change from `before` to `after`. The validator contract lists `validators` addresses.
+/// Runs the check on a change from the old transitions (`before`) to the new transitions (`after`). The parameter `validators` is the
+/// number of addresses in the validator contract.
 fn checked(
     before: &Value,
     after: &Value,

@@ -21,7 +21,8 @@ impl Vote {
         refuse_with("vote", "", message, instruction(&wait))
     }
 
-    /// Describes who must cast the `lacking` votes. Names as few parties as possible, and prefers validators that are alive.
+    /// Describes which parties must still vote. The parameter `lacking` is the number of missing votes. Names as few parties as possible,
+    /// and prefers validators that are alive.
     fn wait_for(&self, missing: &[&Member], lacking: usize) -> Wait {
         let size = |member: &Member| {
             missing
@@ -52,8 +53,8 @@ impl Vote {
             let who = who.unwrap_or_else(|| "the operators of the other validators".to_owned());
             return Wait::new(who, call, "");
         }
-        // Identify the validator by `target` instead of by name, because another party may know the node by another name, or with an
-        // older key.
+        // Identify the validator by its address (`target`) instead of its name. Another party may know the node under a different name, or
+        // may still have its old key.
         let command = format!(
             "kubectl chain run {verb}-validator validator={target} --chain {} -n NAMESPACE",
             self.probe.nodes.topology.chain
@@ -109,7 +110,7 @@ impl Vote {
     }
 }
 
-/// Returns the hint for a wait.
+/// Returns the hint that tells the user what the other parties must do.
 fn instruction(wait: &Wait) -> String {
     if wait.command.is_empty() {
         format!("ask {} to {}", wait.party, wait.action)

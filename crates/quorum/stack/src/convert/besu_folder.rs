@@ -28,7 +28,8 @@ pub fn read(file: &Blob, listing: &Listing, notes: &mut Notes) -> Result<Value, 
     }
     let validators = validators(&genesis).unwrap_or_default();
     let is_listed = |folder: &str| {
-        // A contract may hold the validators, and a folder may have been renamed. The client plugin checks the keys.
+        // Treat the node as a validator if the genesis file lists no validators, because a contract may list them. Do the same if the
+        // folder name is not an address, because the folder may have been renamed. The client plugin checks the keys later.
         let address = folder.parse::<Address>();
         validators.is_empty()
             || address

@@ -60,7 +60,7 @@ impl Genesis {
         }
     }
 
-    /// The consensus plugin with which the client runs the file, if there is one.
+    /// Returns the name of the consensus plugin that `client` needs for this genesis file, or `None` if no plugin fits.
     pub fn consensus(&self, client: Client) -> Option<&'static str> {
         let has = |key| self.config(key).is_some();
         if client == Client::Besu {
@@ -80,7 +80,8 @@ impl Genesis {
         })
     }
 
-    /// Returns `spec.services` with the client and the consensus, and warns about the file. `prefix` starts each message.
+    /// Returns `spec.services` with the client and the consensus. Adds warnings about the genesis file to `notes`. Each message starts with
+    /// `prefix`.
     pub fn services(
         &self,
         client: Client,

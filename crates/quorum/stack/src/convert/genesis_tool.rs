@@ -18,7 +18,7 @@ pub const FILES: [&str; 3] = ["userData.json", BESU_GENESIS, GOQUORUM_GENESIS];
 /// The folders that the host lists. The first must exist.
 pub const LOCATIONS: [&str; 5] = ["validator*", "bootnode*", "member*", "besu*", "goQuorum*"];
 
-/// The prefixes of the node folders, in the order of the tool's `static-nodes.json`.
+/// The prefixes of the node folders, in the order in which quorum-genesis-tool lists the nodes in `static-nodes.json`.
 const NODE_KINDS: [&str; 3] = ["validator", "bootnode", "member"];
 /// The fewest Raft members that tolerate a failure.
 const MIN_RAFT_MEMBERS: usize = 3;
@@ -40,7 +40,7 @@ pub fn read(
     }
     let prefix = format!("{path}: ");
     let mut services = genesis.services(client, &json!({"genesis": path}), &prefix, notes)?;
-    // All nodes of the tool's static-nodes.json are voting members of a Raft cluster.
+    // With Raft, count all nodes as voting members, because quorum-genesis-tool lists them all in `static-nodes.json`.
     let is_raft = genesis.consensus(client) == Some("raft");
     if is_raft && folders.len() < MIN_RAFT_MEMBERS {
         let raft = json!({"plugin": "raft", "options": {"fragile": true}});
@@ -92,7 +92,7 @@ fn node_folders(listing: &Listing) -> Vec<&str> {
     found.into_iter().map(|(_, _, folder)| folder).collect()
 }
 
-/// Selects the client. For QBFT and Clique, the tool writes a genesis file for both.
+/// Selects the client and its genesis file. For QBFT and Clique, quorum-genesis-tool writes one genesis file for Besu and one for GoQuorum.
 fn select_genesis(
     files: &[Blob],
     preferred: Client,

@@ -38,7 +38,7 @@ fn value<'a>(root: Option<&'a Node>, path: &str) -> Option<&'a Node> {
     path.split('.').try_fold(root?, |node, key| node.get(key))
 }
 
-/// The hint for a network of one of the two clients.
+/// Returns a hint that tells the user how to get started with an existing Besu or GoQuorum network.
 fn start_with(client: Client, consensus: Option<&str>) -> String {
     let consensus = match (consensus, client) {
         (Some("ibft" | "ibft2"), Client::Besu) => "ibft2",

@@ -1,4 +1,4 @@
-//! Reads and writes `static-nodes.json`, the node list of an operator who runs Besu or GoQuorum without this tool.
+//! Reads and writes `static-nodes.json`, the node list of an operator who runs Besu or GoQuorum without kubectl-chain.
 
 use std::collections::BTreeSet;
 
@@ -25,8 +25,8 @@ pub const STATIC_NODES: &str = "static-nodes";
 /// The maximum number of entries in a list.
 const MAX_NODES: usize = 1000;
 
-/// Returns the bundle of the party that runs the listed nodes. `files` are the list and, optionally, the genesis file. Without
-/// that file, the bundle is for the stack of `client`.
+/// Returns a bundle that describes the party that runs the listed nodes. `files` contains the node list and, optionally, the genesis file.
+/// Without a genesis file, the bundle uses the stack of `client`.
 pub(super) fn read(
     files: &[Blob],
     client: Client,
@@ -57,7 +57,7 @@ pub(super) fn read(
     };
     let mut names = BTreeSet::new();
     let subjects = enodes.iter().zip(0..).map(|(enode, ordinal)| {
-        // Derive the name from the key, so that it stays the same when the list changes.
+        // Derive the node's name from its public key, so that the name stays the same when the list changes.
         let mut name = format!("node-{:.8}", enode.id.to_string());
         if !names.insert(name.clone()) {
             name = format!("{name}-{ordinal}");

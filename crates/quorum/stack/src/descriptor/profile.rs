@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-/// The reason text of two rules. They share it so that `doctor` prints one finding.
+/// The reason that two profile rules report. Both rules use the same text, so that `doctor` prints only one finding.
 const UNLOCKED: &str = "any client can send transactions from a node's account";
 
 const UNKNOWN_PEERS: &str =
@@ -30,7 +30,7 @@ fn availability() -> Vec<Value> {
             "hint": "move the chain to Besu; see docs/guides/migrate-qubernetes.md",
             "reason": "GoQuorum is no longer maintained",
         }),
-        // This is only a default. Four validators are enough in four zones, and `doctor` checks the actual placement.
+        // Six nodes are only a default. Four validators are enough if they run in four zones, and `doctor` checks the actual placement.
         json!({
             "path": "/nodes", "value": 6, "compare": "at-least",
             "when": {"/nodes": [null], "/services/consensus/plugin": ["qbft", "istanbul", "ibft2"], "/services/client/options/bootnodes": [null, []]},
@@ -72,7 +72,7 @@ fn availability() -> Vec<Value> {
 /// Returns the rules that restrict who can use the nodes.
 fn access() -> Vec<Value> {
     vec![
-        // Applications may already use the published JSON-RPC of an existing chain.
+        // Apply this rule only to new chains. Applications may already depend on the published JSON-RPC port of an existing chain.
         json!({"path": "/options/exposePeersOnly", "value": true, "createOnly": true, "reason": PUBLISHED}),
         json!({
             "path": "/options/exposePeersOnly", "value": true, "checkOnly": true,
@@ -103,7 +103,8 @@ fn access() -> Vec<Value> {
             "when": {"/options/rpcProxy": [true]},
             "reason": "other pods can administer the nodes and vote for validators",
         }),
-        // An existing chain, or one that joins a running network, may have peers that are not in its node list.
+        // Turn on `permissioned` only for a new, standalone chain. An existing chain, or a chain that joins a running network, may have
+        // peers that are not in its node list.
         json!({
             "path": "/services/client/options/permissioned", "value": true, "createOnly": true,
             "when": {"/services/client/plugin": ["besu"], "/services/client/options/genesis": [null], "/services/client/options/bootnodes": [null, []]},
@@ -114,7 +115,8 @@ fn access() -> Vec<Value> {
             "when": {"/expose/type": ["NodePort", "LoadBalancer"]},
             "reason": UNKNOWN_PEERS,
         }),
-        // Clique signs with the unlocked account, and a genesis file may select Clique after the profile is applied.
+        // Lock the account only if the consensus is certainly not Clique, because Clique signs blocks with the unlocked account. An
+        // imported genesis file may still select Clique after the profile is applied.
         json!({
             "path": "/services/client/options/unlock", "value": false,
             "when": {"/services/consensus/plugin": ["qbft", "istanbul", "raft"], "/services/client/options/genesis": [null]},

@@ -10,8 +10,8 @@ use quorum_service::probe::ChainProbe;
 /// The code of the notes.
 pub const CODE: &str = "encoding";
 
-/// Returns one note for the voters whose encoding excludes them from the quorum, and one for the nodes that must not be voted in yet.
-/// The first note is an error if the chain has no quorum without those voters.
+/// Returns up to two notes about nodes with an incompatible encoding. The first note lists the voters that do not count toward the quorum.
+/// It is an error if the chain has no quorum without them. The second note lists the nodes that must not be voted in yet.
 pub fn check(probe: &ChainProbe, view: &NetworkView) -> Diagnostics {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for member in &view.members {

@@ -19,7 +19,8 @@ pub fn disconnected(
     view: &NetworkView,
     states: &[NodeState],
 ) -> Option<Diagnostic> {
-    // An outside peer may be connected to a node that did not respond, or to another party's node.
+    // Report nothing unless all connections are known. An outside peer may be connected to a node that did not respond, or to another
+    // party's node.
     if states.len() < probe.nodes.all().count() || !view.has_only_known_peers() {
         return None;
     }

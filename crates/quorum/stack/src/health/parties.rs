@@ -9,7 +9,7 @@ use quorum_service::fork::{Rejection, rejection};
 use quorum_service::network::{NetworkView, parties};
 use quorum_service::probe::{ChainProbe, NodeState};
 
-/// An error if the ledger of another party conflicts with the ledger of `top`.
+/// Returns an error if another party's ledger conflicts with the ledger of this party's most advanced node (`top`).
 pub async fn fork(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -37,7 +37,8 @@ pub async fn fork(
     Some(error(PERMANENT, "", message).hint(fork_remedy(probe, other)))
 }
 
-/// Returns the hint for a fork between parties. They must agree on a branch first, so the hint has no repair command to paste.
+/// Returns the hint for a fork between parties. The hint contains no repair command, because the parties must first agree on which branch
+/// to keep.
 pub fn fork_remedy(probe: &ChainProbe, other: &str) -> String {
     format!(
         "keep your branch with `{}`, and agree with {} on one branch; the side that gives up its branch runs `repair` for each of its nodes",
@@ -46,10 +47,11 @@ pub fn fork_remedy(probe: &ChainProbe, other: &str) -> String {
     )
 }
 
-/// A warning for each running voter of another party that some of this party's voters reach only through other nodes.
+/// Checks that this party's voters are directly connected to the running voters of other parties. Returns one warning for each of those
+/// voters that lacks a direct connection.
 pub fn missing_connections(probe: &ChainProbe, view: &NetworkView) -> Diagnostics {
     let nodes = &probe.nodes;
-    // A network that the chain joins through bootnodes need not be a full mesh.
+    // Skip the check if the chain joins a network through bootnodes, because such a network need not be a full mesh.
     if probe.joins_network || nodes.all().all(|node| !node.foreign) {
         return Diagnostics::new();
     }

@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 /// The code of the errors.
 pub const CODE: &str = "stuck-transactions";
 
-/// How many blocks a transaction may miss. GoQuorum builds each block one period in advance.
+/// The number of blocks that may pass without including a waiting transaction. Some delay is normal, because GoQuorum builds each block one
+/// period in advance.
 const MISSED_BLOCKS: u64 = 2;
 
 /// How many senders are examined. Besu accepts 1024 calls in a batch.
@@ -21,7 +22,7 @@ const MAX_SENDERS: usize = 500;
 /// How many transactions are simulated to find an endless loop.
 const MAX_SIMULATED: usize = 32;
 
-/// The gas from which a transaction counts as heavy. A transaction with less gas runs too briefly to delay a block.
+/// The gas threshold for a heavy transaction. A transaction with less gas finishes too quickly to delay a block.
 const HEAVY_GAS: u128 = 30_000_000;
 
 /// A transaction in the result of `txpool_content`.
@@ -51,8 +52,8 @@ impl Pending {
     }
 }
 
-/// The transactions in a node's pool that have the right nonce, price and funds for the next block, with the most gas first.
-/// `None` if the node does not report its pool.
+/// Returns the transactions in a node's pool that can go into the next block, because their nonce, price and funds are valid. The result is
+/// sorted by gas, highest first. Returns `None` if the node does not report its pool.
 pub async fn executable(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -84,8 +85,8 @@ pub async fn executable(
         .ok()?;
     let suggested = rpc::wei(&client.call(id, "", "eth_gasPrice", &no_params).await.ok()?)?;
     let base_fee = u128::from(node.base_fee);
-    // Do not rely on the suggested price, which follows recent blocks even if gas is free. A pool accepts the price 0 only if gas is
-    // free.
+    // Detect free gas from the pool: a pool accepts the price 0 only if gas is free. The node's suggested price is not reliable, because it
+    // follows recent blocks even if gas is free.
     let is_free = base_fee == 0
         && queues
             .iter()
@@ -105,7 +106,8 @@ pub async fn executable(
     Some(found.into_iter().map(|(_, pending)| pending).collect())
 }
 
-/// The error for the first of `waiting` that does not finish within the gas and the time that a node allows for `eth_call`.
+/// Looks for an endless loop by simulating the heavy transactions in `waiting` with `eth_call`. Returns an error for the first transaction
+/// that exceeds the node's gas limit or time limit for such a call.
 pub async fn endless_loop(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -166,7 +168,8 @@ pub async fn empty_blocks(
     let id = &validators.find(|state| state.has_pending)?.id;
     let name = probe.nodes.name(id);
     let logs = probe.nodes.command(&format!("logs {name} --tail 20"));
-    // A node that is running a loop can be slow to answer, so retry instead of assuming that the chain is healthy.
+    // Retry instead of assuming that the chain is healthy. A node can be slow to answer while it executes a transaction with an endless
+    // loop.
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, MAX_WATCH_MS);
     let (start, waiting) = loop {
         if let Some(state) = probe.state(runner, id).await {
@@ -174,7 +177,7 @@ pub async fn empty_blocks(
             if let Some(waiting) = executable(runner, probe, &state).await {
                 break (state, waiting);
             }
-            // Besu has this method since 26.4.0.
+            // Skip the check if the node lacks the method `txpool_content`. Besu added it in 26.4.0.
             if let Err(RpcError::Refused(reason)) =
                 probe.call(runner, id, "txpool_content", &json!([])).await
                 && reason.to_lowercase().contains("method")
@@ -213,7 +216,8 @@ pub async fn empty_blocks(
     if let Some(note) = endless_loop(runner, probe, id, &waiting).await {
         return Some(note);
     }
-    // A transaction that only this validator has must wait for the validator's turn.
+    // Wait for one extra block per validator. If only this validator has the transaction, it cannot be committed before this validator's
+    // turn.
     let blocks = MISSED_BLOCKS + start.validators.len() as u64;
     stays_pending(blocks).await?;
     let gas = largest.number("gas");
@@ -221,8 +225,8 @@ pub async fn empty_blocks(
         "the last {blocks} blocks are empty, but {name} has executable transactions; the largest is {} with {gas} gas",
         largest.text("hash")
     );
-    // Choose the hint by the gas limit. A loop in a nested call ends in a revert, which the simulation cannot distinguish from other
-    // reverts.
+    // Suggest dropping the transaction if its gas limit is high, even though the simulation found no endless loop. A loop in a nested call
+    // ends in a revert, which looks like any other revert.
     let hint = if gas > HEAVY_GAS {
         drop_command(probe, largest)
     } else {
@@ -245,7 +249,7 @@ pub async fn high_gas_limit(
         "the block gas limit is {}, so one transaction with an endless loop can block all senders",
         top.gas_limit
     );
-    // Give a hint only for these two plugins, because the fix uses their options.
+    // Give a hint only for the plugins `besu` and `goquorum`, because the fix uses their options.
     let hint = match probe.nodes.extra.service(CLIENT)?.plugin.as_str() {
         "besu" => format!(
             "{} --client-target-gas-limit {}",

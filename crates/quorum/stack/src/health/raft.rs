@@ -5,7 +5,7 @@ use chain_plugin_sdk::{Diagnostics, error, warning};
 use quorum_service::probe::{ChainProbe, NodeState};
 use quorum_service::raft_cluster::{self, Member};
 
-/// Checks the cluster as the best-connected member sees it.
+/// Checks the Raft cluster, using the member list from the best-connected member.
 pub fn check(probe: &ChainProbe, states: &[NodeState], args: &Arguments) -> Diagnostics {
     let nodes = &probe.nodes;
     let repair = |id: &str| nodes.command(&format!("repair {}", nodes.name(id)));

@@ -5,8 +5,8 @@ use chain_plugin_sdk::{Diagnostics, error, warning};
 use quorum_service::network::NetworkView;
 use quorum_service::probe::{ChainProbe, NodeState};
 
-/// A note for each absent validator that is not a node of any party. The host reports the validators of a network that the chain
-/// joins.
+/// Returns a note for each absent validator that matches no node of any party. Returns nothing if the chain joins an external network,
+/// because the host reports the validators of such a network.
 pub fn without_node(probe: &ChainProbe, view: &NetworkView, top: &NodeState) -> Diagnostics {
     if probe.joins_network || top.height == 0 {
         return Diagnostics::new();

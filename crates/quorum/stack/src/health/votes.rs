@@ -1,4 +1,4 @@
-//! Finds unfinished votes, and nodes that must become validators before the chain tolerates a failure.
+//! Finds unfinished votes. Also finds the nodes that must be voted in as validators so that the chain can tolerate a failure.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use quorum_service::nodes::is_initial_validator;
 use quorum_service::probe::{ChainProbe, NodeState};
 use quorum_service::vote::supporters;
 
-/// Returns the warnings. The highest of `states` lists the validators.
+/// Returns the warnings about votes. The validator list comes from the node in `states` that has the greatest block height.
 pub async fn check(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -70,8 +70,8 @@ async fn has_just_passed(
     supporters(runner, probe, top, target, join).await.len() > top.validators.len() / 2
 }
 
-/// Returns the note about an unfinished vote. If the vote is harmless, the hint completes it. Otherwise the hint is the opposite
-/// operation, which only discards the proposals.
+/// Returns the note about an unfinished vote. If completing the vote is safe, the hint suggests the command that completes it. If it is not
+/// safe, the hint suggests the opposite command, which only discards the pending proposals.
 fn unfinished(
     probe: &ChainProbe,
     view: &NetworkView,
@@ -82,7 +82,7 @@ fn unfinished(
 ) -> Diagnostic {
     let can_sign = |id: &str| view.is_alive(id) && view.mismatch(id).is_none();
     let runs = |address: &String| can_sign(&member_id(probe, address));
-    // `None` means that the set has no quorum.
+    // Computes how many more failures a validator set tolerates. The result is `None` if the set has no quorum.
     let tolerance = |set: &[String]| {
         let running = set.iter().filter(|address| runs(address)).count();
         let has_quorum = running > 0 && probe.consensus.has_quorum(set.len(), running);

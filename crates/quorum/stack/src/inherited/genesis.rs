@@ -14,7 +14,8 @@ use serde_json::{Map, Value, json};
 /// The balance of each funded account, in wei.
 const BALANCE: &str = "1000000000000000000000000000";
 
-/// Returns the genesis file of an earlier client, or of another party's client.
+/// Returns the genesis file that is already stored for the chain, if any. It comes from a client that the chain used before, or from
+/// another party's client.
 pub fn existing(at: &CallContext<'_>) -> Option<Vec<u8>> {
     at.host.kept(&reference(CLIENT, CHAIN, GENESIS_FILE))
 }
@@ -91,7 +92,8 @@ fn generate(nodes: &Nodes, at: &CallContext<'_>) -> Result<Value, Diagnostics> {
     Ok(genesis)
 }
 
-/// Returns the section of `config` for the consensus. The client adds the section of an unknown protocol.
+/// Returns the consensus section for the `config` of the genesis file. If the stack does not know the protocol, the client plugin must add
+/// the section itself.
 fn consensus_config(consensus: &ConsensusFacts) -> Value {
     let seconds = |millis: u64| millis / MILLIS_PER_SECOND;
     let (period, epoch) = (seconds(consensus.block_period_ms), consensus.epoch_length);
@@ -110,7 +112,8 @@ fn consensus_config(consensus: &ConsensusFacts) -> Value {
     }
 }
 
-/// Merges objects recursively. A null keeps the default, so that a template can pass an option that is not set.
+/// Merges `overrides` into `target` recursively. A null override leaves the value in `target` unchanged, so that a template can pass an
+/// option that is not set.
 fn merge(target: &mut Value, overrides: &Value) {
     match (target, overrides) {
         (Value::Object(target), Value::Object(overrides)) => {

@@ -83,7 +83,8 @@ fn validators_of_spec(nodes: &Nodes, consensus: &ConsensusFacts) -> AsyncOperati
     AsyncOperation::ready(Report::from_table(&Groups { quorums }))
 }
 
-/// Detects the voting key of a template-based node regardless of the key's name, so that the key is never replaced without a vote.
+/// Checks whether the key to rotate is the node's voting key. If so, replaces the key's name in the request with the standard name, so that
+/// the rotation includes a vote. This is needed because a template plugin can give its keys any name.
 fn with_standard_key(
     request: Request,
     host: &dyn Host,

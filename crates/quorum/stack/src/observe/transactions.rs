@@ -1,4 +1,4 @@
-//! Recent transactions from one node. An idle chain costs one small request, and a busy chain costs three.
+//! Reads recent transactions from one node. This takes one small request on an idle chain, and three requests on a busy chain.
 
 use chain_plugin_sdk::transactions::{Batch, MAX_TRANSACTIONS, Transaction};
 use quorum_service::rpc::{self, Client};

@@ -181,7 +181,8 @@ fn connect_returns_the_urls_and_the_funded_account() {
     let found = variables(&full);
     assert_eq!(found[..6], expected);
     assert_eq!(found[6], format!("PRIVATE_KEY={key}"));
-    // The expected value is the `cast keccak` of "kubectl chain test", the first key and the byte 1.
+    // The expected private key was computed with `cast keccak`. The input was the text "kubectl chain test", followed by the first private
+    // key and the byte 1.
     let second = "0x86637c80a9f07af20a55f64a9180fccb3647414353e084af542280f1a1e76fbb";
     assert!(found[7].starts_with(&format!("PRIVATE_KEYS={key},{second},")));
     assert!(full.variables[6].private && full.variables[7].private);

@@ -1,7 +1,7 @@
 //! Converts the live objects of Consensys' charts `besu-genesis` and `besu-node` to a chain that takes over their nodes.
 //!
-//! The chain starts stopped. Each workload names the StatefulSet that it replaces, uses that StatefulSet's PVC, and has the labels
-//! that the old Service selects. The command `take-over` then moves the nodes.
+//! The chain starts stopped. Each new workload refers to the old StatefulSet that it replaces, and uses the same PVC. It also has the
+//! labels that the old Service selects. The command `take-over` then moves the nodes.
 
 mod node;
 
@@ -22,7 +22,7 @@ use super::translation::{Omission, Translation, join};
 use super::{CODE, info};
 use crate::schedule::config_of;
 
-/// The label of the chart's workloads, in a list and in a single object.
+/// The label that identifies the chart's workloads. The first path matches a list of objects, and the second path matches a single object.
 pub const KEYS: [&str; 2] = [
     "/items/*/metadata/labels/app.kubernetes.io~1name=besu-statefulset",
     "/metadata/labels/app.kubernetes.io~1name=besu-statefulset",
@@ -77,7 +77,7 @@ pub fn read(texts: &[&str]) -> Result<(Value, Diagnostics), Diagnostics> {
     Ok((chain, notes(&nodes, &partners)))
 }
 
-/// Returns the nodes in the node lists that are not among `nodes`.
+/// Returns the URLs of the peers that the old nodes list, except for the old nodes themselves.
 fn partners(nodes: &[OldNode]) -> Vec<String> {
     let own: BTreeSet<String> = nodes.iter().map(|node| node.id.to_string()).collect();
     let mut seen = own;
@@ -206,7 +206,7 @@ fn notes(nodes: &[OldNode], partners: &[String]) -> Diagnostics {
     for (omission, names) in nodes.iter().flat_map(|node| &node.translation.omitted) {
         let omission = match omission {
             Omission::NoEffect => Omission::NoEffect,
-            // The converter has read these files.
+            // Report the remaining files as managed by the chain, because the converter has already read them.
             _ => Omission::Managed,
         };
         all.omitted

@@ -4,7 +4,8 @@ use toml::{Table, Value};
 
 use crate::settings::Setting;
 
-/// Keys that identify the format, because the name `config.toml` does not. A final `*` matches any suffix.
+/// The TOML keys that identify a Besu configuration file. The file name `config.toml` is too common to identify it. A final `*` matches any
+/// suffix.
 pub const KEYS: [&str; 24] = [
     "Xbft-*",
     "Xdns-*",

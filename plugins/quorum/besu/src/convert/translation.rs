@@ -1,6 +1,6 @@
 //! Turns the settings of a node that runs elsewhere into options and `extraArgs`.
 //!
-//! The translation never fails. Unusable settings go to `extraArgs`. The check of `extraArgs` knows the Besu version, and reports all
+//! The translation never fails. Unusable settings go to `extraArgs`. A later check of `extraArgs` knows the Besu version, and reports all
 //! mistakes at once.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,7 +144,7 @@ impl Translation {
     }
 }
 
-/// The remedy for a setting that names a file.
+/// The hint that is shown when a setting refers to a file.
 pub const MOUNT_HINT: &str = "mount each file with a patch, or remove its setting; the options `allowedAccounts` and \
     `permissioned` replace the permission files";
 
@@ -181,7 +181,8 @@ fn omission(setting: &Setting, all: &Settings, reserved: &Value) -> Option<Omiss
                 && all.switch(&other.flag) == Some(true)
         })
     };
-    // Omit the settings of a disabled permission feature. Passing its switch on would turn off the option `allowedAccounts`.
+    // Omit all settings of a disabled permission feature, including its `-enabled` flag. If that flag were passed to Besu, it would turn
+    // off the option `allowedAccounts`.
     let switch = format!("{}-enabled", flag.trim_end_matches("-enabled"));
     let is_unused_file = flag.starts_with("permissions-") && all.switch(&switch) != Some(true);
     match (flag, besu_releases::removal(flag, None)) {

@@ -11,7 +11,7 @@ pub struct Validator {
     pub before: Option<Encoding>,
     /// The version that the validator reports.
     pub version: Option<Version>,
-    /// False if the validator belongs to this party and is down. It then starts directly with its `target`.
+    /// False if the validator belongs to this party and is down. Such a validator starts directly with its new version (`target`).
     pub runs: bool,
     /// Whether the validator counts toward the quorum. False if its encoding already excludes it.
     pub counts: bool,
@@ -24,7 +24,7 @@ pub struct Validator {
 pub struct Target {
     /// The Besu version. `None` counts as the newest release.
     pub version: Option<Version>,
-    /// The user's own value of the legacy flag.
+    /// The value that the user has set for the legacy encoding flag, if any.
     pub pinned: Option<bool>,
 }
 
@@ -47,8 +47,8 @@ impl Validator {
     }
 }
 
-/// Returns whether a node stays compatible with `other` when its encoding changes from `before` to `after`. Assumes that the two are
-/// compatible now.
+/// Returns whether a node stays compatible with another node (`other`) when it changes from its old encoding (`before`) to its new encoding
+/// (`after`). Assumes that the two nodes are compatible now.
 fn keeps(before: Encoding, after: Encoding, other: Option<Encoding>) -> Option<bool> {
     let reads_more = after > Encoding::Current && after.writes_legacy() == before.writes_legacy();
     if after == before || reads_more {

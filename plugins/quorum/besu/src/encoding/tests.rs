@@ -10,7 +10,8 @@ fn running(text: &str) -> (Option<Version>, Encoding) {
     (version, encoding)
 }
 
-/// Two nodes run `from`, and get the image `to`. Returns the hook's result, or its message and hint.
+/// Runs the hook for two nodes that change from one Besu version (`from`) to another (`to`). Returns the hook's result, or its error
+/// message and hint.
 fn decide(from: &str, to: &str, foreign: &[&str], options: &Value) -> Result<Value, String> {
     let image = |tag: &str| format!("hyperledger/besu:{}", tag.trim_end_matches('+'));
     let nodes = (0..2).map(|index| {

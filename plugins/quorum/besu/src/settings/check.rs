@@ -12,7 +12,7 @@ use crate::pool;
 /// The code of a setting that Besu ignores.
 const UNUSED: &str = "unused";
 
-/// Flags that are not enough on their own. Each entry has the flag, a second flag that it needs, and the option that sets both.
+/// Flags that work only together with a second flag. Each entry has the first flag, the second flag, and the plugin option that sets both.
 const INCOMPLETE: [(&str, &str, &str); 2] = [
     ("graphql-http-enabled", "graphql-http-host", "graphql"),
     ("metrics-enabled", "metrics-host", "metrics"),

@@ -1,9 +1,11 @@
-//! The size of Java's heap. The start script sets half of the memory limit, unless the user's variables set a size that fits.
+//! The size of Java's heap. By default, the start script sets the heap to half of the memory limit. The user can set another size in an
+//! environment variable, if that size fits the limit.
 
 use chain_plugin_sdk::container::{Container, INVALID_SETTING};
 use chain_plugin_sdk::{Diagnostics, warning};
 
-/// The variables with options for Java. A later option replaces an earlier one, and the script's option precedes `BESU_OPTS`.
+/// The environment variables that hold Java options. If an option is repeated, the last value wins. The start script inserts its own option
+/// before the options in `BESU_OPTS`.
 const VARIABLES: [&str; 4] = [
     "JAVA_TOOL_OPTIONS",
     "JDK_JAVA_OPTIONS",

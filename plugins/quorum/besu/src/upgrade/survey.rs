@@ -1,7 +1,8 @@
 //! Finds out which running nodes know the time of a fork, and whether the chain has passed that time.
 //!
-//! A block needs a quorum, so nodes with different rules cannot both advance. The risk is a configuration that contradicts the history.
-//! If the chain switched rules at the scheduled time, all nodes must keep that time. Otherwise, all nodes need a later time.
+//! A block needs a quorum, so nodes with different rules cannot both advance. The risk is a configuration that contradicts the history. If
+//! the chain switched rules at the scheduled time, all nodes must keep that time. If the chain passed that time without switching, all
+//! nodes need a later time.
 
 use std::collections::BTreeSet;
 
@@ -113,7 +114,7 @@ impl Survey {
         self.nodes.iter().map(|node| node.height).max()
     }
 
-    /// The times that running nodes have for a fork.
+    /// Returns the activation times of `fork` that the running nodes have loaded.
     pub fn loaded(&self, fork: Fork) -> BTreeSet<u64> {
         let times = self
             .nodes
@@ -127,7 +128,8 @@ impl Survey {
         self.now + nodes as u64 * RESTART_MS / MILLIS_PER_SECOND
     }
 
-    /// Returns the nodes that are known to have `time` for `fork`. If `has` is false, returns the nodes that are known to lack it.
+    /// Returns the nodes that have loaded `time` as the activation time of `fork`. If the parameter `has` is false, returns the nodes that
+    /// have not loaded it. Always skips nodes that do not report their fork times.
     fn with(&self, fork: Fork, time: u64, has: bool) -> impl Iterator<Item = &NodeView> {
         self.nodes.iter().filter(move |node| {
             let times = node.times.as_ref();
@@ -161,7 +163,7 @@ impl Survey {
         !self.is_active(fork, time) && passed.any(|node| node.times.is_some() || node.header < fork)
     }
 
-    /// Whether it is safe to restart the remaining nodes with this time.
+    /// Returns whether it is safe to finish the rollout, so that the remaining nodes also activate `fork` at `time`.
     pub fn can_finish(&self, fork: Fork, time: u64) -> bool {
         if self.is_missed(fork, time) {
             return false;
@@ -176,7 +178,7 @@ impl Survey {
             || follows_others
     }
 
-    /// Whether it is safe to restart the nodes without this time.
+    /// Returns whether it is safe to cancel the activation of `fork` at `time` by restarting the nodes.
     pub fn can_drop(&self, fork: Fork, time: u64) -> bool {
         !self.is_active(fork, time)
             && (self.is_missed(fork, time)

@@ -10,8 +10,8 @@ const NOW: u64 = 1_800_000_000;
 /// The fork time that `apply` chooses: 60 s from now, plus 110 s for each node.
 const NEXT: u64 = NOW + 500;
 
-/// Returns a chain whose first `updated` nodes have restarted with Osaka scheduled at `time`. Nodes without a quorum halt before that
-/// time.
+/// Returns a chain in which some nodes have restarted with Osaka scheduled at `time`. The parameter `updated` is the number of these nodes.
+/// If the updated or the remaining nodes are too few for a quorum, they halt just before that time.
 fn chain(updated: usize, time: u64) -> Survey {
     let node = |index: usize| {
         let knows = index < updated;
@@ -47,7 +47,8 @@ fn osaka(time: u64) -> Value {
     json!({"fork": "osaka", "osakaTime": time})
 }
 
-/// The chosen options, or the error with its hint. `history` has the applied, the stored and the new options.
+/// Returns the chosen options, or the error with its hint. `history` holds three sets of options: those of the last finished rollout, those
+/// of the last revision, and the new options.
 fn decide(history: [Value; 3], survey: &Survey) -> Result<Value, String> {
     let [applied, before, options] = history;
     let arguments = ChooseArguments {
@@ -130,7 +131,7 @@ fn an_interrupted_rollout_keeps_its_time_unless_the_old_rules_have_a_quorum() {
 
 #[test]
 fn a_fork_can_be_canceled_only_while_it_cannot_activate() {
-    // The host adds the chosen time to the file of a rollback.
+    // In a rollback, the host adds the previously chosen fork time to the old options.
     let rollback = |time| {
         [
             berlin(),

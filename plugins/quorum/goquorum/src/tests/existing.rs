@@ -266,7 +266,8 @@ fn a_file_by_which_halves_go_on_alone_is_told() {
     assert_eq!(fault[0].path, "/berlinBlock");
 }
 
-/// Opens a session with `all` nodes. The first `own` are local, and the rest are another party's nodes with external addresses.
+/// Opens a session. The parameter `all` is the total number of nodes, and `own` is the number of local nodes, which come first. The
+/// remaining nodes belong to another party and have external addresses.
 fn joined(own: u32, all: u32) -> GoQuorum {
     let mut topology = fixture::topology(all, 0);
     for subject in topology.subjects.iter_mut().skip(1).skip(own as usize) {

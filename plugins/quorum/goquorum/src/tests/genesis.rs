@@ -305,7 +305,8 @@ fn genesis_options_stand_under_the_clients_names() {
     assert!(fault[0].message.contains("22.1.0"), "{fault:?}");
 }
 
-/// A default on a new fixed option would change every chain that was created before the option existed.
+/// An immutable option that was added later must have no default. A default would change every chain that was created before the option
+/// existed.
 #[test]
 fn fixed_options_that_came_later_have_no_default() {
     let schema = options::schema();

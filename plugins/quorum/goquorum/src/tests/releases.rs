@@ -7,7 +7,8 @@ use chain_plugin_sdk::{Diagnostics, Plugin as _};
 use quorum_service::facts::ConsensusFacts;
 use serde_json::Value;
 
-/// With the 2F + 1 rule, 1 of 2 or 3 validators, or 3 of 6, can commit a block. A network partition could then fork the chain.
+/// With the 2F + 1 rule, a group without a majority can commit a block: 1 of 2 validators, 1 of 3, or 3 of 6. A network partition could
+/// then fork the chain.
 #[test]
 fn a_network_that_is_cut_in_two_does_not_go_on_as_two() {
     for (kind, nodes) in [("qbft", 4), ("istanbul", 7)] {

@@ -228,7 +228,7 @@ fn a_node_waits_a_limited_time_for_the_earlier_nodes_of_its_namespace() {
     ];
     let list = list.map(|entry| format!("\"enode://{entry}:30303?discport=0\",\n"));
     fs::write(node.at("nodes.json"), list.concat()).unwrap();
-    // Only demo-a answers, and each request takes 7 s on this clock.
+    // Fake the commands that the script calls. Only the node demo-a answers, and the fake clock advances by 7 s for each request.
     let fakes = r#"timeout() { shift; "$@"; }
         wget() { echo "$4" >>told; [ "$4" = http://demo-a:8545/ ]; }
         date() { echo $((7 * $(wc -l <told))); }"#;

@@ -43,7 +43,7 @@ fn render(
     session(nodes, 0).render(&host.at(&call))
 }
 
-/// Returns the `config` of the genesis file's copy with the transitions `all`.
+/// Renders the copy of the genesis file that contains the given transitions (`all`), and returns its `config`.
 fn config(kind: &str, all: &Value, images: [&str; 2]) -> Result<Value, Diagnostics> {
     let rendered = render(kind, &json!({"transitions": all}), CHAIN, images)?;
     let mut files = rendered.files.iter();

@@ -233,7 +233,7 @@ fn request(operation: &str, subject: &str, args: &Value) -> Request {
     fixture::request(CLIENT, operation, subject, args)
 }
 
-/// Runs an operation until it ends, or for at most `most` turns to simulate a killed process.
+/// Runs an operation until it ends. To simulate a killed process, stops early after a maximum number of turns (`most`).
 fn drive(chain: &mut Chain, host: &TestHost, mut what: Request, most: usize) -> Option<Turn> {
     what.now_ms = chain.now_ms;
     let mut run = RunningOperation::start(fixture::topology(chain.nodes, 0), what, host).unwrap();

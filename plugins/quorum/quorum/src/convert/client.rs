@@ -68,7 +68,8 @@ pub fn service(read: &Qubernetes, notes: &mut Notes) -> Result<Overlay, Diagnost
     Ok(service)
 }
 
-/// Returns the index of the first image with `version`, which the genesis block was generated for. Defaults to 0.
+/// Returns the index of the first image that has `version`, or 0 if there is none. `version` is the client version that the genesis block
+/// was generated for.
 pub fn reference_node(images: &[&Image], version: &str) -> usize {
     let fits = |image: &&Image| image.version == version;
     images.iter().position(fits).unwrap_or_default()

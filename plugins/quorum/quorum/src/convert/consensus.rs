@@ -86,7 +86,8 @@ fn shared_argument(client: &mut Overlay, argument: &str, notes: &mut Notes) -> O
     value
 }
 
-/// Rejects nodes with different consensus settings. `qibft` counts as `istanbul`, and so does `qbft` if it starts at a later block.
+/// Fails unless all nodes have the same consensus. In this comparison, `qibft` counts as `istanbul`. `qbft` also counts as `istanbul` if
+/// QBFT starts after the genesis block.
 fn check_single_consensus(read: &Qubernetes, kind: ConsensusKind) -> Result<(), Diagnostics> {
     let changes = read.genesis.qbft_block.is_some_and(|block| block > 0);
     let plain = |kind: ConsensusKind| match kind {

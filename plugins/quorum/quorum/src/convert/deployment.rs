@@ -147,7 +147,7 @@ pub fn monitor(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
     Some(json!({"plugin": "prometheus"}))
 }
 
-/// Warns about the remaining keys, which have no equivalent.
+/// Warns about the remaining qubernetes settings, which have no equivalent in a chain file.
 pub fn rest(read: &Qubernetes, notes: &mut Notes) {
     if !read.k8s.separate_files {
         notes.warn(

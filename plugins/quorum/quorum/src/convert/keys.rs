@@ -80,7 +80,7 @@ pub fn use_existing_keys(
             ));
             return Vec::new();
         }
-        // The host did not search, so assume that the directory named in the file exists.
+        // The host did not search for key files, so assume that the key directory in `qubernetes.yaml` exists.
         None if read.existing.key_dir_base.is_some() => None,
         None => return Vec::new(),
     };
@@ -156,7 +156,8 @@ fn kept_keys_message(base: &str, locked: bool) -> String {
     )
 }
 
-/// Ignores a configured genesis file that does not exist yet, and reports a genesis file that exists but is not configured.
+/// Compares the genesis file setting with the files on disk. Ignores the setting if its file does not exist yet. Reports a genesis file
+/// that exists although the setting is missing.
 pub fn check_genesis_file(read: &mut Qubernetes, found_keys: &FoundKeys, notes: &mut Notes) {
     let exists = found_keys
         .genesis

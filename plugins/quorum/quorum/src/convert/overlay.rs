@@ -113,7 +113,8 @@ impl Overlay {
             .cloned()
             .unwrap_or_default();
         let mut options = self.chain.clone();
-        // An empty list is the default; it is written only for a node whose list differs from the shared one.
+        // Omit an empty list from the shared settings, because it is the default. An empty list is written only as a node's override of a
+        // different shared list.
         let shared = self.shared(&reference_node).into_iter();
         options.extend(shared.filter(|(_, value)| *value != json!([])));
         let mut base = json!({"plugin": self.plugin, "image": reference_node.image});
@@ -145,8 +146,8 @@ impl Overlay {
         (!over.is_empty()).then_some(Value::Object(over))
     }
 
-    /// Returns the reference node's options that every node sets, even with different values. Options that name files, such as keys,
-    /// are never shared.
+    /// Returns the options to share between all nodes, with the values of `reference_node`. An option is shared if every node sets it, even
+    /// to different values. Options that refer to files, such as key files, are never shared.
     fn shared(&self, reference_node: &NodeService) -> Map<String, Value> {
         let everywhere = |name: &str| {
             self.nodes

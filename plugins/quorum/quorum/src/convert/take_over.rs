@@ -1,7 +1,7 @@
 //! Takes over a running qubernetes network, with its volumes, keys, genesis block and Service names.
 //!
-//! The converted file describes the network, and the cluster's objects show where its data is. The result is a stopped chain, in which
-//! each workload names the workload that it replaces. `kubectl chain take-over` then migrates the nodes one at a time. New pods also
+//! The converted file describes the network, and the cluster's objects show where its data is. The result is a stopped chain, in which each
+//! new workload refers to the old workload that it replaces. `kubectl chain take-over` then migrates the nodes one at a time. New pods also
 //! get the old pods' labels, so the existing Services route to both.
 
 use std::collections::BTreeSet;
@@ -289,7 +289,8 @@ fn mount(container: &str, path: &str, folder: &str) -> Value {
     json!({"name": container, "volumeMounts": [{"mountPath": path, "subPath": folder}]})
 }
 
-/// Returns the errors that prevent a takeover: an image that differs from the file, or a Raft ID that does not match the node list.
+/// Returns the errors that prevent a takeover. The node's running image must match the image in `qubernetes.yaml`, and its Raft ID must
+/// match the node list.
 fn check(chain: &Value, index: usize, node: &RunningNode<'_>) -> Diagnostics {
     let mut faults = Vec::new();
     let privacy = node.privacy.as_ref().map(|(_, container)| container);

@@ -19,7 +19,7 @@ use crate::settings::{Setting, Settings};
 /// The pod labels that the host sets to its own values.
 const OWN_LABELS: [&str; 4] = ["component", "instance", "managed-by", "name"];
 
-/// The name of the chart's init container that changes the owner of the volume. The new pod runs as that same user.
+/// The name of the chart's init container that changes the owner of the volume. The new pod runs as the user who then owns the volume.
 const PERMISSION_FIX: &str = "volume-permission-besu";
 
 /// Besu's minimum gas price without a profile, in wei.
@@ -277,7 +277,7 @@ impl OldNode {
     }
 }
 
-/// Returns the public key of the listed node whose host is the pod or the Service of a workload.
+/// Finds the URL in `peers` that points to the pod or the Service of `workload`, and returns the public key in that URL.
 fn listed_id(peers: &[String], workload: &str) -> Option<NodeId> {
     peers.iter().find_map(|url| {
         let (id, address) = url.strip_prefix("enode://")?.split_once('@')?;
@@ -294,7 +294,8 @@ fn present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Map<String, Va
         .collect()
 }
 
-/// Returns the variables from which Besu reads a known value, and the variables that the new container keeps.
+/// Splits the container's environment variables into two lists. The first has the Besu settings whose values are known. The second has all
+/// other variables, which the new container keeps.
 fn environment(container: &Container<'_>) -> (Vec<Variable>, Vec<Variable>) {
     let all = items(container.node(), &["env"]).iter();
     let all = all.filter_map(|entry| entry.read::<Variable>().ok());
@@ -344,7 +345,7 @@ fn unsupported(translation: &Translation) -> impl Iterator<Item = String> {
     ports.into_iter().chain(paths).chain(computed)
 }
 
-/// Sets the options whose defaults differ from Besu's own.
+/// Sets options explicitly where this plugin's default differs from Besu's default, so that the node behaves as before.
 fn add_defaults(options: &mut Map<String, Value>, image: &str) {
     let version = besu_releases::of_image(image);
     let has = |feature: Feature| feature.is_in(version.as_ref());
@@ -383,7 +384,7 @@ fn template(set: &Node, pod: &Node, has_store: bool) -> Value {
     let metadata = present([("labels", Some(labels)), ("annotations", annotations)]);
     let spec = present([
         ("securityContext", json_of(pod, &["securityContext"])),
-        // The secret store trusts this account.
+        // Keep the ServiceAccount if the node uses a secret store, because the store trusts that ServiceAccount.
         (
             "serviceAccountName",
             json_of(pod, &["serviceAccountName"]).filter(|_| has_store),
