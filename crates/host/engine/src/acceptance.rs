@@ -1,7 +1,7 @@
-//! Lets a user accept the plugin builds that a chain or a backup stores.
+//! Lets a user accept the plugin builds that are stored with a chain or in a backup.
 //!
-//! Stored data grants nothing. No code of a stored build runs until the user accepts the build, which copies the build and its
-//! grants to the user's folders.
+//! Storing a build does not give it any permission. No code of a stored build runs until the user accepts the build. Accepting a build
+//! copies the build and its granted permissions to the user's folders.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -29,11 +29,11 @@ pub struct Offer<'a> {
     pub plugin: &'a Plugin,
     /// What the chain records about the build. The signer and the source are not verified.
     pub record: &'a OutsidePlugin,
-    /// Whether [`Acceptance::names`] accepts the build.
+    /// Whether the user has accepted the build by listing it in [`Acceptance::names`].
     pub is_named: bool,
 }
 
-/// Shows an offer, and returns whether the user accepts the build with all permissions that it requests.
+/// Shows a plugin build to the user. Returns whether the user accepts the build, including all permissions that the build requests.
 pub type Reviewer = Box<dyn Fn(&Offer<'_>) -> bool + Send + Sync>;
 
 /// Decides which stored builds may run. The default accepts none.
@@ -41,9 +41,9 @@ pub type Reviewer = Box<dyn Fn(&Offer<'_>) -> bool + Send + Sync>;
 pub struct Acceptance {
     /// The builds to accept, as `NAME` or `NAME@DIGEST`. A bare name is ignored if it refers to a local build.
     pub names: Vec<String>,
-    /// Without a reviewer, only the named builds are accepted.
+    /// Asks the user about builds that are not listed in `names`. If this is `None`, only the listed builds are accepted.
     pub reviewer: Option<Reviewer>,
-    /// The builds that the `CronJob` of a schedule approves. They are accepted for this process only.
+    /// The builds that are approved in the `CronJob` of a scheduled task. They are accepted for this process only.
     pub approval: Approval,
     /// Accept builds for this process only, and save neither builds nor grants. Set it for a dry run.
     pub is_temporary: bool,
@@ -79,13 +79,13 @@ impl Builds<'_> {
     }
 }
 
-/// The stored builds that the user has not accepted. A request that replaces or removes them still succeeds.
+/// The stored plugin builds that the user has not accepted. A request can still succeed if it replaces or removes these builds.
 #[derive(Default)]
 #[must_use]
 pub struct Declined(Vec<(OutsidePlugin, Vec<String>)>);
 
 impl Declined {
-    /// Returns the resolved spec, unless it needs one of these builds.
+    /// Returns the resolved spec. Fails if the spec needs a build that the user has not accepted.
     pub fn check<E: From<PluginBuildError>>(
         self,
         resolved: Result<Resolved, E>,
@@ -110,7 +110,7 @@ impl Declined {
     }
 }
 
-/// Returns the flag that accepts exactly this build. The record may come from someone else, so it is reduced to one word.
+/// Returns the command-line flag that accepts exactly this build. The build's record is untrusted, so its text is reduced to one word.
 pub fn flag(build: &OutsidePlugin) -> String {
     let mut word = format!(
         "{}@{}",
@@ -217,7 +217,7 @@ fn alternatives(record: &OutsidePlugin, local: Option<OutsidePlugin>) -> Vec<Str
     install.into_iter().chain(switch).collect()
 }
 
-/// Saves the grants, and then the build, which marks it as accepted. Returns the path of the build.
+/// Saves the granted permissions first, and then the build. A saved build counts as accepted. Returns the path of the saved build.
 fn save(plugin: &Plugin, record: &OutsidePlugin) -> Result<String> {
     let kept = InstalledPlugins::of_user()
         .context("cannot keep the build")?

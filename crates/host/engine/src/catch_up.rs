@@ -28,7 +28,7 @@ fn height(member: &Member) -> u64 {
         .fold(0, |sum, height| sum.saturating_add(*height))
 }
 
-/// Returns the total height that a node would have after catching up with the other nodes in each of its ledgers.
+/// Returns the sum of the heights that a node will have in its ledgers once it has caught up with the other nodes.
 fn target(view: &NetworkView, member: &Member) -> u64 {
     let highest = |ledger: &String| {
         let all = view.own.values().chain(&view.parties.members);
@@ -68,7 +68,8 @@ pub(crate) fn with_heights(
     view
 }
 
-/// Waits while some of the nodes that `is_awaited` selects by ID catch up. Returns whether they have caught up during this call.
+/// Waits as long as nodes are catching up with the network. `is_awaited` selects the nodes by ID. Returns whether the nodes have caught up
+/// during this call.
 pub(crate) async fn follow(
     observe: impl AsyncFn() -> Option<NetworkView>,
     is_awaited: impl Fn(&str) -> bool,

@@ -97,7 +97,8 @@ impl Engine {
         self.resolve_with(request, false, progress).await
     }
 
-    /// Like [`Engine::resolve`]. With `skips_addons`, placeholders replace the add-ons, and the plan cannot be stored.
+    /// Like [`Engine::resolve`]. If `skips_addons` is true, the add-ons are replaced with placeholders, and the resulting plan cannot be
+    /// stored.
     async fn resolve_with(
         &self,
         request: Request,
@@ -111,7 +112,8 @@ impl Engine {
         let declined =
             Box::pin(self.provide_builds(&mut catalog, Source::Cluster, &mut spec, skips_addons))
                 .await?;
-        // A file may not pin its plugin builds, unlike a stored spec, so select the builds that the chain uses.
+        // For a spec from a file, select the plugin builds that the chain already uses. A stored spec always pins its builds, but a file
+        // might not.
         if spec.path.is_some() {
             let selecting = plugin_builds::select(
                 &self.connect,
@@ -165,10 +167,11 @@ impl Engine {
         Box::pin(request.plan_unchecked(self, progress)).await
     }
 
-    /// Stores the plan as a revision, and applies and prunes its objects. If this is interrupted, the same request completes it.
+    /// Stores the plan as a revision, and applies and prunes its objects. After an interruption, repeat the same request to complete the
+    /// work.
     ///
-    /// The request is planned again if the plan is unchecked, or if another chain has taken one of its free values since.
-    /// Fails if the chain has changed since it was planned. To rule that out, use [`Engine::change`].
+    /// The request is planned again in two cases: if the preflight checks have not run, or if another chain has since taken a value that
+    /// the plan chose, such as a node port. Fails if the chain has changed since it was planned. To prevent that, use [`Engine::change`].
     pub async fn apply(&self, plan: Plan, progress: &Progress) -> Result<Outcome> {
         if plan.request.options.dry_run {
             return Err(ChangeError::DryRun.into());
@@ -207,7 +210,8 @@ impl Engine {
                     if let Err(error) = result {
                         plan.request.prepare_retry(error)?;
                     } else if !plan.request.prepare_follow_up() {
-                        // Freeing the objects of a large chain takes a tenth of the command, so another thread does it.
+                        // Free the plan's objects on another thread. For a large chain, freeing them takes a tenth of the command's run
+                        // time.
                         tokio::task::spawn_blocking(move || drop(plan.parts));
                         return Ok(Outcome {
                             chain: plan.request.resolved.chain,

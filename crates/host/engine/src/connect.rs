@@ -184,7 +184,8 @@ impl Engine {
         }
         let arguments = secret::arguments(&chain.head.chain, name, &entry);
         let hook::Described { answer, notes } = self.describe(chain, &arguments).await?;
-        // Skip the notes about the variables of a Secret, because the plan reports them. Those variables keep their names.
+        // Do not report the notes about undeclared variables here, because the plan reports them. In a Secret, these variables keep their
+        // names.
         for (plugin, note) in notes
             .iter()
             .filter(|(_, note)| note.code != chain_render::undeclared::CODE)
@@ -235,7 +236,7 @@ impl Engine {
         .await
     }
 
-    /// Applies a chain, unless its pods differ from the spec, for example after an interrupted change.
+    /// Applies a chain. Fails if that would restart pods, which can happen after an interrupted change.
     async fn apply_without_restart(
         &self,
         file: ChainFile,

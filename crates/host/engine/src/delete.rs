@@ -43,7 +43,7 @@ pub struct Plan {
     pub head: Head,
     /// Whether the chain is applied from Git.
     pub from_git: bool,
-    /// Whether each object would be deleted or kept, without the chain's records.
+    /// For each object, whether it would be deleted or kept. The chain's stored records, such as its revisions, are not listed.
     pub objects: Vec<(ObjectId, Outcome)>,
     /// What the deletion destroys. To ask the user, pass it to [`Intent::guard`](crate::Intent::guard).
     pub step: Step,
@@ -123,7 +123,7 @@ impl Engine {
         let (mut objects, mut targets) = (Vec::new(), None);
         if head.phase != Phase::Tombstone || request.purge {
             let clusters = connect_clusters(self, &home, &head).await?;
-            // All pods of an unknown stack stop together.
+            // Get the order in which pods stop from the stack. If the stack is unknown, all pods stop at the same time.
             let stop_order = self.catalog.stack(&head.stack).map_or_else(
                 |_| StopOrder::default(),
                 |stack| {
@@ -245,7 +245,8 @@ async fn delete(targets: &Targets, from_git: bool, reporter: &Reporter<'_>) -> R
     }
     if !targets.request.purge {
         edit_head(store, |head| {
-            // Skip the tombstone for a chain in Git. A sync would recreate the chain without removing the tombstone.
+            // Mark the chain as deleted (a tombstone), unless it is deployed from Git. A Git sync would recreate the chain without removing
+            // that mark.
             if !from_git {
                 head.phase = Phase::Tombstone;
                 head.applied = 0;

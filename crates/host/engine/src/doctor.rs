@@ -1,4 +1,4 @@
-//! Diagnoses a chain, and applies the remedies that are safe.
+//! Diagnoses a chain, and applies the fixes that are safe.
 
 mod causes;
 mod clocks;
@@ -43,7 +43,8 @@ pub struct Request {
     pub chain: Option<String>,
     /// Also queries the nodes.
     pub probe: bool,
-    /// First cleans up after an interrupted command, recreates missing objects and finishes an interrupted change.
+    /// Whether to fix problems before the diagnosis. This cleans up after an interrupted command, recreates missing objects, and finishes
+    /// an interrupted change.
     pub fix: bool,
 }
 
@@ -206,7 +207,7 @@ impl Engine {
     /// Returns whether there was something to fix.
     async fn fix(&mut self, home: &Connection, name: &str, progress: &Progress) -> Result<bool> {
         let quiet = &Progress::default();
-        // The status of a locked chain omits missing objects, so it is read first.
+        // Read the status before locking the chain, because the status of a locked chain does not report missing objects.
         let (status, seen) = self.status_of(home, name, quiet).await?;
         let applies = is_safe_to_apply(&status);
         let cleans_up = remedies(&status).any(|remedy| *remedy == Remedy::CleanUp)
@@ -265,7 +266,8 @@ impl Engine {
         let is_drift =
             |finding: &Finding| finding.code == Code::Drift && finding.remedy == Remedy::APPLY;
         if let revision @ Some(_) = head.rollback_target() {
-            // Nodes that a failed rollout did not reach differ from the revision, and must not be updated.
+            // Adjust the drift findings. After a failed rollout, some nodes still have the previous configuration, and they must not be
+            // updated to the failed revision.
             for finding in findings.iter_mut().filter(|finding| is_drift(finding)) {
                 (finding.hint, finding.remedy) =
                     (head.rollback_hint(home), Remedy::Rollback { revision });
@@ -312,7 +314,8 @@ async fn resilience(
     Ok(findings)
 }
 
-/// If no request reaches any node, the state of the nodes is unknown. A probe that did not run must not count as passed.
+/// Converts the result of a probe into findings. If no node was reachable, reports one error that the check could not run. That way, an
+/// unknown state does not count as healthy.
 fn of_probe(mut probe: Probe, status: &ChainStatus) -> Vec<Finding> {
     if let Some(fault) = probe.node_faults.first().filter(|_| probe.is_unreachable) {
         let message = compose!("cannot check the network because no node is reachable: {fault}");
@@ -331,8 +334,8 @@ fn of_error(error: &Error) -> Finding {
     Code::CheckFailed.error(compose!("{message}"), hint.or_else(|| hint_of(error)))
 }
 
-/// Returns what `status` shows: missing objects and keys, interrupted commands, and nodes that are not ready, unless a
-/// probe has `explained` why.
+/// Converts a chain's status into findings: missing objects and keys, interrupted commands, and nodes that are not ready. Skips the unready
+/// nodes that are listed in `explained`, because a probe has already reported their cause.
 fn of_status(chain: &ChainStatus, explained: &BTreeSet<String>) -> Vec<Finding> {
     let mut findings = chain.faults.clone();
     findings.extend(
@@ -382,7 +385,7 @@ fn of_status(chain: &ChainStatus, explained: &BTreeSet<String>) -> Vec<Finding> 
     findings
 }
 
-/// Returns the remedies that a status advises.
+/// Returns the fixes that the status suggests.
 fn remedies(status: &ChainStatus) -> impl Iterator<Item = &Remedy> {
     let of_nodes = status.nodes.iter().map(|node| (&node.hint, &node.remedy));
     let advice = of_nodes.chain(
@@ -394,7 +397,8 @@ fn remedies(status: &ChainStatus) -> impl Iterator<Item = &Remedy> {
     advice.filter_map(|(hint, remedy)| hint.as_ref().and(Some(remedy)))
 }
 
-/// Returns whether a status advises `apply`, and shows no problem that needs the user's decision, such as lost keys or data.
+/// Returns whether `apply` may run automatically. The status must suggest `apply`, and must not show a problem that needs the user's
+/// decision, such as lost keys or lost data.
 fn is_safe_to_apply(status: &ChainStatus) -> bool {
     let mut others = remedies(status)
         .filter(|remedy| **remedy != Remedy::CleanUp)

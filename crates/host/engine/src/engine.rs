@@ -22,9 +22,9 @@ pub struct Engine {
     pub hook_timeout: Option<Duration>,
     /// What to do if another command is changing the chain.
     pub when_busy: WhenBusy,
-    /// Which of the plugin builds that chains store may run.
+    /// Decides which plugin builds may run, among the builds that are stored with a chain.
     pub acceptance: crate::acceptance::Acceptance,
-    /// What the caller allows beyond its requests, and how to ask the user.
+    /// The caller's extra permissions, such as `--yes`, and the callback that asks the user for confirmation.
     pub intent: crate::Intent,
     /// Whether the engine runs a schedule, with only the permissions of the schedule's Role.
     pub(crate) is_scheduled: bool,

@@ -127,7 +127,7 @@ pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
     joined.unwrap_or_default()
 }
 
-/// Returns the first hint among the causes that is separate from the cause's message.
+/// Searches the error's causes, and returns the first hint. Considers only hints that are stored separately from the error message.
 pub fn hint_of(error: &(dyn std::error::Error + 'static)) -> Option<String> {
     let own = match error.downcast_ref() {
         Some(ChainUpdateError::Store(store)) => store.hint(),

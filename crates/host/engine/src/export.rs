@@ -125,8 +125,8 @@ impl Export {
         })
     }
 
-    /// Stores what was exported, so that later commands keep the node ports and report changes. Fails if there is something new
-    /// to store, and the chain is locked or the user cannot change it.
+    /// Stores what was exported, so that later commands keep the node ports and report changes. If there is nothing new to store, this
+    /// always succeeds. A write fails if the chain is locked or the user may not change it.
     pub async fn record(&self, chain: &ChainContext) -> Result<()> {
         let services = ports::live_services(&chain.clusters, &chain.head).await?;
         let node_ports = ports::NodePorts::of_services(&services, &chain.resolved.namespace);

@@ -167,8 +167,8 @@ pub fn take_permission(role: &str, item: &str) -> String {
 
 /// Returns the secret sharing that both plugins' descriptors and the user approve, as (creating role, receiving role, item).
 pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
-    // A consent covers a whole role. Without this check, a node's own plugin could use the consent that was given to the chain's
-    // plugin.
+    // Collect the consents that must be withheld. A consent covers a whole role, and one node may use a different plugin for that role.
+    // Without this check, that plugin could use a consent that was given only to the chain-wide plugin.
     let withheld: Consents = offers(resolved)
         .filter(|offer| !offer.has_consent(granted))
         .map(|offer| offer.consent())
@@ -180,7 +180,8 @@ pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
         .collect()
 }
 
-/// Returns (plugin, permission) for each secret that one plugin requests and another offers, but that the user has not granted.
+/// Returns the missing grants for shared secrets, as (plugin, permission). A grant is missing if one plugin requests a secret and another
+/// plugin offers it, but the user has not approved the sharing.
 pub fn missing_grants(resolved: &Resolved, granted: &Grants) -> BTreeSet<(String, String)> {
     let consents = consents(resolved, granted);
     offers(resolved)
@@ -192,7 +193,8 @@ pub fn missing_grants(resolved: &Resolved, granted: &Grants) -> BTreeSet<(String
         .collect()
 }
 
-/// A secret item that one plugin requests, and that another plugin offers to the requester's role.
+/// A secret that one plugin wants to read from another plugin. The owning plugin has offered the secret to the role of the requesting
+/// plugin.
 struct SecretOffer<'a> {
     taker: &'a ResolvedService,
     role: &'a str,

@@ -20,7 +20,7 @@ use crate::intent::{Answer, Intent};
 use crate::repair::OperatorError;
 use crate::{Progress, Result};
 
-/// The consent that a step needs, unless it destroys a last copy.
+/// The kind of confirmation that a step needs from the user. A step that destroys the last copy of data has stricter rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Consent {
     /// No confirmation is needed, because the user has requested this change.
@@ -44,7 +44,7 @@ pub struct Step {
     /// The name that the user must type to confirm. If `None`, the user answers yes or no.
     pub name: Option<String>,
     pub(crate) consent: Consent,
-    /// The other copies of each ledger that loses a copy.
+    /// For each ledger that this step removes from a node, the copies that remain on other nodes.
     pub(crate) copies: Copies,
     /// Whether the step may proceed even if no other copy exists. That is the case with `--purge`, or if the data stays on its volume.
     pub(crate) needs_no_copy: bool,
@@ -151,7 +151,8 @@ impl Intent {
     /// Reports a step, and fails unless the step may proceed. Call this before the step has any effect.
     pub async fn guard(&self, step: Step, progress: &Progress) -> Result<()> {
         self.preview(&step, progress)?;
-        // The flag that allows losing the last copy also confirms a smaller loss. It does not replace typing the chain's name.
+        // `--allow-data-loss` also counts as confirmation of a smaller loss. However, it does not count if the user must type the chain's
+        // name.
         let is_confirmed = self.yes || (self.allow_data_loss && step.name.is_none());
         if is_confirmed || step.consent == Consent::Implied {
             return Ok(());
@@ -173,7 +174,7 @@ impl Intent {
         }
     }
 
-    /// Like [`Self::guard`] for a dry run: it asks nothing, and fails only for a last copy.
+    /// Like [`Self::guard`], but for a dry run. Never prompts the user. Fails only if the step would destroy the last copy of data.
     pub fn preview(&self, step: &Step, progress: &Progress) -> Result<()> {
         self.check_copies(step)?;
         step.report(progress);

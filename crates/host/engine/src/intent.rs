@@ -5,8 +5,8 @@ use std::sync::Arc;
 use crate::guard::Step;
 use crate::repair::OperatorError;
 
-/// Settings that apply to all requests. Adding fields to the request types would break their users, so each new consent or setting of a
-/// command belongs here.
+/// Settings that apply to all requests. Add each new confirmation or setting of a command here, because a new field in a request type would
+/// break the code that uses that type.
 ///
 /// ```ignore
 /// let mut engine = Engine::new(connect, catalog);
@@ -22,7 +22,7 @@ pub struct Intent {
     /// Allows a deletion to halt the network for other parties. The request types for other commands have their own `allow_quorum_loss`
     /// field.
     pub allow_quorum_loss: bool,
-    /// The option values that identify the external key to which `rotate` switches, by option name. An empty value removes an option.
+    /// Identifies the external key that `rotate` switches to, as pairs of option name and value. An empty value removes the option.
     #[doc(hidden)]
     pub key_options: Vec<(String, String)>,
     /// Asks the user about a step. It may block.

@@ -83,8 +83,8 @@ pub(crate) async fn delete_temporary(
 }
 
 impl Engine {
-    /// Deletes the temporary objects of an interrupted command, and starts the nodes that it has paused. The caller handles the
-    /// nodes in `except`. A cleanup never stops a node, so it needs no quorum check.
+    /// Cleans up after an interrupted command: deletes its temporary objects, and starts the nodes that it has paused. Skips the nodes
+    /// listed in `except`, which the caller handles. A cleanup never stops a node, so it needs no quorum check.
     pub(crate) async fn clean_up(
         &self,
         chain: &ChainContext,
@@ -115,7 +115,7 @@ impl Engine {
         Ok(removed?)
     }
 
-    /// Starts the nodes that a backup by version 0.1.0 has stopped in the spec.
+    /// Starts the nodes that an interrupted backup of version 0.1.0 left stopped. That version stopped nodes by editing the spec.
     async fn clean_up_earlier_backup(
         &self,
         chain: &ChainContext,

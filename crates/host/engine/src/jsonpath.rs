@@ -56,7 +56,8 @@ impl FromStr for Template {
 }
 
 impl Template {
-    /// Consumes `rest` up to its end or, inside `depth` ranges, up to the matching `{end}`.
+    /// Parses a template from `rest`, and advances `rest`. `depth` is the number of enclosing ranges. Inside a range, parsing stops at the
+    /// matching `{end}`.
     fn parse(rest: &mut &str, depth: usize) -> Result<Self, TemplateError> {
         if depth > MAX_DEPTH {
             return Err(TemplateError::TooDeep);

@@ -49,7 +49,7 @@ pub struct NetworkGraph {
     pub ledgers: Vec<Ledger>,
 }
 
-/// The nodes of one organization, or else of one kind.
+/// A group of nodes that belong to one organization. Nodes without an organization are grouped by kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Group {

@@ -55,7 +55,7 @@ impl fmt::Display for Member {
 }
 
 impl Member {
-    /// Describes a member that does not take part, as `subject` followed by its state.
+    /// Describes a member that does not participate, such as `node0 is down`. The text starts with the argument `subject`.
     pub(crate) fn absence(&self, subject: impl fmt::Display) -> String {
         let state = match self.state {
             Liveness::Alive | Liveness::Down => "is down",
@@ -85,9 +85,10 @@ pub type PartiesByChain = BTreeMap<(String, String), OtherParties>;
 /// The merged answers of all `quorum` hooks.
 #[derive(Debug, Default)]
 pub(crate) struct NetworkView {
-    /// The quorums and requirements. In each quorum, `away` lists the members of other parties that are down.
+    /// The quorums and the other requirements for committing. The field `away` of each quorum lists the other parties' members that are
+    /// down.
     pub needs: Needs,
-    /// This party's nodes by ID. A node on which no plugin reports is alive if its pod is ready.
+    /// This party's nodes by ID. If no plugin reports on a node, the node counts as alive when its pod is ready.
     pub own: BTreeMap<String, Member>,
     /// Whether the plugins queried nodes and none answered, so that only the pod status is known.
     pub is_blind: bool,
@@ -174,7 +175,7 @@ impl NetworkView {
         view
     }
 
-    /// If no node has responded, the cause is usually an access problem, such as a missing permission.
+    /// Uses the pod status if no node has responded. In that case, the cause is usually an access problem, such as a missing permission.
     fn fall_back_to_pods(&mut self) {
         let reported = self.own.values_mut().filter(|member| member.is_reported);
         let reported: Vec<&mut Member> = reported.collect();
@@ -187,8 +188,8 @@ impl NetworkView {
         }
     }
 
-    /// Marks this party's nodes as down unless `is_up` selects their IDs. Pod status can prove that a node is down, but not that it
-    /// works.
+    /// Marks each of this party's nodes as down if `is_up` returns false for its ID. Never marks a node as up, because pod status cannot
+    /// prove that a node works.
     #[must_use]
     pub fn with_pods(mut self, is_up: impl Fn(&str) -> bool) -> Self {
         for member in self.own.values_mut().filter(|member| !is_up(&member.id)) {
@@ -266,8 +267,8 @@ impl NetworkView {
         voters.map(|member| member.id.clone()).collect()
     }
 
-    /// Returns the IDs of the other parties' voters if the state of all of them is unknown. A party that can never observe those voters
-    /// must still be able to restart its own nodes.
+    /// Returns the IDs of the other parties' voters if none of these voters can be observed. The result is empty if the state of any such
+    /// voter is known. This lets a party restart its own nodes even if it can never observe the other parties.
     pub fn unobservable(&self) -> Nodes {
         let mut voters = self.parties.members.iter().filter(|member| member.votes);
         if voters.all(|member| member.state == Liveness::Unknown) {

@@ -5,7 +5,8 @@
 use chain_cluster::Records;
 use chain_model::state::Head;
 
-/// Returns the chain that the first argument names, if the namespace has a chain but no node with that name.
+/// Returns the first argument if it is a chain name. That is the case if the namespace has a chain with that name, and no node has the same
+/// name.
 pub fn leading_chain<'w>(words: &'w [String], found: &Records) -> Option<&'w str> {
     let first = words.first()?.as_str();
     if let Some(name) = first.strip_prefix("chain/") {

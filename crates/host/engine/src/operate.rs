@@ -25,7 +25,7 @@ pub use run::Request;
 /// An operation of a plugin, with the service that the plugin provides.
 pub type ServiceOperation<'a> = (&'a ResolvedService, &'a Operation);
 
-/// Returns the operations of the plugins of these services, without the defaults that a service overrides.
+/// Returns the operations that the plugins of these services declare. Omits a default operation if a service overrides it.
 pub fn operations<'a>(
     services: impl IntoIterator<Item = &'a ResolvedService>,
 ) -> impl Iterator<Item = ServiceOperation<'a>> {

@@ -33,8 +33,9 @@ use crate::transaction::exclusive;
 use crate::{Engine, Progress, Result};
 
 impl Engine {
-    /// Restarts pods that share a zone or a Kubernetes node with their group, if a better place exists. Restarts one pod at a time, and
-    /// the scheduler chooses the new place. Returns the IDs of the restarted nodes, and the remaining warnings.
+    /// Spreads the pods of each group across zones and Kubernetes nodes. A pod is restarted if it shares its location with another pod of
+    /// its group and a better location exists. Pods restart one at a time, and the scheduler chooses the new location. Returns the IDs of
+    /// the restarted nodes, and the remaining warnings.
     pub async fn rebalance(
         &self,
         chain: &ChainContext,
@@ -106,7 +107,7 @@ pub(crate) async fn check(
         .await?
         .with_members(chain, status);
     let view = layout.view(chain, probe).await?;
-    // A probe reports a lost quorum itself.
+    // Check for a lost quorum only without a probe, because the probe already reports it.
     let mut findings = if probe {
         Vec::new()
     } else {
@@ -131,7 +132,7 @@ pub(crate) async fn check(
         layout.add_constraints(nodes, &needs).await?;
         findings.extend(advice::placement(&layout, &needs, name, home, false));
     }
-    // Each of the findings above already names the risk.
+    // Warn about too few voters only if there is no other finding, because each finding above already describes the risk.
     if findings.is_empty() {
         let mut records = chain.head.subjects.values();
         let has_shrunk = records.any(|record| record.retired && record.pod && !record.is_addon());
@@ -149,7 +150,7 @@ fn host_name(cluster: &str, name: &str) -> String {
 }
 
 impl Layout {
-    /// Reads the Kubernetes nodes. With `labels_only`, the result cannot predict moves.
+    /// Reads the Kubernetes nodes. If `labels_only` is true, the result is not detailed enough to predict where pods can move.
     pub(crate) async fn of_hosts(chain: &ChainContext, labels_only: bool) -> Result<Self> {
         let mut layout = Self::default();
         for (cluster, connection) in chain.clusters.all() {

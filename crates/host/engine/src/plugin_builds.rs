@@ -84,8 +84,8 @@ struct Stored {
 }
 
 impl Engine {
-    /// Prepares `catalog` for a spec: asks about the stored builds that it needs, and calls [`select`]. Also removes the defaults
-    /// of accepted plugins from a stored spec.
+    /// Prepares `catalog` for a spec. Asks the user to accept the stored plugin builds that the spec needs, and then calls [`select`]. For
+    /// a stored spec, also removes the recorded default values of the plugins whose new build the user has accepted.
     pub async fn select_builds(
         &self,
         catalog: &mut Catalog,
@@ -112,7 +112,7 @@ impl Engine {
         )
     }
 
-    /// Like [`Engine::select_builds`], without the selection. With `skips_addons`, placeholders replace all add-ons.
+    /// Like [`Engine::select_builds`], but does not call `select`. If `skips_addons` is true, all add-ons are replaced with placeholders.
     pub(crate) async fn provide_builds(
         &self,
         catalog: &mut Catalog,
@@ -196,10 +196,11 @@ async fn read(connect: &ConnectFlags, source: Source<'_>, loaded: &LoadedSpec) -
     }
 }
 
-/// Selects in the catalog the builds that the chain records and that its file pins, except for the accepted plugins. Call it
-/// before you set options in the spec, because options differ between builds.
+/// Selects in the catalog which build of each plugin to use: the build that the chain has recorded, or that its file pins. Skips the
+/// plugins for which the user has accepted a different build. Call this before you set options in the spec, because options differ between
+/// builds.
 ///
-/// Fails if the file pins a different build than the chain uses, and the user has not accepted the change.
+/// Fails if the file pins a different build than the chain uses, unless the user has accepted that change.
 pub async fn select(
     connect: &ConnectFlags,
     catalog: &mut Catalog,
@@ -308,7 +309,7 @@ fn check_pin(
     })
 }
 
-/// Refuses an accepted plugin that the chain does not use.
+/// Fails if the user has accepted a new build of a plugin that the chain does not use.
 pub fn check_accepted(accepted: &[String], resolved: &Resolved) -> Result<(), PluginBuildError> {
     let services = || resolved.all().chain(resolved.overrides.values());
     let is_unused = |name: &&String| {

@@ -63,15 +63,15 @@ pub type OperatorError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The person or program that supervises a repair.
 pub trait Operator {
-    /// Decides whether the repair of `node` continues. A plan may grow during the repair, and `plan` has only the new entries. The
-    /// [guard](crate::guard) refuses the loss of a last copy, regardless of this result.
+    /// Decides whether the repair of `node` continues. The repair plan may grow over time, and `plan` contains only the entries that were
+    /// added since the last call. Even if this returns true, the [guard](crate::guard) refuses to destroy the last copy of a ledger.
     fn approve(&self, node: &str, plan: &Plan) -> Result<bool, OperatorError>;
 
     /// Receives the report of a plugin. Its files are meant for other parties.
     fn receive(&self, report: &Report) -> Result<(), OperatorError>;
 
-    /// Confirms that a Kubernetes node that is not ready has stopped running pods. Otherwise, an old and a new pod would run with the
-    /// same key.
+    /// Returns whether the operator confirms that an unready Kubernetes node no longer runs any pods. Without this confirmation, an old and
+    /// a new pod could run with the same key.
     fn confirms_power_off(&self, _host: &str) -> bool {
         false
     }
@@ -285,7 +285,7 @@ struct NodeRepair<'a> {
     node: &'a Subject,
     /// The chain. It is read again after each change.
     chain: ChainContext,
-    /// The entries that the operator has seen.
+    /// The entries of the repair plan that the operator has already seen.
     reviewed: Plan,
     /// The losses in `reviewed` that the user has not confirmed yet.
     unconfirmed: Vec<String>,
@@ -436,7 +436,8 @@ impl NodeRepair<'_> {
         repair_command(&self.node.name, &chain.chain, &chain.namespace)
     }
 
-    /// Creates the missing PVCs of all selected nodes, because this node may need the others to catch up. Records the loss.
+    /// Creates the missing PVCs, and records that their data was lost. Does this for all nodes under repair at once, because this node may
+    /// need the other nodes in order to catch up.
     async fn create_volumes(&mut self) -> Result<()> {
         let (chain, steps) = (&self.chain, self.steps());
         let selected = selected_nodes(chain, self.request.nodes)?.into_iter();
@@ -462,7 +463,7 @@ impl NodeRepair<'_> {
         Ok(())
     }
 
-    /// Calls the `repair` hook at `index`. Only a call without `plan` may change the chain.
+    /// Calls the `repair` hook at `index`. If `plan` is true, the hook only describes its actions, and may not change the chain.
     async fn call(&self, index: usize, plan: bool, missing: &BTreeSet<String>) -> Result<Report> {
         let (chain, id) = (&self.chain, &self.node.id);
         let hook = self.hooks(REPAIR).nth(index);
@@ -520,7 +521,7 @@ impl NodeRepair<'_> {
     async fn wait_until_caught_up(&self) -> Result<()> {
         let network = NetworkHooks::new(&self.chain)?;
         let executor = network.executor(self.progress, None);
-        // Syncing a whole ledger can take long, so the plugin's own limit applies unless the engine has one.
+        // Use the plugin's own time limit unless the engine has a hook timeout, because syncing a whole ledger can take a long time.
         let deadline = self.engine.hook_timeout.map(|limit| Instant::now() + limit);
         for hook in self.hooks(GATE) {
             let call = network.call(

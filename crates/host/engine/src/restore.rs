@@ -72,7 +72,8 @@ impl Request {
             timeout: self.timeout,
             accept_plugins: self.accept_plugins.clone(),
             command: Some("restore".to_owned()),
-            // This binary may add subjects to the chain of an older backup. Their hooks need all nodes to run.
+            // Postpone the plugin hooks, because they need all nodes to run. Hooks can be due because this version may add subjects to a
+            // chain from an older backup.
             postpone_hooks: true,
             ..Options::default()
         }

@@ -68,8 +68,8 @@ pub async fn read(store: &ClusterStore, head: &Head, number: u32) -> Result<Revi
     }
 }
 
-/// Reads revision `number` of the chain called `name`, or of the only chain. The default is the last configuration before the
-/// current one that did not fail.
+/// Reads the revision to roll back to. `name` selects the chain, and may be omitted if there is only one chain. `number` selects the
+/// revision. It defaults to the most recent earlier configuration that did not fail.
 ///
 /// Fails if the chain or the revision does not exist, or if the revision is the current one.
 pub async fn earlier(
@@ -119,14 +119,15 @@ pub async fn earlier(
     })
 }
 
-/// Returns the revision that introduced the configuration preceding the one in `current`. Skips failed revisions, and revisions that
-/// change no configuration, such as the revisions from `stop` and `start`.
+/// Finds the last configuration before `current`, and returns the number of the revision that introduced it. Skips failed revisions. Also
+/// skips revisions that change no configuration, such as the revisions from `stop` and `start`.
 pub(crate) async fn previous_configuration<S: Store>(
     store: &S,
     head: &Head,
     current: &Revision,
 ) -> Result<Option<u32>, StoreError> {
-    // Each configuration change, with whether any revision failed before the next change.
+    // One entry for each configuration change: its revision number, its configuration digest, and whether any revision with that
+    // configuration failed.
     let mut changes: Vec<(u32, String, bool)> = Vec::new();
     for &number in store.list_revisions().await?.range(..current.number) {
         let configuration = store.read_revision(number).await?.configuration();

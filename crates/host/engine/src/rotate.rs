@@ -149,7 +149,7 @@ impl Engine {
             if chain.head.next_key(&subject.id) != next_key {
                 let recording = edit_head(&chain.store, |head| {
                     head.set_next_key(&subject.id, next_key.as_ref());
-                    // An unfinished rotation starts again with the other key.
+                    // If a rotation is unfinished, restart it with the newly selected key.
                     if head.rotations().any(|(id, _)| id == subject.id) {
                         head.record_rotation(&subject.id, &rotation);
                     }
@@ -346,8 +346,10 @@ impl Steps<'_> {
             .await
     }
 
-    /// Updates the disruption budgets to match the voters after a hook. If the step `is_repeated`, the interrupted run may have changed
-    /// the voters. Does nothing until the new key is active and its node may run, because a later step renders the budgets.
+    /// Updates the disruption budgets if a plugin hook has changed the voters. Always updates them if `is_repeated` is true, because the
+    /// interrupted run may have changed the voters.
+    ///
+    /// Does nothing while the new key is not active yet, or while the node must stay stopped. A later step then renders the budgets.
     async fn update_budgets(&self, is_repeated: bool) -> Result<()> {
         let mut remaining = self.rotation.steps.iter().skip(self.rotation.done);
         if self.rotation.keeps_stopped()

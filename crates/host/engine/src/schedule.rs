@@ -98,8 +98,9 @@ fn recipient(name: &str, key: &str) -> Result<Recipient, ScheduleError> {
 }
 
 impl Run {
-    /// Waits for the lock, and cleans up after an interrupted command. Inside [`exclusive`], the run keeps the lock for its task. After
-    /// this call, `engine` applies only the kinds that the schedule's Role can write.
+    /// Starts a scheduled run: waits for the lock, and cleans up after an interrupted command. If this is called inside [`exclusive`], the
+    /// run keeps the lock for its whole task. After this call, `engine` applies only the Kubernetes kinds that the schedule's Role can
+    /// write.
     pub async fn begin(
         engine: &mut Engine,
         connection: &Connection,
@@ -209,8 +210,8 @@ impl Run {
     }
 }
 
-/// Completes the rollout of an interrupted renewal. After such a renewal no certificate looks due, but some nodes still use their
-/// old certificates. Any other pending rollout is left to the user.
+/// Completes the rollout of an interrupted certificate renewal. In that state, no certificate seems to need renewal, but some nodes still
+/// use their old certificates. Any other pending rollout is left to the user.
 async fn finish_renewal(
     engine: &Engine,
     chain: ChainContext,
@@ -224,7 +225,8 @@ async fn finish_renewal(
             return Err(ScheduleError::OtherVersion(chain.revision.tool).into());
         }
         Err(crate::Error::Change(ChangeError::RevisionPending { .. })) => {
-            // This run holds the lock, so the lock no longer shows which command left the unfinished change.
+            // Ignore the lock when describing the unfinished change. The lock now belongs to this run, not to the command that was
+            // interrupted.
             let head = chain_model::state::Head {
                 lock: None,
                 ..chain.head

@@ -80,7 +80,8 @@ impl Engine {
 /// The result of [`program`], by namespace and name of the chain.
 pub type Programs = std::collections::BTreeMap<(String, String), Option<String>>;
 
-/// Returns the plugin and image tag that identify a chain's software to users, if its stack names that role under `x-chain-program`.
+/// Returns the plugin name and image tag that tell users which software a chain runs. The stack selects the relevant role with the keyword
+/// `x-chain-program`. Returns `None` if the stack does not have that keyword.
 pub fn program(resolved: &chain_render::Resolved) -> Option<String> {
     let role = resolved
         .stack

@@ -1,4 +1,4 @@
-//! Stops and starts nodes. This changes the list of stopped nodes in the spec, and the configuration of no pod.
+//! Stops and starts nodes. This changes only the list of stopped nodes in the spec. It does not change the configuration of any pod.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -119,7 +119,8 @@ impl Engine {
             let condition = match remaining {
                 _ if stop => Condition::Terminated,
                 Stopped::All(false) => Condition::Ready,
-                // Wait only for ready nodes, because a network with stopped nodes may lack quorum on purpose.
+                // Wait only until the nodes are ready, not until the network is healthy. The user may have stopped so many nodes that there
+                // is no quorum.
                 _ => Condition::NodesReady,
             };
             let request = wait::Request {
@@ -248,8 +249,8 @@ impl Engine {
 }
 
 impl Request {
-    /// Returns the named nodes, or `None` for the whole chain. Stopping the whole chain requires `all`, because giving only its name
-    /// may be a mistake.
+    /// Returns the nodes that the user has named, or `None` for the whole chain. To stop the whole chain, the user must pass `--all`,
+    /// because passing only the chain's name may be a mistake.
     fn names(
         &self,
         stop: bool,
@@ -300,8 +301,8 @@ pub async fn stopped_file(stored: &ChainContext, wanted: Stopped, stop: bool) ->
     Ok(file)
 }
 
-/// Keeps the next backup from starting nodes that an interrupted backup has stopped, because the user has now stopped or started
-/// them. `None` selects the whole chain.
+/// Clears the record that an interrupted backup has stopped these nodes. The user has now stopped or started the nodes explicitly, so the
+/// next backup must not start them. `None` selects the whole chain.
 #[deprecated(note = "use `Engine::stop` and `Engine::start`")]
 pub async fn forget_backup(nodes: Option<&[String]>, stored: &ChainContext) -> Result<()> {
     let left = stored.head.stopped_for_backup();

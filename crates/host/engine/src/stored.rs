@@ -26,7 +26,7 @@ pub use chain_context::ChainContext;
 pub enum StoredEvent<'a> {
     /// The request continues in the primary namespace that this reference names.
     UsingHome(&'a HomeReference),
-    /// The `available` digest of a plugin is not the one that the chain records.
+    /// The installed build of a plugin (`available`) has a different digest than the build that the chain has recorded.
     OtherBuild {
         chain: &'a str,
         plugin: &'a str,
@@ -35,7 +35,7 @@ pub enum StoredEvent<'a> {
     },
     /// The file at `path` takes precedence over a built-in plugin.
     BuiltInOverridden { plugin: &'a str, path: &'a str },
-    /// No copy of the plugin file at `path` could be kept for later requests.
+    /// The plugin file at `path` could not be copied. Later requests will need the path again.
     PluginNotCopied {
         path: &'a str,
         error: &'a (dyn std::error::Error + 'static),

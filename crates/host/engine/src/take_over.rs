@@ -1,8 +1,8 @@
-//! Replaces the pods of another tool with the pods of a chain that uses their volumes, one node at a time.
+//! Takes over nodes from another deployment tool, one node at a time. The chain's new pods reuse the volumes of the old pods.
 //!
-//! A node moves only when all other nodes answer, whether they have moved or not. Its old pod stops, its new pod starts, and the
-//! plugins confirm that it takes part in the chain. An interrupted run resumes with that node. The other tool's workloads are only
-//! scaled, so the same steps also move a node back.
+//! A node moves only when all other nodes respond, whether they have moved or not. First its old pod stops, and then its new pod starts.
+//! Finally, the plugins confirm that the node participates in the chain. An interrupted run resumes with the same node. The other tool's
+//! workloads are only scaled, so the same steps can also move a node back.
 
 mod member;
 mod network;
@@ -59,7 +59,7 @@ pub enum Outcome {
     },
 }
 
-/// The move of one node has reached a stage.
+/// A progress report about a node that moves between another tool's workload and the chain's workload.
 #[derive(Debug)]
 pub struct TakeOverEvent<'a> {
     /// The chain's name.
@@ -255,7 +255,7 @@ async fn move_nodes(
             }
             Result::<()>::Ok(())
         };
-        // After an interruption the node may already be down, and the others may be waiting for it.
+        // Check where the node runs now. After an interruption, the node may already be down, and the other nodes may be waiting for it.
         let (old, new) = member.places(&stored).await?;
         if (if request.back { new } else { old }) != Running::No && !request.allow_quorum_loss {
             Box::pin(network::wait_for_others(
@@ -289,7 +289,7 @@ async fn move_nodes(
     })
 }
 
-/// The members that `words` name, or all members.
+/// Returns the members that are named in `words`. Returns all members if no name is given.
 fn chosen<'m>(
     words: &[String],
     stored: &ChainContext,
@@ -361,7 +361,8 @@ async fn prepare(
     Ok(())
 }
 
-/// Returns whether a node has stopped in one workload and is ready in the other. After an interruption, the next run waits for this.
+/// Returns whether the node's old workload (`from`) has stopped and its new workload (`to`) is ready. After an interruption, the next run
+/// waits for this condition.
 fn has_moved(from: Running, to: Running) -> bool {
     from == Running::No && to == Running::Ready
 }

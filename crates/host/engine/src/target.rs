@@ -37,7 +37,7 @@ pub struct Target {
     pub others: Vec<String>,
 }
 
-/// Finds the chain called `name` in a folder. Without a name, finds the only chain if it has the default name.
+/// Finds the chain called `name` in a folder. Without a name, finds a chain only if it is the folder's only chain and has the default name.
 pub async fn in_folder(folder: &Folder, name: Option<&str>) -> Result<Target> {
     let (output, mut target) = (folder.output(), Target::default());
     let chains = output.chains();

@@ -1,7 +1,7 @@
 //! Gives one command exclusive access to a chain, from its first read to its last write.
 //!
-//! [`exclusive`] marks the extent of a command. The first [`Engine::lock`] inside takes the lock, and nested requests share it. A
-//! task renews the lock until the command ends. If the lock is lost, the command is canceled.
+//! A command runs inside [`exclusive`]. Its first call of [`Engine::lock`] takes the lock, and nested requests share that lock. A
+//! background task renews the lock until the command ends. If the lock is lost, the command is canceled.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -129,7 +129,8 @@ fn before_write<'a>(
     name: &'a str,
 ) -> BoxFuture<'a, Result<(), StoreError>> {
     Box::pin(async move {
-        // Skip the state ConfigMap. The compare-and-swap protects it, and the check itself may write it.
+        // Do not check the lock before a write to the state ConfigMap. Compare-and-swap already protects that ConfigMap, and the lock check
+        // itself may write to it.
         let is_state = |store: &ClusterStore| {
             kind.kind == "ConfigMap"
                 && namespace == store.namespace()
@@ -184,7 +185,8 @@ pub(crate) async fn edit_separately<S: Store>(
     })
 }
 
-/// Prevents a command that has lost its lock from running its error handling, which may also write.
+/// Returns the result of a lock check, but never returns if the lock was lost. This prevents the command from running its error handling,
+/// which may also write to the chain.
 async fn unless_lost(result: Result<(), LockError>) -> Result<(), StoreError> {
     match result {
         Ok(()) => Ok(()),
@@ -233,8 +235,8 @@ pub(crate) async fn create(
 }
 
 impl Engine {
-    /// Locks a chain until the end of the enclosing [`exclusive`], and cleans up after an interrupted command. Call this before
-    /// you read a spec that you will change. Does nothing if `home` is not the primary namespace of such a chain.
+    /// Locks a chain until the enclosing [`exclusive`] ends, and cleans up after an interrupted command. Call this before you read a spec
+    /// that you will change. Does nothing unless `home` is the primary namespace of a chain with this name.
     pub async fn lock(&self, home: &Connection, chain: &str, progress: &Progress) -> Result<()> {
         let is_first = !is_locked();
         let head = self.take_lock(home, chain, &self.command, progress).await?;
@@ -361,7 +363,7 @@ impl Engine {
             Ok(None) | Err(StoreError::HomeElsewhere { .. }) => return Ok(None),
             Err(error) => return Err(error.into()),
         };
-        // Check this before taking the lock, because the lock would make the scheduled run fail at its next step.
+        // Check for a running scheduled task before taking the lock. Taking the lock would make that task fail at its next step.
         if let Some(pod) = head
             .scheduled_pod()
             .filter(|_| self.when_busy == WhenBusy::Fail)

@@ -44,7 +44,7 @@ impl Engine {
         self.wait_with(connection, request, true, progress).await
     }
 
-    /// Like [`Engine::wait`]. Without `needs_responses`, a network whose nodes cannot be reached causes only a warning.
+    /// Like [`Engine::wait`]. If `needs_responses` is false, unreachable nodes cause only a warning.
     pub(crate) async fn wait_with(
         &self,
         connection: &Connection,
@@ -110,7 +110,7 @@ impl Engine {
         Ok(names)
     }
 
-    /// Waits until `status --probe` would succeed, as far as the user may check that.
+    /// Waits until `status --probe` would succeed. Skips the checks for which the user lacks permission.
     async fn wait_for_probe(
         &self,
         chain: &ChainContext,
@@ -157,7 +157,7 @@ async fn may_forward_ports(chain: &ChainContext) -> crate::Result<bool> {
         .is_empty())
 }
 
-/// Returns why the first of the chains does not meet the condition, or `None` if all do.
+/// Returns the reason why a chain does not meet the condition, for the first such chain. Returns `None` if all chains meet the condition.
 fn unmet(
     condition: &Condition,
     selection: &Selection,

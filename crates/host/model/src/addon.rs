@@ -1,16 +1,17 @@
-//! How the subjects of add-ons are named and recognized.
+//! Naming rules for the subjects of add-ons.
 //!
-//! The add-on `explorer` has the subject `explorer` of kind `addon`, and for each kind `addon.SUFFIX` in its descriptor the subject
-//! `explorer-SUFFIX`.
+//! For example, the add-on `explorer` has a main subject named `explorer`, of kind `addon`. If its descriptor declares a kind
+//! `addon.SUFFIX`, it also has a subject named `explorer-SUFFIX`.
 
 /// The role of every add-on, and the kind of its main subject.
 pub const ADDON: &str = "addon";
 /// Label of an add-on's pods: the name of the add-on.
 pub const LABEL: &str = "chain.dev/addon";
 
-/// The annotation with the replica count of an add-on's Deployment while it runs. It is omitted for one replica.
+/// An annotation on an add-on's Deployment. It holds the number of replicas that the add-on has when it is not stopped. It is omitted if
+/// that number is 1.
 pub const REPLICAS: &str = "chain.dev/replicas";
-/// The mark in the record of a subject that belongs to the stack although its kind is named `addon`.
+/// Marks a subject that belongs to the stack and not to an add-on, even though its kind is named `addon`.
 pub const STACK_MARK: &str = "chain.dev/of-stack";
 
 /// Returns the replicas of a workload that is not stopped.

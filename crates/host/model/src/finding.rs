@@ -13,7 +13,8 @@ use chain_process::suggestion::{Suggestion, suggest};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
-    /// A deleted chain has reserved a value. A default value is replaced, but a value that the user has set is accepted.
+    /// The value is reserved by a deleted chain. If the value is a default, it is replaced with a free value. If the user has set the
+    /// value, it is accepted.
     #[serde(rename = "warning")]
     Reserved,
     /// Something may fail.
@@ -91,7 +92,7 @@ impl Code {
         Self::Plugin(format!("plugin/{code}"))
     }
 
-    /// Creates a finding without a typed remedy.
+    /// Creates a finding without a machine-readable fix.
     pub fn finding(
         self,
         severity: Severity,
@@ -108,12 +109,12 @@ impl Code {
         }
     }
 
-    /// Creates an error without a typed remedy.
+    /// Creates an error without a machine-readable fix.
     pub fn error(self, message: String, hint: impl Into<Option<String>>) -> Finding {
         self.finding(Severity::Error, message, hint)
     }
 
-    /// Creates a warning without a typed remedy.
+    /// Creates a warning without a machine-readable fix.
     pub fn warning(self, message: String, hint: impl Into<Option<String>>) -> Finding {
         self.finding(Severity::Warning, message, hint)
     }
@@ -216,7 +217,7 @@ pub struct Finding {
     /// The suggested fix in machine-readable form.
     #[serde(rename = "action")]
     pub remedy: Remedy,
-    /// The exclusive value that another chain has.
+    /// The exclusive value, such as a node port, that another chain already uses.
     #[serde(skip)]
     pub claim: Option<String>,
 }
@@ -236,7 +237,7 @@ impl Finding {
         }
     }
 
-    /// Sets the remedy, and appends its command to the hint.
+    /// Sets the suggested fix (`remedy`), and appends the fix's command to the hint.
     #[must_use]
     pub fn resolved_by(mut self, remedy: Remedy, chain: &str, home: &str) -> Self {
         if let Some(command) = remedy.command(chain, home) {
@@ -256,7 +257,7 @@ impl Finding {
             .resolved_by(Remedy::Repair { node }, chain, home)
     }
 
-    /// Returns an error for each node that got an empty volume in place of a deleted one, and is not repaired yet.
+    /// Returns an error for each node that still needs a repair because its deleted volume was replaced with an empty volume.
     pub fn of_lost_volumes(head: &Head, home: &str) -> Vec<Self> {
         let nodes = head.subjects.iter().filter(|(_, record)| !record.retired);
         let findings = nodes.filter_map(|(id, _)| {

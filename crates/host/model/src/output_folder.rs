@@ -46,7 +46,8 @@ pub struct File<'a> {
     pub is_identity: bool,
 }
 
-/// The content of a [`File`]. The target of a link is a path below the same folder. Without support for links, it is copied.
+/// The content of a [`File`]. A link must point to a path inside the same output folder. If the system does not support links, the link's
+/// target is copied instead.
 #[derive(Debug, Clone)]
 pub enum Content<'a> {
     /// A regular file. Many nodes can borrow the same bytes.
@@ -102,14 +103,16 @@ impl FileError {
     }
 }
 
-/// The part of a chain's files that one call writes. The recorded files of that part that the call omits are obsolete.
+/// Selects which part of a chain's files one call writes. If a file of this part was written earlier but is not written again, it becomes
+/// obsolete.
 #[derive(Debug, Clone, Copy)]
 pub enum Part<'a> {
     /// The manifests, and the files of the subjects.
     Main,
     /// The GitOps folders.
     GitOps {
-        /// Files that an earlier release may have written without recording them. They count as recorded with this content.
+        /// Files that an earlier release may have written without recording them. If such a file exists with this content, it is treated as
+        /// recorded.
         unrecorded: &'a [File<'a>],
     },
 }
@@ -229,7 +232,8 @@ impl OutputFolder {
         Ok(changes)
     }
 
-    /// Removes the recorded files of a chain whose content is one of these keys. The user must have asked to erase the keys.
+    /// Removes each of the chain's recorded files that contains exactly one of these private keys. Call this only if the user has asked to
+    /// erase the keys.
     pub fn remove_copies(&self, chain: &str, keys: &[Vec<u8>]) -> Result<(), FileError> {
         Record::claim(self, chain, &[])?.remove_copies(keys)
     }

@@ -18,8 +18,8 @@ pub use keys::{
     Identity, KeyError, Recipient, parse_identities, parse_recipient, parse_recipients,
 };
 
-/// The scrypt work factor of new backups, as a power of two. It needs 256 MiB of memory, and the program `age` uses it too.
-/// The crate's default depends on the speed of the computer, and could exceed [`MAX_WORK_FACTOR`].
+/// The scrypt work factor of new backups, as a power of two. This factor needs 256 MiB of memory, and is also used by the program `age`. We
+/// avoid the crate's default, because it depends on the speed of the computer and could exceed [`MAX_WORK_FACTOR`].
 const WORK_FACTOR: u8 = 18;
 /// The highest accepted scrypt work factor. It needs 4 GiB of memory.
 const MAX_WORK_FACTOR: u8 = 22;
@@ -53,7 +53,8 @@ impl Unlock {
 
     /// Uses a passphrase.
     pub fn passphrase(passphrase: SecretString) -> Self {
-        // Also try the passphrase with a byte order mark, because earlier releases read the mark of a file as part of the passphrase.
+        // Also try the passphrase with a byte order mark (BOM) in front. Earlier releases treated the BOM of a passphrase file as part of
+        // the passphrase.
         let with_mark = SecretString::from(["\u{feff}", passphrase.expose_secret()].concat());
         let identities = [passphrase, with_mark].map(|passphrase| -> Identity {
             let mut identity = age::scrypt::Identity::new(passphrase);

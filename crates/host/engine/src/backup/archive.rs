@@ -63,7 +63,7 @@ impl ArchiveReader {
         Self::open_until(path, unlock, &Interrupt::default())
     }
 
-    /// Like [`Self::open`]. After `interrupt`, a read that waits for S3 fails at once.
+    /// Like [`Self::open`], but can be interrupted. Once `interrupt` is triggered, a read that is waiting for S3 fails immediately.
     pub(crate) fn open_until(
         path: &Path,
         unlock: &Unlock,
@@ -78,7 +78,8 @@ impl ArchiveReader {
     pub fn next_file(&mut self) -> Result<Option<(String, u64)>, AgeError> {
         self.skip(self.left)?;
         self.left = 0;
-        // The crate's iterator borrows its archive, so it cannot be stored here. It reads nothing beyond the headers.
+        // Create a new `tar::Archive` for each entry. Its iterator borrows the archive, so this struct cannot store both. The iterator
+        // reads only the entry's headers.
         let mut archive = tar::Archive::new(self.from.by_ref().take(MAX_HEADERS));
         let entry = archive.entries()?.next().transpose();
         let entry = entry.map_err(|error| match error.kind() {

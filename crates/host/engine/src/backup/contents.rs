@@ -9,8 +9,8 @@ pub const INTERLEAVED_FORMAT: u32 = 2;
 /// The format of a backup that stores its nodes sequentially, without interleaving. All releases can read this format.
 pub const SEQUENTIAL_FORMAT: u32 = 1;
 
-/// The last file of the archive: the block heights that each node had just before it was copied, by node id and ledger. Backups
-/// without this file were not copied in a consistent order.
+/// The name of the last file in the archive. The file lists the block heights of each node just before the node was copied, by node ID and
+/// ledger. If a backup lacks this file, its nodes were not copied in a consistent order.
 pub const HEIGHTS: &str = "heights.json";
 
 /// The description of a backup: its chain, origin and volumes.
@@ -79,7 +79,7 @@ impl Origin {
 }
 
 impl SavedVolume {
-    /// Describes a subject's volume. `place` distinguishes namespaces in different clusters.
+    /// Creates the description of a subject's volume. The argument `place` distinguishes namespaces that are in different clusters.
     pub fn new(subject: &str, place: &str, claim: &str) -> Self {
         Self {
             folder: format!("volumes/{place}/{claim}"),

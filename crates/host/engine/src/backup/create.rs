@@ -68,16 +68,16 @@ impl Request {
 /// How the volumes of running nodes are copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VolumeMethod {
-    /// Copies from snapshots if the storage supports them, otherwise from checkpoints, and otherwise like `Stop`. A node with several
+    /// Uses the first available method: volume snapshots, then checkpoints, then stopping the node (as with `Stop`). A node with several
     /// volumes is stopped while its snapshots are taken.
     Auto,
-    /// From snapshots.
+    /// Copies the volumes from snapshots.
     Snapshot,
-    /// While the node is stopped.
+    /// Stops each node while its volumes are copied.
     Stop,
     /// The backup has no volumes.
     None,
-    /// While all nodes are stopped.
+    /// Stops all nodes together while the volumes are copied.
     Consistent,
 }
 
@@ -87,7 +87,7 @@ pub enum VolumeMethod {
 pub enum Copies {
     /// Lets the options of the chain's stack decide.
     Configured,
-    /// Copies only one of the running nodes that store the same ledgers.
+    /// If several running nodes store the same ledgers, copies only one of these nodes.
     Minimal,
     /// Every node.
     All,
@@ -100,7 +100,8 @@ pub struct Outcome {
     pub bytes: u64,
 }
 
-/// Refuses a chain that was deleted or is being restored. [`create`] does the same; call this before you ask for a passphrase.
+/// Fails if the chain was deleted or is being restored. [`create`] repeats this check. Call this function before you ask the user for a
+/// passphrase.
 pub fn check(chain: &ChainContext) -> Result<()> {
     let head = &chain.head;
     if head.phase == Phase::Tombstone {
@@ -225,7 +226,7 @@ async fn write(
     }
 }
 
-/// Marks the missing key Secrets in the state that the backup saves, and warns about each.
+/// Finds the missing key Secrets, and warns about each of them. Returns the chain state to back up, with these Secrets marked as missing.
 async fn without_lost_keys(chain: &ChainContext, progress: &Progress) -> Result<ChainContext> {
     let mut marked = chain.clone();
     for lost in crate::stored::key_check::lost(chain).await? {
@@ -240,8 +241,8 @@ async fn without_lost_keys(chain: &ChainContext, progress: &Progress) -> Result<
     Ok(marked)
 }
 
-/// Writes the archive. Returns `None` if it had to exclude a failed node from `sources`, or a failed checkpoint. The next attempt then
-/// needs a new archive, because archives are append-only.
+/// Makes one attempt to write the archive. Returns `None` if the backup must start again, because a failed node was excluded from `sources`
+/// or because a checkpoint failed. The next attempt needs a new archive, because archives are append-only.
 async fn attempt(
     pauses: &Pauses<'_>,
     nodes: &[Node],
@@ -258,9 +259,9 @@ async fn attempt(
     if request.volumes != VolumeMethod::Snapshot && stopped(nodes).count() < nodes.len() {
         Box::pin(permissions::check(chain)).await?;
     }
-    // A target that is unwritable or too small must fail the backup before a node is stopped.
+    // Check the destination first. If it is not writable or is too small, the backup must fail before any node is stopped.
     let expected_bytes = Box::pin(size::expected(nodes, request)).await?;
-    // Dropping the target aborts its upload. That happens last, after the paused nodes have started.
+    // Dropping `target` aborts its upload. It is dropped last, after the paused nodes have been started again.
     let target = Target::create(&request.output, expected_bytes, interrupt)?;
     let groups = order.groups(nodes);
     tracing::info!(target: STEP, "reading the state and keys");
@@ -340,7 +341,7 @@ async fn attempt(
     let heights = serde_json::to_vec(&copier.order.heights)?;
     archive.add(HEIGHTS, &heights).context(&not_written)?;
     let target = archive.finish().context(not_written)?;
-    // If another command has taken over the lock, a node may have run while it was copied.
+    // Check that this command still holds the lock. If another command has taken the lock, a node may have run while it was being copied.
     fence().await?;
     let bytes = target.commit(&request.output)?;
     recovery.context(format!(
@@ -363,8 +364,8 @@ async fn contents(
 ) -> Result<Contents> {
     let entropy = draw()?;
     Ok(Contents {
-        // Use a newer format only if the backup needs it. Earlier releases refuse that format, because they would leave the replicas
-        // empty.
+        // Use the oldest format that can describe this backup. Earlier releases reject the newest format, because they would restore no
+        // data to the nodes that the backup has skipped (the replicas).
         format: if !order.replicas.is_empty() {
             FORMAT
         } else if stopped(nodes).count() > 1 || request.is_consistent() {

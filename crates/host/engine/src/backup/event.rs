@@ -11,13 +11,13 @@ use chain_render::Resolved;
 )]
 #[derive(Debug)]
 pub enum BackupEvent<'a> {
-    /// The nodes with these IDs, which an interrupted backup left stopped, are started.
+    /// Nodes that an interrupted backup left stopped are being started again. Holds the node IDs.
     StartingLeftNodes(&'a [String]),
     /// A scheduled run waits for this pod or command to finish.
     WaitingForTurn(&'a str),
     /// A node uses a PVC that the chain does not manage. Its data is not copied.
     UnmanagedClaim { node: &'a str, claim: &'a str },
-    /// A plugin describes what copies from different times can lose.
+    /// A plugin warns that data may be lost because the nodes are copied at different times. Holds the plugin's message.
     MayLoseData(&'a str),
     /// The data of a PVC was copied into or out of the backup.
     Copied {
@@ -37,13 +37,13 @@ pub enum BackupEvent<'a> {
     Retrying(&'a str, &'a crate::Error),
     /// The snapshots of this node failed, so the node is stopped for the copy.
     SnapshotFailed(&'a str, &'a crate::Error),
-    /// The volumes of this running node get their snapshots at different moments.
+    /// This node keeps running, so the snapshots of its volumes are taken at different moments.
     SeparateSnapshots(&'a str),
     /// A cluster-wide object may keep an unencrypted copy of a PVC.
     MayBeRetained { claim: &'a str, object: &'a str },
     /// The restore created a namespace.
     NamespaceCreated(ClusterNamespace<'a>),
-    /// The restore could not be recorded in another copy of the chain, so that copy can still be started.
+    /// Another copy of the chain could not be marked as replaced by this restore. So nothing prevents that copy from being started.
     CopyNotMarked {
         chain: &'a str,
         namespace: &'a str,
@@ -53,7 +53,8 @@ pub enum BackupEvent<'a> {
     WaitingForBlocks(&'a str),
     /// The chain was stopped when it was backed up, so it is not started.
     StaysStopped(&'a Resolved),
-    /// The backup ignored the plugins' rules, so the network is checked. Holds the plugins' reason to require a stopped chain.
+    /// The backup did not follow the plugins' backup rules, so the restore checks the network's health. If the plugins require a stopped
+    /// chain for backups, holds their reason.
     MayBeInconsistent(Option<&'a str>),
     /// The data is restored, but the network failed its check.
     Unhealthy(&'a Resolved),

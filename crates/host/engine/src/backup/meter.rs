@@ -23,7 +23,7 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    /// Runs `work`, and reports its progress if it takes a while. `measure` runs only then, and may set the total.
+    /// Runs `work`, and reports its progress if it is slow. `measure` is called only for slow work, and may set the total size.
     pub(crate) async fn during<T>(
         &self,
         (chain, node, claim): (&ChainContext, &str, &str),

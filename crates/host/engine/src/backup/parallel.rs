@@ -9,7 +9,8 @@ use crate::{Error, Interrupt, Result};
 /// How many nodes are copied at the same time. This is part of the backup format: it bounds how many nodes are interleaved.
 pub const MAX_NODES: usize = 4;
 
-/// Tasks that fail together. No task is dropped, because each must delete its temporary pod.
+/// A group of tasks in which the first error stops all tasks. The tasks are never dropped early, because each task must delete its
+/// temporary pod.
 #[derive(Default)]
 pub struct Tasks {
     /// Triggered by the first error. Tasks must end soon afterward.

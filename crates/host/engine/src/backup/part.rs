@@ -11,7 +11,7 @@ use super::AgeError;
 pub const SIZE: usize = 1 << 20;
 /// The largest accepted part, compressed or not. Existing backups have parts of slightly more than 4 MiB.
 pub const MAX_SIZE: usize = 16 << 20;
-/// The size of the sample from the middle of a part that decides whether the part is compressed.
+/// The size of the sample that is taken from the middle of a part. The part is compressed only if the sample compresses well.
 const SAMPLE: usize = 16 << 10;
 
 /// Compresses a part. Data that hardly shrinks, such as the compressed tables of a database, is stored as it is.

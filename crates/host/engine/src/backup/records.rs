@@ -118,7 +118,7 @@ impl Records {
         Ok(())
     }
 
-    /// Returns the third-party builds of a revision, each with a flag that is true if these records include the build.
+    /// Returns the third-party plugin builds of a revision. The flag next to each build is true if these records contain the build.
     pub(crate) fn builds(&self, number: u32) -> Vec<(OutsidePlugin, bool)> {
         let builds = self
             .revisions

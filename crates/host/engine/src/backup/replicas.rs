@@ -1,4 +1,5 @@
-//! Selects the nodes that a minimal backup skips. A restore fills each of these replicas from the copy of its source.
+//! Selects the nodes that a minimal backup skips. A skipped node is called a replica. A restore fills the replica's volumes from the copy
+//! of another node, which is called its source.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +23,7 @@ pub struct Replica {
     pub id: String,
     /// The ID of the node that was copied.
     pub source: String,
-    /// The replica's volumes, by the PVCs of the source.
+    /// The replica's volumes. Each map key is the name of the matching PVC of the source node.
     pub volumes: BTreeMap<String, ReplicaVolume>,
 }
 
@@ -50,7 +51,8 @@ impl Sources {
     }
 }
 
-/// Returns the nodes that need no copy. A node without `heights` has unknown ledgers, so it is neither a source nor a replica.
+/// Returns the nodes that need no copy, because they can be restored from another node. A node that is missing from `heights` has unknown
+/// ledgers, so it is never skipped and never used to restore another node.
 pub fn select(
     sources: &Sources,
     nodes: &[&NodeVolumes],
@@ -88,8 +90,8 @@ pub fn select(
         for members in classes.into_values() {
             let is_voter = |(node, _): &(&NodeVolumes, _)| voters.contains(&node.id);
             let mut voting = members.iter().filter(|member| is_voter(member)).peekable();
-            // If all voters seem to lag behind another node, that node has blocks that the voters did not produce. Do not use it as a
-            // source.
+            // Do not restore other nodes from a node that seems to be ahead of all voters. Such a node has blocks that the voters did not
+            // produce.
             if voting.peek().is_some()
                 && voting.all(|(node, _)| sources.unhealthy.contains(&node.id))
             {
@@ -154,7 +156,8 @@ fn best_source(candidates: &[(bool, &Heights)]) -> usize {
     best.map_or(0, |(index, _)| index)
 }
 
-/// The images of the containers that use the group's volumes, and the group's flags with their values.
+/// Returns the settings that affect how a node stores its data. Looks at the containers that mount the volumes of `group`. Returns their
+/// images, and those of their arguments that `group` lists as flags, including the values.
 fn storage_settings<'a>(workload: &'a Value, group: &Replicas) -> Vec<&'a str> {
     let mut settings = Vec::new();
     for container in list(workload, &["spec", "template", "spec", "containers"]) {

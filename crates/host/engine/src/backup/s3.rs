@@ -27,7 +27,7 @@ use crate::Interrupt;
 
 /// S3's limit on the parts of one object.
 const MAX_PARTS: usize = 10_000;
-/// The number of parts that the expected size should fill. The remaining parts up to S3's limit are a margin.
+/// The part size is chosen so that a backup of the expected size has this many parts. This leaves a margin below S3's limit on parts.
 const PLANNED_PARTS: u64 = 9_000;
 const MIN_PART: u64 = 64 << 20;
 /// S3's limit on the size of one part.
@@ -71,7 +71,7 @@ pub(super) enum S3Error {
     Interrupted,
     #[error("cannot run the S3 client: {0}")]
     Runtime(io::Error),
-    /// The message of the client already includes most of its causes.
+    /// A request failed. The S3 client's error message already includes most of the underlying causes.
     #[error("{0}{cause}", cause = root_cause(.0))]
     Request(object_store::Error),
 }
@@ -122,10 +122,11 @@ fn wait<T: Send>(
     }
 }
 
-/// Like [`wait`], but repeats a failed request for [`RETRY_FOR`], unless access is denied or the object is missing or replaced.
+/// Like [`wait`], but retries a failed request for up to [`RETRY_FOR`]. Does not retry if access is denied, or if the object is missing or
+/// was replaced.
 ///
-/// Longer retries in the client would not be enough. They reuse a signature that expires, and they skip some network errors and
-/// S3's `400 RequestTimeout`.
+/// The S3 client's own retries are not enough, even with a longer limit. They reuse a signature that expires. They also do not cover some
+/// network errors, or S3's `400 RequestTimeout`.
 fn retry<T: Send, F>(interrupt: &Interrupt, request: impl Fn() -> F) -> Result<T, S3Error>
 where
     F: Future<Output = object_store::Result<T>> + Send,
@@ -182,7 +183,8 @@ fn part_size(expected_bytes: u64) -> Result<usize, S3Error> {
     }
 }
 
-/// An object that appears only after [`commit`](Self::commit). Holds one part in memory. Dropping the upload deletes its parts.
+/// An upload to S3. The object becomes visible only after [`commit`](Self::commit). The upload buffers one part in memory. Dropping an
+/// uncommitted upload deletes the parts that were sent.
 pub(super) struct Upload {
     client: AmazonS3,
     key: Path,

@@ -23,7 +23,7 @@ fn s3_url(path: &Path) -> io::Result<Option<&str>> {
     }
 }
 
-/// Opens a backup. After `interrupt`, a read that waits for S3 fails at once.
+/// Opens a backup. Once `interrupt` is triggered, a read that is waiting for S3 fails immediately.
 pub(super) fn open(path: &Path, interrupt: &Interrupt) -> io::Result<Box<dyn Read>> {
     Ok(match s3_url(path)? {
         Some(url) => Box::new(s3::Download::open(s3::Location::object(url)?, interrupt)?),
@@ -55,10 +55,10 @@ pub(super) enum Target {
 }
 
 impl Target {
-    /// Begins a backup. Call this before a node stops: it fails if `path` is not writable, or if S3 cannot hold `expected_bytes`.
+    /// Begins a backup. Fails if `path` is not writable, or if S3 cannot hold `expected_bytes`, so call this before you stop a node.
     ///
-    /// `expected_bytes` is an upper estimate, which selects the S3 part size. After `interrupt`, a write or commit that waits for
-    /// S3 fails at once. A file uses neither argument.
+    /// `expected_bytes` is an upper estimate, which determines the S3 part size. Once `interrupt` is triggered, a write or commit that is
+    /// waiting for S3 fails immediately. Both arguments are ignored for a local file.
     pub fn create(path: &Path, expected_bytes: u64, interrupt: &Interrupt) -> Result<Self> {
         Ok(match s3_url(path).context("cannot write the backup")? {
             Some(url) => {

@@ -26,7 +26,7 @@ const NO_PROGRAM: i32 = 127;
 /// How the tar of `BusyBox` reports a GNU sparse entry.
 const SPARSE_UNSUPPORTED: &str = "unknown typeflag: 0x53";
 
-/// How long the start of a pod continues after an interruption. The request that creates the pod must end before the cleanup.
+/// The time for which pod creation may continue after an interruption. The create request must finish before the cleanup deletes the pod.
 const START_GRACE: Duration = Duration::from_secs(2);
 
 /// A node with volumes.
@@ -170,7 +170,8 @@ pub(crate) fn is_killed(error: &Error) -> bool {
         || causes.any(|cause| cause.downcast_ref().is_some_and(is_killed))
 }
 
-/// Deletes the temporary pods that a killed run left on the volumes of the nodes with these IDs, so that the nodes can start.
+/// Deletes the temporary pods that a killed command has left behind. Only the pods on the volumes of the given nodes (by ID) are deleted,
+/// so that these nodes can start.
 pub async fn remove_left_pods(chain: &ChainContext, nodes: &[String]) -> Result<(), ClusterError> {
     let head = &chain.head;
     let records = nodes.iter().filter_map(|id| head.subjects.get(id));
@@ -228,7 +229,7 @@ pub async fn find(chain: &ChainContext, progress: &Progress) -> Result<Vec<NodeV
                 format!("{cluster}.{}", subject.namespace)
             };
             let mut existing = chain_render::node_claims::of(&chain.resolved.spec, subject);
-            // The other tool's pod still writes to the PVC.
+            // Check whether the node's previous workload, which another tool manages, still runs and writes to the PVC.
             if let Some(predecessor) = existing.and_then(|_| Predecessor::of(workload))
                 && predecessor.running(connection).await? != Running::No
             {

@@ -45,7 +45,7 @@ impl Plan {
             progress.emit(ChangeEvent::OptionsChanging(&report.text));
         }
         let removals = self.removals(&reports);
-        // Do not ask for confirmation in commands such as `scale`, where the user has explicitly requested the removal.
+        // Do not ask for confirmation in commands such as `scale`, where the user has explicitly asked to remove nodes.
         let command = &self.request.command.name;
         let asks = command == "apply" || command.starts_with("rollback");
         Ok((!removals.is_empty()).then(|| Step {
@@ -58,20 +58,21 @@ impl Plan {
         }))
     }
 
-    /// Describes what the plan removes from the ledger: the steps of the hook `before-apply`, and the subjects that have a hook
-    /// `before-remove`. Fails if a plugin refuses the change.
+    /// Describes what the plan removes from the ledger. The result lists the steps of the plugin hook `before-apply`, and each subject with
+    /// a plugin hook `before-remove`. Fails if a plugin refuses the change.
     pub async fn ledger_removals(&self) -> Result<Vec<String>> {
         let reports = Box::pin(self.call_before_apply(true, &Progress::default())).await?;
         Ok(self.removals(&reports))
     }
 
-    /// Adds the restarts that the hook causes when a party leaves. The objects lack them until the hook has stored its state.
+    /// When a party leaves, adds to `summary` the restarts that the plugin hook `before-apply` will cause. The rendered objects do not show
+    /// these restarts until the hook has stored its state.
     pub(super) async fn add_hook_restarts(&self, summary: &mut Summary) {
         let is_leaving = matches!(self.request.options.party, Some(PartyChange::Leaves(_)));
         let Some(updates) = summary.updates.as_mut().filter(|_| is_leaving) else {
             return;
         };
-        // `check_ledger` reports a refusal.
+        // Ignore errors here. If a plugin refuses the change, `check_ledger` reports that.
         let reports = self.call_before_apply(true, &Progress::default()).await;
         for report in reports.unwrap_or_default() {
             let table: Value = serde_json::from_str(&report.table).unwrap_or_default();

@@ -37,7 +37,8 @@ impl Plan {
     fn capacity_hint(&self, fitting_nodes: usize) -> String {
         let (resolved, options) = (&self.request.resolved, &self.request.options);
         let spec = &resolved.spec;
-        // Do not suggest starting over if a purge would leave folders on a shared PVC, or if other parties may already know the nodes.
+        // Decide whether to suggest purging the chain and creating it again. That is bad advice if a purge would leave folders on a shared
+        // PVC, or if other parties may already know the nodes.
         let can_start_over = spec.storage.claim.is_none() && options.party.is_none();
         let is_counted = matches!(spec.nodes, Some(Nodes::Count(_))) && self.parts.len() == 1;
         let smaller = Suggestion::repeat_with("--nodes", &fitting_nodes.to_string());

@@ -31,7 +31,7 @@ type NamespaceStates = BTreeMap<(String, String), NamespaceState>;
 pub(super) struct ClusterChecks<'a> {
     plan: &'a Plan,
     progress: &'a Progress,
-    /// Findings about values that other chains use and that may be replaced.
+    /// Findings about values, such as node ports, that another chain already uses. These values may be replaced with free values.
     replaceable: Vec<Finding>,
 }
 
@@ -78,9 +78,11 @@ impl<'a> ClusterChecks<'a> {
         let plan = self.plan.apply_plan(part);
         let claims = new_claims(prepared);
         let makes_vaults = !prepared.outcome.vaults.is_empty();
-        // Both rounds only read, so they run concurrently. The findings of the first round are reported first.
+        // The two groups of checks only read from the cluster, so run them concurrently. The findings of the first group are reported
+        // first.
         let first = async {
-            // Neither a schedule nor scaling adds claims, or needs the permissions of a full apply.
+            // Skip these checks for scheduled runs and for scaling. Such requests claim no new exclusive values, such as node ports, and
+            // need fewer permissions than a full apply.
             if self.plan.request.is_scheduled || self.plan.request.scaled.is_some() {
                 return Ok(Vec::new());
             }
@@ -116,7 +118,8 @@ impl<'a> ClusterChecks<'a> {
         let (first, second, of_platform) =
             join3(first, second, Box::pin(check_platform(prepared, part))).await;
         let first = first.map_err(|error| error.of_cluster(&part.cluster))?;
-        // If the second round finds the Service that uses a taken node port, that finding replaces the finding about the claim.
+        // Set aside the findings about node port conflicts. If the second group of checks finds the Service that uses such a port, its
+        // finding is reported instead.
         let (ports, first): (Vec<Finding>, Vec<Finding>) = first
             .into_iter()
             .partition(|finding| finding.claim.as_deref().is_some_and(is_node_port));
@@ -170,7 +173,8 @@ impl<'a> ClusterChecks<'a> {
                 Severity::Warning if self.plan.request.attempts.is_new_warning(&finding) => {
                     self.progress.emit(ChangeEvent::PreflightWarning(&finding));
                 }
-                // The user may set a value that a deleted chain has reserved.
+                // These findings do not block the change. In particular, the user is allowed to set a value that a deleted chain has
+                // reserved.
                 Severity::Reserved | Severity::Warning => {}
                 Severity::Error => {
                     problems.push(finding.message);
@@ -216,7 +220,7 @@ pub(super) async fn namespace_states(
     Ok(try_join_all(states).await?.into_iter().collect())
 }
 
-/// Checks the user's permissions in `namespaces`, and that no other chain has one of `claims`.
+/// Checks the user's permissions in `namespaces`. Also checks that no other chain uses one of the exclusive values in `claims`.
 pub(super) async fn check_claims(
     prepared: &Prepared,
     connection: &Connection,
@@ -237,7 +241,7 @@ pub(super) async fn check_claims(
     preflight::before_claim(connection, &checks).await
 }
 
-/// Fails with a list of all missing permissions. Used if the user may not even check whether the chain exists.
+/// Fails with a list of all missing permissions. This is called when the user lacks even the permission to check whether the chain exists.
 pub(super) async fn check_permissions(connection: &Connection, prepared: &Prepared) -> Result<()> {
     let namespaces = BTreeSet::from([connection.namespace.clone()]);
     let findings = check_claims(prepared, connection, &namespaces, &[], true).await?;

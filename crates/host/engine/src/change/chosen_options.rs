@@ -27,7 +27,8 @@ struct Answer {
 }
 
 impl ResolvedRequest {
-    /// Prepares an applied request for a second revision, if a hook has requested one. A request never gets a third revision.
+    /// Prepares the request to be applied a second time, as a new revision, if a plugin hook has asked for that. A request is never applied
+    /// a third time.
     pub(super) fn prepare_follow_up(&mut self) -> bool {
         let attempts = &mut self.attempts;
         if !attempts.needs_follow_up || std::mem::replace(&mut attempts.is_follow_up, true) {
@@ -39,7 +40,7 @@ impl ResolvedRequest {
         true
     }
 
-    /// Returns whether the command's purpose is to roll out settings, as opposed to an operation that changes one thing.
+    /// Returns whether the command is meant to roll out settings, like `apply`. Returns false for an operation that changes only one thing.
     fn may_restart(&self) -> bool {
         let options = &self.options;
         let is_apply =
@@ -63,12 +64,14 @@ impl Plan {
         Ok(!values.is_empty())
     }
 
-    /// Returns the values that plugins choose, by their JSON pointers in the spec, and whether any of them is temporary.
+    /// Asks the plugins for option values. Returns each value with its JSON pointer in the spec. The returned flag is true if any value is
+    /// temporary.
     async fn ask_for_options(&self, progress: &Progress) -> Result<(Vec<(String, Value)>, bool)> {
         let (request, prepared) = (&self.request, &self.prepared);
         let outcome = &prepared.outcome;
         let (mut values, mut again) = (Vec::new(), false);
-        // Skip the stack. Chosen values are stored under a role, and the stack has no role.
+        // Call the hook only for services, not for the stack plugin. A chosen value is stored under its service's role, and the stack has
+        // no role.
         let due = hooks(&outcome.services, CHOOSE_OPTIONS);
         for (service, operation) in due.filter(|(service, _)| !service.role.is_empty()) {
             let before = prepared.changed_options.get(&service.key());
@@ -107,7 +110,8 @@ impl Plan {
         Ok((values, again))
     }
 
-    /// Compares the nodes with the last revision whose rollout finished. Returns `None` if the chain is new, or only stops nodes.
+    /// Builds the hook arguments that compare the planned nodes with the last fully applied revision. Returns `None` if the chain is new,
+    /// or if the request only stops nodes.
     async fn node_arguments(&self, shared: &ResolvedService) -> Result<Option<NodeArguments>> {
         let (request, prepared) = (&self.request, &self.prepared);
         let is_change = self.chain.verb == Verb::Apply && !request.options.only_stops;

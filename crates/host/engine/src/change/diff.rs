@@ -31,7 +31,8 @@ const MAX_CONCURRENT: usize = 64;
 pub struct Diff {
     /// The objects that would be created, changed or deleted.
     pub changes: Vec<ObjectChange>,
-    /// The objects that are no longer part of the chain but would be kept, each with a flag that is true if it holds data.
+    /// The objects that are no longer part of the chain, but would not be deleted. The flag next to each object is true if the object holds
+    /// data.
     pub kept: Vec<(ObjectId, bool)>,
     /// The nodes whose pods would restart, each with the reason.
     pub restarts: Vec<(String, Reason)>,

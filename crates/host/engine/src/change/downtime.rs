@@ -28,7 +28,8 @@ pub struct Downtime {
 }
 
 impl Downtime {
-    /// Adds the conditions that fail if one of `batches` goes down while the nodes in `returning` run.
+    /// Records which requirements for committing would fail while any one of the `batches` of nodes is down. Assumes that the nodes in
+    /// `returning` are running.
     fn add(&mut self, view: &NetworkView, returning: &Nodes, batches: &[Nodes]) {
         let mut change = Change {
             returning: returning
@@ -102,7 +103,8 @@ impl Plan {
         let view = view.with_pods(|id| !changes.stopping.contains(id));
         downtime.add(&view, &none, &batches);
         if !changes.added.is_empty() {
-            // A condition may be met only with the new nodes, for example after an organization has joined.
+            // Check again, assuming that the new nodes are running. Some requirements can be met only with the new nodes, for example after
+            // an organization has joined.
             batches.retain(|batch| batch.is_disjoint(&changes.added));
             downtime.add(&view, &changes.added, &batches);
         }
@@ -120,7 +122,7 @@ impl Plan {
             })
     }
 
-    /// Sends no request if the plan has listed the workloads.
+    /// Returns the nodes that are not ready. Sends no API request if the plan has already listed the workloads.
     async fn unready_nodes(&self) -> Result<Nodes> {
         let mut nodes: Vec<Subject> = self
             .own_subjects()

@@ -117,7 +117,7 @@ pub enum ChangeError {
         /// The option's name.
         option: String,
     },
-    /// A program would refuse the data of its newer version. The text has the remedies.
+    /// The change would downgrade a program that cannot open data from its newer version. The text includes the suggested fixes.
     #[error("{0}")]
     Downgrade(String),
     /// The rollout failed, and a rollback can undo it.

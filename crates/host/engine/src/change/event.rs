@@ -36,13 +36,13 @@ pub enum ChangeEvent<'a> {
     ValueChosen(&'a Choice),
     /// A preflight check found a problem that does not prevent the change.
     PreflightWarning(&'a Finding),
-    /// A node gets an empty PVC in place of a deleted one.
+    /// A node's PVC was deleted, so the node gets a new, empty PVC.
     LostVolume(&'a Fault),
     /// The preflight checks passed for a change of an existing chain.
     Planned(&'a Summary),
     /// The planned stops or restarts interrupt commits.
     InterruptsCommits(&'a super::Downtime),
-    /// This binary renders the stored spec differently. These changes do not come from the request.
+    /// This version of the program renders the stored spec differently. Holds the resulting changes, which the request did not ask for.
     Upgrading(&'a super::Diff),
     /// These new host names do not resolve on this computer.
     UnresolvedHosts(&'a [&'a str]),

@@ -1,4 +1,4 @@
-//! Keeps the addresses that other parties know, and reports when those parties need a new bundle.
+//! Keeps this party's addresses stable once other parties know them. Reports when the other parties need a newly exported bundle.
 
 use chain_cluster::assigned_ports::{self, external_ports};
 use chain_model::state::labels::select_same_pods;
@@ -36,7 +36,8 @@ impl Plan {
         )))
     }
 
-    /// Refuses to close or move a port that other parties dial. Open connections hide the damage until the next restart.
+    /// Refuses to close or change a port that other parties connect to. The damage would go unnoticed until the next restart, because
+    /// existing connections stay open.
     pub(super) async fn check_exported_ports(&self) -> Result<()> {
         let (prepared, options) = (&self.prepared, &self.request.options);
         let parties: Vec<&str> = prepared
@@ -94,7 +95,8 @@ impl Plan {
         .into())
     }
 
-    /// Gives each Service its exported node ports again, if they are free and the spec sets no others.
+    /// Reassigns to each Service the node ports that were exported to other parties. Skips a port if it is in use, or if the spec sets a
+    /// different port.
     pub(super) async fn keep_exported_ports(&mut self) -> Result<()> {
         let Some((live, planned)) = self.published_services().await? else {
             return Ok(());
@@ -119,7 +121,8 @@ impl Plan {
                     && specified.get(name) == Some(&None)
                     && current.get(name) != Some(&*number)
             });
-            // Check the peer ports separately, so that a client port that is already in use does not move them.
+            // Prepare a second attempt with only the ports that other parties connect to. These ports then keep their numbers even if a
+            // client port is already in use.
             let mut for_peers = all.clone();
             for_peers.retain(|name, _| dialed.contains(name.as_str()));
             let connection = self.chain.clusters.of(&id.cluster)?;
@@ -137,8 +140,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Warns if a `host` does not lead to its node, or if the applied revision differs from the last export. A failed check does
-    /// not fail the change; `doctor` repeats it.
+    /// Warns if a node's `host` setting does not point to that node. Also warns if the applied revision differs from the last export. If
+    /// this check fails, the change still succeeds, and `doctor` can repeat the check.
     pub(super) async fn report_addresses(&self, engine: &Engine, progress: &Progress) {
         let head = &self.prepared.head;
         let has_hosts = head.applied > 0 && hosts::are_set(&self.prepared.outcome.subjects);

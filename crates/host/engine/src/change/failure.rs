@@ -80,7 +80,7 @@ impl Plan {
         };
         let command = self.request.command.name.split(' ').next();
         let is_reversible = command.is_some_and(|name| REVERSIBLE.contains(&name));
-        // Hooks and the health check do not fail with a `ClusterError`.
+        // Blame the nodes for any error that is not a `ClusterError`, because such an error comes from a plugin hook or the health check.
         let blames_nodes = wrapped(&error).is_none_or(is_about_nodes);
         if !is_reversible || !blames_nodes {
             return Err(error);
@@ -116,7 +116,8 @@ impl Plan {
         }
     }
 
-    /// Clears the recorded failures of a configuration that now works. `stop` and `start` may have copied its revision.
+    /// Removes the failure marks from recent revisions that have the current configuration, which now works. There can be several such
+    /// revisions, because `stop` and `start` copy the latest revision.
     async fn clear_failures(&self) -> Result<(), StoreError> {
         let (store, current) = (&self.chain.store, &self.prepared.revision);
         for number in (1..=current.number)
@@ -131,7 +132,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Marks the revision as failed, unless its configuration has worked before.
+    /// Marks the revision as failed. Does nothing if the same configuration has worked before.
     async fn mark_failed(&self, applied: u32) -> Result<Option<FailedRevision>, StoreError> {
         let (head, revision) = (&self.prepared.head, &self.prepared.revision);
         let stored = self.prepared.stored.as_ref();

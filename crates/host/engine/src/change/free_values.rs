@@ -1,8 +1,8 @@
-//! Values that no two chains may share, such as node ports. If the user sets no value and another chain uses the default, the
-//! request is planned again with a free value. A conflict with a value that the user set is an error.
+//! Resolves conflicts over values that two chains cannot share, such as node ports. If another chain uses the default value, the request is
+//! planned again with a free value. If another chain uses a value that the user has set, the request fails.
 //!
-//! The preflight checks find most conflicts. But two chains that are created at the same time may both find a port free. The
-//! API server then refuses the Services of one chain, and that chain is applied again with other ports.
+//! The preflight checks find most conflicts. But if two chains are created at the same time, both may choose the same free port. The API
+//! server then refuses the Services of one chain, and that chain is applied again with other ports.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -39,7 +39,7 @@ pub struct Choice {
 #[derive(Default)]
 pub(super) struct Replacement {
     choices: Vec<Choice>,
-    /// The claims that other chains have.
+    /// The exclusive values, such as node ports, that other chains already use.
     claims: BTreeSet<String>,
 }
 
@@ -50,7 +50,7 @@ pub(super) struct Attempts {
     pub has_chosen_options: bool,
     /// Whether a plugin has chosen options that last only for one rollout.
     pub needs_follow_up: bool,
-    /// Whether the rollout with those temporary options has finished.
+    /// Whether this attempt is the follow-up revision, which comes after a rollout with temporary options from a plugin.
     pub is_follow_up: bool,
     /// The number of times that an API server refused node ports that had been free.
     refusals: u32,
@@ -62,7 +62,7 @@ pub(super) struct Attempts {
 }
 
 impl Attempts {
-    /// Returns whether an API server refused the node ports. They must then be checked even for an unchanged chain.
+    /// Returns whether an API server has refused the node ports. If so, the ports must be checked even if the chain is unchanged.
     pub fn were_ports_refused(&self) -> bool {
         self.refusals > 0
     }
@@ -73,14 +73,15 @@ impl Attempts {
         }
     }
 
-    /// Returns true the first time that any attempt finds this warning.
+    /// Returns true if no attempt of this request has seen this warning before.
     pub fn is_new_warning(&self, warning: &Finding) -> bool {
         self.reported_warnings
             .borrow_mut()
             .insert(warning.message.clone())
     }
 
-    /// If a plugin refuses a chosen value, returns the conflict that caused the choice. Returns other errors unchanged.
+    /// Improves the error if a plugin has refused an automatically chosen value. The new error describes the conflict that made the choice
+    /// necessary. Other errors are returned unchanged.
     pub fn explain(&self, error: Error) -> Error {
         if matches!(wrapped(&error), Some(ChainUpdateError::Pipeline(_)))
             && !self.conflicts.is_empty()
@@ -92,7 +93,7 @@ impl Attempts {
 }
 
 impl ResolvedRequest {
-    /// Changes the request for another attempt if it lost a race for a value. Returns any other error.
+    /// Prepares the request for a retry if `error` means that another chain took a value first. Any other error is returned to the caller.
     pub(super) fn prepare_retry(&mut self, error: Error) -> Result<()> {
         if wrapped(&error).is_some_and(ClusterError::is_about_node_ports)
             && self.attempts.refusals < MAX_REFUSALS
@@ -241,7 +242,7 @@ impl Plan {
         Ok(replacement)
     }
 
-    /// Returns the first port of a block that is free in every cluster of the chain.
+    /// Finds a range of node ports that is free in every cluster of the chain. Returns the first port of the range.
     async fn free_port(&self) -> Result<Option<u16>, ClusterError> {
         let blocks: Vec<NodePortBlock<'_>> = self
             .parts
@@ -257,7 +258,8 @@ impl Plan {
             return Ok(None);
         };
         let head = &self.prepared.head;
-        // Chains that are created concurrently see the same free blocks, so use the UID to spread their choices.
+        // Use the chain's UID to decide how many free port ranges to skip. Chains that are created concurrently see the same free ranges,
+        // and would otherwise choose the same range.
         let skip = match self.request.attempts.refusals {
             0 => 0,
             times => {
@@ -269,7 +271,7 @@ impl Plan {
         };
         let find = |skip| find_free_node_ports(&head.chain, &head.uid, first, &blocks, skip);
         match find(skip).await? {
-            // Skip the conflicting block of ports, which looks free while its Service is being created.
+            // Skip the port range that caused the conflict. It still looks free while the other Service is being created.
             Some(port) if port == first => find(skip + 1).await,
             port => Ok(port),
         }

@@ -33,7 +33,7 @@ impl Plan {
         Ok(Box::pin(self.hooks(progress).wait_until_working()).await?)
     }
 
-    /// Runs the health checks that an earlier command did not finish. Skips the nodes that are not ready, unless `waits` is set.
+    /// Runs the health checks that an earlier command did not finish. If `waits` is false, skips the nodes that are not ready.
     pub(crate) async fn finish_health_checks(
         &self,
         waits: bool,
@@ -60,7 +60,8 @@ impl Plan {
         self.pass_health_checks(&pending, progress).await
     }
 
-    /// Runs the hooks that were postponed because the nodes of an applied revision were stopped. Does nothing until all nodes run.
+    /// Runs the plugin hooks that were postponed because nodes were stopped when the revision was applied. Does nothing until all nodes are
+    /// running.
     pub(crate) async fn finish_hooks(&self, progress: &Progress) -> Result<()> {
         let (head, hooks) = (&self.prepared.head, self.hooks(progress));
         let is_settled = head.applied == head.revision && !head.has_failed(head.revision);

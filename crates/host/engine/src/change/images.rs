@@ -11,7 +11,7 @@ use chain_runtime::flags::image_flag;
 pub struct UnpulledImage<'a> {
     /// The image reference.
     pub image: &'a str,
-    /// The flag that sets the image, without dashes. Only the main container of a role has one.
+    /// The name of the flag that sets the image, without the leading dashes. Only the main container of a role has such a flag.
     pub flag: Option<String>,
     /// The role that uses the image.
     pub role: &'a str,
@@ -19,7 +19,7 @@ pub struct UnpulledImage<'a> {
     pub name: &'a str,
 }
 
-/// Returns the images of `services` that Kubernetes names in the `reason` for a failed pull.
+/// Finds the images of `services` that could not be pulled. `reason` is the Kubernetes error message, which names the images.
 pub(super) fn unpulled_images<'a>(
     services: &'a [ResolvedService],
     reason: &str,

@@ -31,7 +31,7 @@ pub(super) struct ConnectedChain {
     pub records: BTreeMap<String, ClusterRecord>,
     pub store: ClusterStore,
     pub uid: String,
-    /// The verb of the request, or [`Verb::KeepRecordedSpec`] if the chain to create exists.
+    /// The verb of the request. If the request creates a chain that already exists, this is [`Verb::KeepRecordedSpec`].
     pub verb: Verb,
 }
 
@@ -42,10 +42,11 @@ fn is_forbidden(error: &StoreError) -> bool {
 }
 
 impl ResolvedRequest {
-    /// Reads the state record and renders the objects. Adds the values that were chosen for the chain earlier to the request.
+    /// Reads the state record and renders the objects. Values that were chosen automatically in earlier runs, such as node ports, are added
+    /// to the request.
     ///
-    /// For `create`, the chain rarely exists already. To save time, this renders a new chain while it waits for the state record, and
-    /// discards the result if the record exists.
+    /// During `create`, the chain rarely exists already. To save time, this function renders a new chain while it waits for the state
+    /// record. It discards that result if the record exists.
     pub(super) async fn read_initial_state(
         &mut self,
         engine: &Engine,
@@ -62,7 +63,7 @@ impl ResolvedRequest {
             let (primary, store) = (primary.clone(), store.clone());
             async move {
                 let stored = store.load_head().await;
-                // The second request starts only now, so that it uses the connection that the first one opened.
+                // Read the namespace only after the state record has arrived, so that both API requests use the same connection.
                 let namespace = tokio::spawn(async move {
                     preflight::namespace_state(&primary, &primary.namespace).await
                 });
@@ -179,7 +180,8 @@ impl ResolvedRequest {
         self.prepare_from(stored, store, verb, &options).await
     }
 
-    /// Continues with the stored spec when the chain to create exists or was deleted. Fails if the request contradicts that spec.
+    /// Switches the request to the stored spec. This is used when `create` finds that the chain exists or was deleted. Fails if the request
+    /// contradicts the stored spec.
     async fn use_stored_spec(
         &mut self,
         engine: &Engine,

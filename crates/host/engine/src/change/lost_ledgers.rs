@@ -1,4 +1,5 @@
-//! Asks the guard before a node is stopped, restarted or removed, if the node's ledger is outside its volume.
+//! Protects ledgers that are stored outside a node's volume, and are lost when the pod is deleted. The data-loss guard must approve before
+//! such a node is stopped, restarted or removed.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -82,7 +83,8 @@ impl Plan {
         }
         let mut holders = Holders::up_to_date(&self.as_chain()).await?;
         holders.nodes.extend(changes.removed.iter().cloned());
-        // A restarted node catches up before the next one restarts, and the rollout checks the copies again.
+        // Evaluate the loss of each node separately. That is enough, because a restarted node catches up before the next node restarts, and
+        // the rollout checks the ledger copies again.
         let copies = exposed.iter().map(|one| {
             let mut lost = leaving.clone();
             lost.insert(one.node.id.clone());

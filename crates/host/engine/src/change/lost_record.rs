@@ -52,8 +52,8 @@ impl Plan {
         Err(refusal.into())
     }
 
-    /// Returns whether plugins would generate more keys, given these existing keys. A later plugin release may generate a chain key
-    /// only for new chains.
+    /// Returns whether the plugins would generate keys in addition to the existing `keys`. This can happen if a later plugin release
+    /// generates a chain-wide key only for new chains.
     async fn needs_new_keys(&self, keys: &[FoundVault]) -> Result<bool> {
         let head = recreated_head(&self.prepared.head, keys);
         let store = self.chain.store.clone().with_uid(&head.uid);
@@ -89,7 +89,7 @@ impl Plan {
     }
 }
 
-/// Returns the state record of a chain whose key Secrets are written but not listed yet.
+/// Builds the state record for a chain whose key Secrets exist. The record does not list these Secrets yet.
 fn recreated_head(new: &Head, vaults: &[FoundVault]) -> Head {
     let mut head = new.clone();
     head.phase = Phase::Forming;

@@ -1,4 +1,4 @@
-//! Records which nodes get an empty PVC in place of a deleted one, before the PVC is created.
+//! Records which nodes have lost their PVC. The record is written before the empty replacement PVC is created.
 
 use chain_cluster::status::Fault;
 use chain_model::state::Store as _;
@@ -117,7 +117,8 @@ impl Plan {
         if head.applied == 0 || !outcome.subjects.iter().any(is_checked) {
             return Ok(());
         }
-        // An interrupted run may not have created the PVCs of its revision.
+        // If the latest revision is unfinished, read the last fully applied revision. The interrupted command may not have created all PVCs
+        // of the latest revision.
         let earlier = if head.applied < head.revision {
             self.chain.store.read_revision(head.applied).await.ok()
         } else {

@@ -26,7 +26,7 @@ struct Addresses {
     observed: Observed,
     /// Ports whose load balancer has no address yet.
     awaited: Vec<String>,
-    /// Ports that will get no address.
+    /// The ports that will never get an address.
     unreachable: Vec<String>,
 }
 

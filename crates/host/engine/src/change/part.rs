@@ -38,7 +38,8 @@ impl Part {
         (time.elapsed() < LIST_VALID_FOR).then_some(live)
     }
 
-    /// Returns the claims to check in this cluster. Other chains record their claims only in the primary cluster.
+    /// Returns the exclusive values (claims) to check in this cluster. The result is empty except in the primary cluster, because chains
+    /// record their claims only there.
     pub fn claims<'a>(&self, claims: &'a [String]) -> &'a [String] {
         if self.cluster.is_empty() { claims } else { &[] }
     }

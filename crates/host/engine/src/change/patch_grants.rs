@@ -1,7 +1,7 @@
-//! Keeps the permissions that a user has granted to the chain's patches.
+//! Carries over the permissions that a user has already granted to the chain's patches.
 //!
-//! Only the live objects can prove a grant. The stored spec is not proof, because a user without permission to create privileged pods
-//! could have edited it.
+//! Only the live objects can prove that a permission was granted. The stored spec is not proof, because a user who may not create
+//! privileged pods could still have edited the spec.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +13,8 @@ use chain_render::manifest::{PATCHES, Problem, uses_permission};
 use crate::stored::ChainContext;
 use crate::{Engine, Result};
 
-/// Returns the permissions that the `problems` require, if the patches are unchanged and the live objects already have the patched
-/// fields.
+/// Returns the permissions that are needed to resolve `problems`, if these permissions are already in use. They count as in use if the
+/// patches are unchanged and the live objects already have the patched fields.
 pub(super) async fn in_use(
     engine: &Engine,
     wanted: &Resolved,

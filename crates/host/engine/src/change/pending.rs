@@ -1,5 +1,5 @@
-//! Detects changes that only `apply` and `rollback` may roll out: a failed or unfinished revision, or different output from another
-//! binary.
+//! Detects pending changes, which only `apply` and `rollback` may roll out. A change is pending if a revision has failed or is unfinished,
+//! or if this binary renders the chain differently.
 
 use serde_json::Value;
 
@@ -22,7 +22,7 @@ struct Latest<'a> {
 }
 
 impl Engine {
-    /// Returns whether another version, or another build of a built-in plugin, has rendered a revision.
+    /// Returns whether a revision was rendered by another version of this program, or by another build of a built-in plugin.
     pub(crate) fn is_other_build(&self, revision: &Revision) -> bool {
         let mut built_in = revision
             .lock
@@ -41,7 +41,8 @@ impl Engine {
         Ok(Latest::of(chain)?.upgrade(self, &[]).await?.is_some())
     }
 
-    /// Fails if rendering the chain would roll out changes that `command` did not request, or needs an add-on that is not accepted.
+    /// Checks that `command` may render the chain. Fails if rendering would roll out changes that the command did not request. Also fails
+    /// if rendering needs an add-on that the user has not accepted.
     pub(crate) async fn check_may_render(&self, chain: &ChainContext, command: &str) -> Result<()> {
         if chain.resolved.placeholders().next().is_some() {
             self.resolve(
@@ -66,7 +67,8 @@ impl<'a> Latest<'a> {
         })
     }
 
-    /// Fails if the current revision is only partly applied, unless `command` created it or `wanted` replaces all of its changes.
+    /// Fails if the current revision is only partly applied. There are two exceptions: the same `command` created the revision, or the new
+    /// spec (`wanted`) overwrites all changes of the revision.
     async fn check_finished(&self, command: &str, wanted: &Value) -> Result<()> {
         let (head, revision) = (self.head, self.revision);
         let is_own = revision
@@ -144,8 +146,8 @@ impl<'a> Latest<'a> {
 }
 
 impl Plan {
-    /// Refuses a pending rollout if the request asks for that. Otherwise, reports the effect of a new binary, and keeps earlier
-    /// binaries from undoing that effect.
+    /// Checks for pending changes that the request did not ask for. Fails on such changes if the option `refuse_pending` is set. If this
+    /// binary renders the chain differently, reports the differences, and prevents older binaries from reverting them.
     pub(super) async fn check_pending(
         &mut self,
         engine: &Engine,

@@ -70,7 +70,8 @@ impl ResolvedRequest {
         }
     }
 
-    /// Like [`Self::plan_unchecked`], with the options that plugins choose. Also returns the error if a plugin refuses to choose.
+    /// Like [`Self::plan_unchecked`], but also lets the plugins choose option values. If a plugin refuses to choose, its error is returned
+    /// next to the plan.
     #[doc(hidden)]
     pub async fn plan_dry_run(
         self,
@@ -148,7 +149,7 @@ impl Plan {
         Ok((plan, namespace))
     }
 
-    /// Removes the hints that advise an operation if the chain is halted. The command prints the remedy for the halt instead.
+    /// If the chain is halted, removes the hints that suggest `kubectl chain run`. The command prints the fix for the halt instead.
     pub(super) async fn omit_futile_hints(&mut self, engine: &Engine) {
         let advises_operation = |hint: &String| hint.contains("kubectl chain run ");
         let notes = &mut self.prepared.outcome.notes;

@@ -72,7 +72,8 @@ impl Plan {
             self.prepared.revision.command = Some(self.request.command.clone());
         }
         let keys = keys?;
-        // If another chain of this name uses the namespace, the keys belong to that chain, and its state is elsewhere.
+        // Check whether the namespace belongs to another chain with the same name. If so, the key Secrets belong to that chain, whose state
+        // is stored in another namespace.
         let store_error = checked.as_ref().err().and_then(wrapped::<StoreError>);
         if !keys.is_empty() && !matches!(store_error, Some(StoreError::NamespaceTaken { .. })) {
             // Discard the result of the checks, because they assumed a chain with new keys.
@@ -85,7 +86,7 @@ impl Plan {
         }
         self.status = Status::Checked;
         Box::pin(self.omit_futile_hints(engine)).await;
-        // The notes may name a port, so they wait until the ports are final.
+        // Report the plugins' notes only now that the ports are final, because a note may mention a port.
         self.report_notes(progress);
         for difference in rules::differences(
             &self.request.resolved,
@@ -202,8 +203,9 @@ impl Plan {
         Ok(None)
     }
 
-    /// Lists the live objects once, for both the checks and the rollout. A chain in several clusters cannot share the list,
-    /// because its Services are applied in between. Errors are left to the checks, which name all missing permissions at once.
+    /// Lists the live objects once, so that the checks and the rollout can share the list. This is not possible for a chain in several
+    /// clusters, because its Services are applied between the checks and the rollout. Errors are ignored here, because the checks report
+    /// all missing permissions at once.
     async fn list_live_objects(&mut self) {
         let ([part], true) = (self.parts.as_slice(), self.prepared.writes()) else {
             return;

@@ -1,7 +1,7 @@
 //! Prevents a change from stopping so many voters that the chain loses quorum, unless the user allows it.
 //!
-//! The nodes are queried only if voters are removed, stopped or restarted, or if new nodes count as voters before they run. Other
-//! changes send no requests.
+//! The check queries the nodes only in two cases. The first case is a change that removes, stops or restarts voters. The second case is a
+//! change that adds nodes which count as voters before they run.
 
 mod messages;
 pub(super) mod restarts;
@@ -53,7 +53,8 @@ impl Plan {
         // If other parties share the network, it keeps running after this party's last node stops.
         let keeps_running =
             keeps_running || (!changes.stopping.is_empty() && self.is_shared(progress).await?);
-        // A stopped chain needs no quorum now, but it must keep the voters for its next start.
+        // If the whole chain stops, check the quorum as if no node were stopped. The chain needs no quorum now, but it must keep enough
+        // voters for its next start.
         if !keeps_running {
             changes.stopped.clear();
             changes.stopping.clear();
@@ -86,7 +87,7 @@ impl Plan {
                     let intact = view.own.keys().filter(|id| !self.needs_repair(id));
                     change.returning.extend(intact.cloned());
                 }
-                // Another party's nodes that are down may never return, and removing them loses no working vote.
+                // Do not count the removal of another party's nodes that are down. They may never return, and they cast no votes now.
                 change.removing.retain(|id| {
                     view.own.contains_key(id) || view.state(id) != Some(Liveness::Down)
                 });
@@ -144,8 +145,9 @@ impl Plan {
         Ok(())
     }
 
-    /// Observes the network until `refusal` returns no reason, and returns that view. Otherwise fails with the reason. Nodes that are
-    /// just starting get some time. `refusal` also receives the nodes that it must assume to take part.
+    /// Observes the network until the callback `refusal` allows the change, and returns the last observation. Waits a limited time for
+    /// nodes that are starting, and then fails with the reason from `refusal`. The second argument of `refusal` lists the nodes that it
+    /// must treat as participating.
     async fn observe_until_allowed(
         &self,
         changes: &NodeChanges,
@@ -186,7 +188,8 @@ impl Plan {
         }
     }
 
-    /// Reads the pods of the possible voters, including those that `changes` removes, and asks the ready ones.
+    /// Observes the network. Reads the pods of all possible voters, including the voters that `changes` removes. Then queries the nodes
+    /// that are ready.
     async fn observe(&self, changes: &NodeChanges, progress: &Progress) -> Result<NetworkView> {
         let removed = changes.removed.iter().filter(|node| !node.foreign);
         let kept = self.own_subjects();
@@ -201,8 +204,8 @@ impl Plan {
         Ok(view.with_pods(|id| up.contains(id)))
     }
 
-    /// Returns whether a node runs on an empty volume. Its pod may be ready although the node cannot vote. The rollout of a repair
-    /// starts and checks the repaired node first, so that node has its vote again.
+    /// Returns whether a node runs on an empty volume. Such a node cannot vote, even if its pod is ready. Returns false for a repaired node
+    /// that is waiting for a rollout, because the rollout starts and checks that node first.
     fn needs_repair(&self, id: &str) -> bool {
         let head = &self.prepared.head;
         !head.lost_volumes(id).is_empty() && !head.journal().awaiting_rollout.contains(id)

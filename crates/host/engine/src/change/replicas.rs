@@ -1,10 +1,10 @@
 //! Stops, starts and pauses nodes without changing their configuration.
 //!
-//! The chain is rendered, but only the replicas, the limits of the disruption budgets and the suspension of Jobs are taken
-//! from the result. All other fields keep their live values, so neither a failed revision nor a new binary reaches a pod.
+//! The chain is rendered, but only three things are taken from the result: replica counts, disruption budget limits, and whether Jobs are
+//! suspended. All other fields keep their live values. So pods never receive changes from a failed revision or from a new binary.
 //!
-//! A node is in the journal whenever it may be down although the spec wants it to run. So a cleanup undoes a killed `stop`, and
-//! completes a killed `start`.
+//! The journal lists each node that should run according to the spec, but may be down. A cleanup starts these nodes. It therefore undoes a
+//! killed `stop`, and completes a killed `start`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -31,7 +31,7 @@ use chain_model::state::head::name_of_id;
 use chain_model::state::{ObjectId, Phase, Revision, Store as _};
 use chain_render::stopped::stopped;
 
-/// Returns the fields of a kind that depend on which nodes are stopped.
+/// Returns the fields of a Kubernetes kind that change when nodes are stopped or started.
 fn scaled_fields(kind: &str) -> &'static [&'static [&'static str]] {
     match kind {
         "StatefulSet" | "Deployment" => &[&["spec", "replicas"]],
@@ -45,7 +45,8 @@ fn scaled_fields(kind: &str) -> &'static [&'static [&'static str]] {
     }
 }
 
-/// Returns the fields of the live object that our field manager owns, with the scaled fields taken from the rendered object.
+/// Builds the object to apply for a stop or start. Takes the fields that our field manager owns from the live object. Then overwrites the
+/// scaling fields, such as `replicas`, with the rendered values.
 fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
     let mut patch = json!({
         "apiVersion": ApiKind::known(&id.group, &id.kind).map(|kind| kind.api_version()),
@@ -69,7 +70,7 @@ fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
         }
     }
     for path in scaled_fields(&id.kind) {
-        // Read the replica count of an add-on from the live object, which is its only source.
+        // Take the replica count of a running add-on from the live object, because the count is stored nowhere else.
         let running = json!(chain_model::addon::running_replicas(live));
         let wanted = get(rendered, path).map(|value| {
             if id.group == "apps" && *value == 1 {
@@ -184,7 +185,7 @@ impl Engine {
         Ok(plan)
     }
 
-    /// Stops nodes and their descendants without changing the spec. With `repair`, a cleanup does not start them again.
+    /// Stops nodes and their descendants without changing the spec. If `repair` is given, a later cleanup does not start these nodes again.
     pub(crate) async fn pause(
         &self,
         chain: &ChainContext,
@@ -307,7 +308,8 @@ impl Plan {
             part.listed = Some((live, std::time::Instant::now()));
         }
         self.parts = parts;
-        // After an unfinished revision or a pause, only the live workload shows whether stopping the node loses a vote.
+        // Use the live workloads to find the nodes that this plan actually stops. After an unfinished revision or a pause, the spec does
+        // not show which nodes are running and voting.
         let runs = |workload: &Value| readiness(workload).wanted > 0;
         let stopping = self.own_subjects().filter(|node| {
             nodes.contains(&node.id)
@@ -391,8 +393,9 @@ impl Plan {
         Box::pin(Rollout::new(self, progress).apply_and_prune(false)).await
     }
 
-    /// Stores a copy of the latest revision with the plan's list of stopped nodes. The copy inherits the original's unfinished or
-    /// failed status. The same write ends the pause of `nodes`, and records `starting` as paused.
+    /// Stores a copy of the latest revision with the plan's list of stopped nodes. If the latest revision is unfinished or has failed, the
+    /// copy gets the same status. The same write also updates the journal: it ends the pause of `nodes`, and marks the nodes in `starting`
+    /// as paused.
     pub(crate) async fn store_stopped(
         &self,
         nodes: &BTreeSet<String>,

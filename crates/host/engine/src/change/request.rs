@@ -54,7 +54,7 @@ pub struct Options {
     pub allow_gitops: bool,
     /// Wait until all nodes are ready and the network is healthy.
     pub wait: bool,
-    /// Without `wait`, leave the hook `after-ready` to the next change, because new nodes cannot start yet.
+    /// If `wait` is false, postpones the plugin hook `after-ready` until the next change. Use this if the new nodes cannot start yet.
     pub postpone_hooks: bool,
     /// Stop waiting when the nodes are ready, even if the network is not healthy.
     pub skip_health_check: bool,
@@ -72,7 +72,8 @@ pub struct Options {
     pub no_prune: bool,
     /// The change only stops pods, which is allowed even if keys of the chain are lost.
     pub only_stops: bool,
-    /// Fail instead of also rolling out a failed revision, an unfinished revision, or the output of a new binary.
+    /// Fail if the change would also roll out something else: a failed revision, an unfinished revision, or different output from a new
+    /// binary.
     pub refuse_pending: bool,
     /// Permissions for this request, each as `PLUGIN=PERMISSION`.
     pub grants: Vec<String>,
@@ -82,7 +83,7 @@ pub struct Options {
     pub party: Option<PartyChange>,
     /// Items to generate again, such as certificates.
     pub renew: Renewal,
-    /// The settings that the caller chose, if the spec consists of these settings and defaults.
+    /// The settings that the caller has set explicitly. Present only if the spec consists of nothing but these settings and defaults.
     pub overlay: Option<Arc<dyn SpecOverlay>>,
 }
 
@@ -142,7 +143,8 @@ pub struct ResolvedRequest {
     pub(super) intent: crate::Intent,
     /// Applies only the kinds that a schedule's Role can write.
     pub(super) is_scheduled: bool,
-    /// The IDs of the subjects, if the request only stops or starts subjects. They are rendered as if they were not paused.
+    /// Set only if the request does nothing but stop or start subjects. Holds their IDs. These subjects are rendered as if they were not
+    /// paused.
     pub(super) scaled: Option<BTreeSet<String>>,
     /// The author of the revision.
     pub(super) command: RevisionCommand,
@@ -199,7 +201,8 @@ impl ResolvedRequest {
             });
         }
         let name = options.command.as_ref().unwrap_or(&engine.command).clone();
-        // Revisions with the same ID are merged, but a failed revision must stay in the history next to its automatic rollback.
+        // Give a rollback its own command ID. The history merges revisions that have the same ID, but it must show both a failed revision
+        // and its automatic rollback.
         let suffix = if name.starts_with("rollback") {
             "-rollback"
         } else {

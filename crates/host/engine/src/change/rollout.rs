@@ -99,7 +99,8 @@ impl<'a> Rollout<'a> {
             Err(error) if wrapped(error).is_some_and(is_about_nodes) => {
                 engine.signs.has_timed_out.store(true, Ordering::Relaxed);
             }
-            // The user expects a halt while nodes start, and after allowing it.
+            // Flag a successful change for a later check of whether the chain has halted. Skip that check if the user expects a halt: while
+            // nodes are starting, or if the user has allowed the halt.
             Ok(_)
                 if applied > 0
                     && prepared.changed
@@ -188,14 +189,16 @@ impl<'a> Rollout<'a> {
         }
         self.recheck_draining();
         self.wait_until_ready().await?;
-        // Problems of a node that an earlier command left unready must not fail a new revision.
+        // Finish the health checks of earlier commands. For a new revision, skip the nodes that are not ready, so that their old problems
+        // do not fail the revision.
         Box::pin(self.plan.finish_health_checks(!is_new, self.progress)).await?;
         self.remove_drained().await?;
         tracing::info!(target: STEP, "recording revision {} as applied", self.plan.prepared.revision.number);
         self.finish(engine).await
     }
 
-    /// Calls the hooks that precede the objects. The objects include what the hooks store, so they are rendered again.
+    /// Calls the plugin hooks that must run before the objects are applied. The objects depend on the state that these hooks store, so the
+    /// objects are then rendered again.
     async fn call_hooks_before_apply(&mut self, has_new_state: bool) -> Result<()> {
         let hooks = self.plan.hooks(self.progress);
         if hooks.run("before-remove").await? + hooks.run("before-add").await? == 0 && !has_new_state
@@ -245,8 +248,10 @@ impl<'a> Rollout<'a> {
         result
     }
 
-    /// With `wait`, makes the hook `after-ready` due for draining subjects. An earlier rollout may have kept them because it was
-    /// waiting for other parties. The hook needs all nodes, so nothing is due while a node is stopped.
+    /// Schedules the plugin hook `after-ready` again for subjects that are draining before their removal. An earlier rollout may have kept
+    /// these subjects because it was waiting for other parties.
+    ///
+    /// Does nothing without the option `wait`. Also does nothing while a node is stopped, because the hook needs all nodes.
     fn recheck_draining(&mut self) {
         let mut stopped = self.plan.prepared.changes.stopped.iter();
         if !self.plan.request.options.wait
@@ -293,7 +298,7 @@ impl<'a> Rollout<'a> {
         };
         let result = Box::pin(waiting).await;
         if result.is_err() {
-            // All objects were applied despite the error, so record that.
+            // The wait has failed, but all objects were applied. So record the revision as applied.
             if let Err(error) = self.mark_applied().await {
                 self.progress.emit(ChangeEvent::FinishNotRecorded(&error));
             }
@@ -323,7 +328,7 @@ impl<'a> Rollout<'a> {
             .await?)
     }
 
-    /// Records the revision as applied. With `wait`, then waits until the network is healthy, and returns the chain.
+    /// Records the revision as applied. If the option `wait` is set, also waits until the network is healthy, and returns the chain.
     async fn finish(&self, engine: &Engine) -> Result<Option<Box<ChainContext>>> {
         let Plan { request, chain, .. } = &*self.plan;
         self.mark_applied().await?;

@@ -17,8 +17,8 @@ use chain_cluster::object_api::ApiKind;
 use chain_cluster::{network_policy, spread};
 
 impl Plan {
-    /// Refuses a change that would run a key twice, lose quorum, or set options that a plugin rejects for the running chain.
-    /// [`Engine::apply`](crate::Engine::apply) calls this first.
+    /// Refuses an unsafe change. A change is unsafe if two nodes would run with the same key, if the chain would lose quorum, or if a
+    /// plugin rejects the new options for the running chain. [`Engine::apply`](crate::Engine::apply) calls this first.
     pub async fn check_safety(&self, progress: &Progress) -> Result<()> {
         tracing::info!(target: STEP, "checking quorum and changed options");
         self.check_predecessors().await?;
@@ -37,7 +37,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns the guard step for stopping the last pod that still has a lost key.
+    /// Detects whether the plan stops the last pod that still has the key from a lost Secret. If so, returns a step for the data-loss guard
+    /// to approve.
     async fn last_keys(&self) -> Result<Option<Step>> {
         let stopping = &self.prepared.changes.stopping;
         let stops = |node: &str| {
@@ -48,7 +49,8 @@ impl Plan {
         crate::stored::key_check::last_copies(chain, &self.chain.lost_keys, stops).await
     }
 
-    /// Refuses to downgrade a node whose data a newer version has opened. For an upgrade, returns the step for the guard.
+    /// Checks version changes. Refuses to downgrade a node if a newer version has already opened its data. For an upgrade, returns a step
+    /// for the data-loss guard to approve.
     async fn check_versions(&self) -> Result<Option<Step>> {
         if self.request.options.only_stops || self.request.scaled.is_some() {
             return Ok(None);
@@ -78,7 +80,7 @@ impl Plan {
         Box::pin(intent.guard(step, progress)).await
     }
 
-    /// Returns the errors that GitOps, quorum, the ledger and changed options would cause if the plan were applied.
+    /// Returns the errors that applying the plan would cause. Runs the checks for GitOps, quorum, ledger changes and changed options.
     pub async fn refusals(&self, progress: &Progress) -> Vec<Error> {
         let results = [
             self.prepared.check_not_from_git().map_err(Error::from),
@@ -95,7 +97,7 @@ impl Plan {
         results.into_iter().filter_map(Result::err).collect()
     }
 
-    /// Refuses to restart or pause nodes whose Kubernetes node is down, or whose new pod could not rejoin the network.
+    /// Refuses to restart or pause a node if its Kubernetes node is down, or if its new pod could not rejoin the network.
     pub(super) async fn check_hosts(
         &self,
         nodes: &BTreeSet<String>,

@@ -10,7 +10,8 @@ use super::disruption::workload;
 use crate::{Progress, Result};
 
 impl Plan {
-    /// Waits until the node `returned` passes its health check, and chooses the next of the `waiting` nodes. Nodes are subject IDs.
+    /// Waits until the node that was just started again (`returned`) passes its health check. Then chooses the next node to stop from
+    /// `waiting`. Nodes are identified by subject ID.
     pub async fn next_to_stop(
         &self,
         waiting: &BTreeSet<String>,

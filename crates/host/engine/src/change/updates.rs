@@ -20,7 +20,7 @@ pub struct Updates {
     pub objects: usize,
     /// The number of nodes whose running pods are replaced.
     pub restarts: usize,
-    /// The workloads of these nodes.
+    /// The workloads whose running pods are replaced.
     pub restarted: BTreeSet<ObjectId>,
     /// The number of running pods of add-ons that are replaced.
     pub addon_restarts: usize,
@@ -71,7 +71,8 @@ impl Updates {
         let is_one_group = groups.iter().any(|group| {
             group.max_unavailable <= 1 && restarted.iter().all(|id| group.members.contains(id))
         });
-        // For voters, the quorum replaces the `max_unavailable` limit of their rollout group.
+        // Check whether several voters may restart at once. For voters, the limit comes from the quorum, not from `max_unavailable` of
+        // their rollout group.
         let has_spare_voters = prepared.quorums.iter().any(|quorum| {
             let allowed = AllowedDown::of(quorum, |_: &str| true, &prepared.changes.stopped);
             matches!(allowed, AllowedDown::KeepsQuorum(2..))

@@ -20,7 +20,7 @@ use crate::{Error, Progress, Result, catch_up, with_causes};
 /// How long to wait before checking for nodes that are catching up.
 const SHOW_AFTER: Duration = Duration::from_secs(45);
 
-/// Reports the end of a wait when it is dropped, so that a canceled wait ends too.
+/// Reports the end of a wait when this guard is dropped. That way, the end is also reported if the wait is canceled.
 struct WaitGuard<'a>(&'a Progress);
 
 impl Drop for WaitGuard<'_> {

@@ -13,7 +13,7 @@ use crate::{ErrorContext as _, Result};
 use chain_process::suggestion::quote;
 use chain_render::connect::ENV_FILE;
 
-/// The first line of [`ENV_FILE`]. It marks a folder whose files may be replaced.
+/// The first line of [`ENV_FILE`]. If a folder has a file with this line, a later run may replace the files in that folder.
 const MARKER: &str = "# Written by kubectl chain connect.\n";
 
 /// The prefix of the second line, which lists the files that may be replaced. Earlier releases did not write that line.
@@ -49,7 +49,7 @@ impl Folder {
         })
     }
 
-    /// Selects a folder that outlives the value. [`Folder::write`] creates it if necessary.
+    /// Uses a permanent folder, which is not deleted when this value is dropped. [`Folder::write`] creates the folder if necessary.
     pub fn at(path: &Path) -> Result<Self> {
         Ok(Self {
             path: std::path::absolute(path).context("invalid folder")?,

@@ -158,7 +158,7 @@ impl<'a> Forwarder<'a> {
         }
         let relayed = stream.relay(local, &to).await;
         if relayed.is_err() {
-            // Prefer the next node. This node's process has ended, but its readiness probe has not failed yet.
+            // Try the next node for later connections. The process of this node has ended, but its readiness probe has not failed yet.
             route.preferred.set(index + 1);
         }
         relayed.context(format!("pod {}", to.pod))

@@ -107,7 +107,8 @@ impl Engine {
             return Err(chain_render::chain_update::ChainUpdateError::FromGit { chain }.into());
         }
         let revision = store.read_revision(head.revision).await?;
-        // An interrupted removal marks the subjects before it stores its revision.
+        // Also check for an unfinished revision. The removal of an add-on marks its subjects before it stores its revision, and may have
+        // been interrupted in between.
         if head.is_unfinished() || revision.lock.contains_key(&format!("addon/{addon}")) {
             return Err(DeleteError::Unfinished(chain).into());
         }

@@ -1,4 +1,4 @@
-//! Describes a deletion for the guard, and finds the folders that a purge leaves on user-provided PVCs.
+//! Describes what a deletion destroys, so that the user can confirm it. Also finds the folders that a purge leaves on user-provided PVCs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -17,7 +17,8 @@ use crate::guard::{Copies, Holders, Step, off_volume};
 use crate::stored::{ChainContext, key_check};
 use crate::{Engine, Result};
 
-/// Deletes the folders below `$0` whose marker names the chain with the UID `$1`. It never deletes the root of the volume.
+/// A shell script that deletes a chain's folders below the directory `$0`. It deletes a folder only if the folder's marker file contains
+/// the chain UID `$1`. It never deletes the root of the volume.
 const REMOVE_FOLDERS: &str = r#"find "$0" -mindepth 2 -name .chain-seed -exec grep -lx "chain $1" {} + | sort | while read -r marker; do rm -rf "${marker%/*}" && echo "deleted ${marker%/*}"; done"#;
 
 /// The folders of a chain on a PVC that the user has created. A purge changes nothing on such a PVC.
@@ -40,7 +41,8 @@ impl fmt::Display for KeptFolders {
 }
 
 impl Engine {
-    /// Fills in the plan's step and its kept folders. A chain can be deleted without its plugins, and with damaged state.
+    /// Adds to the plan what the deletion destroys, and which folders it leaves behind. This never fails, because a deletion must work even
+    /// if the chain's plugins are missing or its state is damaged.
     pub(super) async fn find_losses(&self, plan: &mut Plan) {
         let Some(targets) = &plan.targets else {
             return;
@@ -88,7 +90,7 @@ async fn purge(plan: &Plan, chain: Option<&ChainContext>) -> Step {
     if !claims.is_empty() {
         step.effects.push(format!("deletes PVC {}", list(&claims)));
         step.copies = Copies::none();
-        // Only another party can have a copy of the ledger.
+        // All of this party's volumes are deleted, so look for a surviving copy of the ledger only among the other parties.
         if let Some(chain) = chain.filter(|chain| !chain.public.parties.is_empty())
             && let Ok(holders) = Holders::observe(chain).await
         {

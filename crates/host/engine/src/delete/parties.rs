@@ -36,7 +36,8 @@ impl Engine {
                     with_causes(&error)
                 )
             }
-            // A chain with a single owner can be deleted without its plugins, and with damaged state.
+            // Allow the deletion. A chain that belongs to one party must be deletable even if its plugins are missing or its state is
+            // damaged.
             Ok(None) | Err(_) => return Ok(()),
         };
         Err(ChangeError::QuorumLoss(compose!(

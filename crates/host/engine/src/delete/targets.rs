@@ -82,8 +82,8 @@ impl Targets {
         plans
     }
 
-    /// Each cluster's name and connection with one of its namespaces. The primary namespace is last, because its records say
-    /// where everything else is.
+    /// Returns each namespace of the chain, together with its cluster's name and connection. The primary namespace comes last, because its
+    /// records are needed to find the other namespaces.
     pub fn record_namespaces(&self) -> Vec<(&str, &Connection, &str)> {
         let mut places = Vec::new();
         for (connection, plan) in self.plans().into_iter().rev() {
@@ -107,7 +107,8 @@ impl Targets {
         Ok(outcomes)
     }
 
-    /// Refuses to delete workloads that Git would recreate, and to purge keys and volumes that a kept workload uses.
+    /// Checks that the deletion is safe. Fails if a Git sync would recreate the workloads. Also fails if a purge would delete keys and
+    /// volumes that a remaining workload still uses.
     pub fn check(
         &self,
         head: &Head,

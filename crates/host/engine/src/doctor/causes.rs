@@ -24,7 +24,8 @@ pub(super) fn put_first(findings: &mut [Finding]) {
             && matches!(finding.remedy, Remedy::Rollback { .. })
     };
     if let Some(cause) = findings.iter().find(is_undone).cloned() {
-        // Objects that the change has not reached differ from the revision, and must not be updated.
+        // Replace the advice for drifted objects with the advice to roll back. These objects differ from the revision only because the
+        // change has not reached them, and they must not be updated.
         for finding in findings
             .iter_mut()
             .filter(|finding| finding.code == Code::Drift)
@@ -42,7 +43,8 @@ pub(super) fn put_first(findings: &mut [Finding]) {
         has(Code::Storage) || has(Code::Placement),
     );
     for finding in findings.iter_mut().filter(|finding| !is_cause(finding)) {
-        // Do not advise restarts. Open connections survive a new policy, so each restart would disconnect another node.
+        // Do not suggest restarts. A new network policy does not close existing connections, so each restart would disconnect one more
+        // node.
         let may_restart = finding.remedy != Remedy::Manual
             || matches!(
                 finding.code,

@@ -1,5 +1,5 @@
-//! Explains a change that has failed or ended on a halted chain. The change's own hints then treat a symptom, and may need the
-//! working chain that they are meant to restore.
+//! Explains why a chain is halted after a change, whether or not the change succeeded. In that situation, the change's own hints address
+//! only a symptom, and they may work only on a chain that is not halted.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ use crate::status::{CommitState, Selection};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
-/// The time that a chain gets to resume after a successful change, which may have been the remedy.
+/// How long to wait for a halted chain to resume after a successful change. The change may have fixed the cause of the halt.
 const RESUME_WITHIN: Duration = Duration::from_secs(15);
 
 /// The longest time by which a diagnosis delays the result of a command.
@@ -33,7 +33,8 @@ const SYMPTOMS: [Code; 5] = [
     Code::RevisionUnfinished,
 ];
 
-/// What an engine has noticed during its changes. An operation hides the failure of a rollout in its own error.
+/// Signs of a halted chain that the engine has noticed while applying changes. They are recorded here because a plugin operation replaces
+/// the error of a failed rollout with its own error.
 #[derive(Default)]
 pub(crate) struct Signs {
     /// The primary namespace and the name of the locked chain, and when the engine took the lock.
@@ -51,15 +52,16 @@ pub(crate) struct Signs {
 pub struct Halt {
     /// The chain's name.
     pub chain: String,
-    /// The errors, each with its remedy. Causes come first.
+    /// The errors, each with its suggested fix. Causes come before their symptoms.
     pub causes: Vec<Finding>,
-    /// Whether the command has given up waiting for a node, so that its own hints cannot work.
+    /// Whether to show this explanation instead of the command's own hints. Those hints cannot work if the command timed out while waiting
+    /// for a node.
     pub replaces_hints: bool,
 }
 
 impl Engine {
-    /// Diagnoses the chain that this engine has changed, if it may be halted. Call this after the command, with its error.
-    /// Returns `None` if the chain commits, or if that is unknown.
+    /// Diagnoses the chain that this engine has changed, if the chain may be halted. Call this after the command has ended, and pass the
+    /// command's error. Returns `None` if the chain can commit transactions, or if that is unknown.
     #[doc(hidden)]
     pub async fn explain_halt(
         &mut self,
@@ -98,7 +100,8 @@ impl Engine {
         })
     }
 
-    /// Returns the errors of `doctor` if the chain is halted. Unless a halt `is_likely`, the quick check of `status` decides first.
+    /// If the chain is halted, returns the errors that `doctor` finds. If `is_likely` is false, first runs the quick check of `status`, and
+    /// continues only if that check finds a halt.
     async fn causes_of_halt(
         &mut self,
         home: &Connection,
@@ -108,7 +111,7 @@ impl Engine {
         let (selection, quiet) = (Selection::named(Some(chain)), Progress::default());
         let (seen, surveys) = Box::pin(self.survey(home, &selection, &quiet)).await?;
         let mut verdicts = surveys.values().map(|survey| survey.commits.state);
-        // Without a ready node, the pods show the cause.
+        // Skip the diagnosis if no node is ready, because the pod status then already shows the cause.
         if seen.chains.iter().all(|status| status.ready == 0)
             || !(is_likely || verdicts.any(|state| state == CommitState::No))
         {

@@ -9,7 +9,7 @@ use chain_render::schedules::{PUBLISHED_IMAGE, is_renewal};
 use crate::Result;
 use crate::stored::ChainContext;
 
-/// The profile for which the host has its own checks.
+/// The name of the only profile that has checks in this program, in addition to the checks that the stack declares.
 const PRODUCTION: &str = "production";
 
 /// Returns a warning for each deviation. Fails if the stack's declaration is malformed.
@@ -78,7 +78,7 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
     } else {
         ", image: KUBECTL_CHAIN_IMAGE"
     };
-    // Both tasks may stop voters, so each party gets a different time of day.
+    // Suggest a different time of day to each party, because both scheduled tasks may stop voters.
     let rank = crate::change::party_rank(&chain.head.uid, &chain.public);
     let mut report = |task: &str, key: &str, hour: u64, settings: &str| {
         let hour = (hour + 4 * rank + rank / 6) % 24;

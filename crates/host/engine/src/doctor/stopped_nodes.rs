@@ -97,7 +97,8 @@ pub(super) async fn advise(
     Ok(())
 }
 
-/// Returns the names of the voters that the user has stopped in a running chain. With `needs_all`, includes nodes without a vote.
+/// Returns the names of the voters that the user has stopped while the rest of the chain runs. If `needs_all` is true, also returns stopped
+/// non-voting nodes.
 async fn blocking_nodes(chain: &ChainContext, needs_all: bool) -> Result<Vec<String>> {
     let Some(named) = chain
         .resolved
@@ -117,8 +118,10 @@ async fn blocking_nodes(chain: &ChainContext, needs_all: bool) -> Result<Vec<Str
     Ok(nodes.map(|node| node.name.clone()).collect())
 }
 
-/// Returns the revision before the last image change, if an unready node was stopped during that change. The rollout could not check
-/// that node, so the revision is not marked as failed.
+/// Finds a revision to roll back to if a new image may have broken a node. This applies to a node that was stopped during the last image
+/// change and is now not ready. Returns the revision before that change.
+///
+/// The rollout could not check the stopped node, so the image change was not marked as failed.
 async fn before_unchecked_image(chain: &ChainContext, status: &ChainStatus) -> Result<Option<u32>> {
     let mut later = chain.revision.clone();
     for &number in chain

@@ -12,7 +12,7 @@ use super::{Settings, own_subjects, ports};
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 
-/// The keyword that marks a stack option. `expose` publishes the peer ports only if that option is on.
+/// A schema keyword that marks a boolean option of the stack. `expose` publishes the peer-to-peer ports only if the marked option is on.
 const KEYWORD: &str = "x-chain-exposes-peers";
 
 /// Whether the spec gives any node an external address.
@@ -21,7 +21,8 @@ pub(crate) fn are_set(subjects: &[Subject]) -> bool {
     endpoints.any(|endpoint| endpoint.outside.is_some())
 }
 
-/// Returns the hint that names the option which publishes the peer ports, if the stack has one and it is off.
+/// Returns a hint to turn on the stack option that publishes the peer-to-peer ports. Returns `None` if the stack has no such option, or if
+/// the option is already on.
 pub(super) fn publish_hint(chain: &ChainContext) -> Option<String> {
     let stack = &chain.resolved.stack;
     let mut options = properties(&stack.plugin.descriptor.options);
@@ -40,8 +41,10 @@ pub(super) fn publish_hint(chain: &ChainContext) -> Option<String> {
     ))
 }
 
-/// Returns a warning for each `host` that differs from the node's load balancer, and a warning if `expose` does not publish the peer
-/// ports. Either case can be correct behind NAT or a custom route. The user confirms that by exporting with that `--host`.
+/// Returns a warning for each `host` that differs from the address of the node's load balancer. Also warns if `expose` does not publish the
+/// peer-to-peer ports.
+///
+/// Both setups can be correct behind NAT or a custom route. The user confirms such a setup by running `export` with `--host`.
 pub(super) fn check(
     chain: &ChainContext,
     finder: &AddressFinder<'_>,
@@ -101,8 +104,9 @@ fn host_of(address: &str) -> Option<&str> {
     Some(address.rsplit_once(':')?.0.trim_matches(['[', ']']))
 }
 
-/// Returns the address of a load balancer that has replaced `host`. A different DNS name may be an alias, so it counts only if it has
-/// the same domain as `host`. The names from a cloud provider do.
+/// Returns the address of the load balancer if that address seems to have replaced `host`. A different DNS name may be just an alias of
+/// `host`. So a DNS name counts as a replacement only if it is in the same domain as `host`, as is the case for names from one cloud
+/// provider.
 fn other_address<'a>(host: &str, assigned: &[&'a str]) -> Option<&'a str> {
     let is_comparable = |address: &&str| match (host.parse::<IpAddr>(), address.parse::<IpAddr>()) {
         (Ok(host), Ok(address)) => host.is_ipv4() == address.is_ipv4(),

@@ -80,7 +80,7 @@ pub async fn live_services(clusters: &Clusters, head: &Head) -> Result<Services>
     Ok(services)
 }
 
-/// Returns the names of the ports that other parties dial. A node without a peer port serves other nodes at its RPC port.
+/// Returns the names of the ports that other parties connect to. If a node has no peer-to-peer port, other nodes connect to its RPC port.
 pub fn dialed<'a>(resolved: &'a Resolved, subjects: &[Subject]) -> BTreeSet<&'a str> {
     let mut names = BTreeSet::new();
     for subject in super::own_subjects(subjects) {

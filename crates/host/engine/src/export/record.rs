@@ -18,7 +18,8 @@ use crate::stored::address_finder::AddressFinder;
 /// The key of the [`Record`] in the chain's state. A backup includes the state, and a rollback does not change it.
 const MARK: &str = "chain.dev/export";
 
-/// The key that is set once the chain was exported for other clusters. A later export for this cluster does not change it.
+/// A key in the chain's state. It is set when the chain is first exported for parties in other clusters. A later export for parties in the
+/// same cluster does not clear it.
 const PUBLISHED: &str = "chain.dev/exported-outside";
 
 /// The parts of a bundle on which other parties depend.
@@ -27,7 +28,7 @@ pub struct Record {
     pub settings: Settings,
     /// The nodes that other parties dial, by name.
     nodes: BTreeMap<String, Node>,
-    /// The digest of the shared rules that have a value.
+    /// The digest of the rules that all parties share. Rules without a value are left out.
     rules: String,
     /// When an export first had this content, in milliseconds since 1970.
     #[serde(default)]
@@ -65,7 +66,8 @@ impl Record {
         self
     }
 
-    /// Returns what an export would record now. The hosts in `last` are for a user who cannot list Kubernetes nodes.
+    /// Builds the record that an export would store now. If the user may not list Kubernetes nodes, the host addresses come from the
+    /// previous record (`last`).
     pub(super) fn current(
         chain: &ChainContext,
         finder: &AddressFinder<'_>,

@@ -2,7 +2,8 @@
 
 use chain_render::manifest::unchecked_effect;
 
-/// A name that ends with `:` stands for all permissions with that prefix. [`unchecked_effect`] describes the others.
+/// Each entry has a permission's name, whether the permission is dangerous, and what it allows. A name that ends with `:` covers all
+/// permissions with that prefix. [`unchecked_effect`] describes the permissions that are not listed.
 #[rustfmt::skip]
 const EFFECTS: [(&str, bool, &str); 38] = [
     ("capabilities", true, "keeps the default Linux capabilities of its containers"),
@@ -51,7 +52,8 @@ const DATA_ENDINGS: [&str; 9] = [
     "ADDRESS", "FROM", "ID", "KEY", "PASSWORD", "PORT", "TOKEN", "URL", "USER",
 ];
 
-/// Returns whether a permission can expose keys, the Kubernetes node or the workstation, and what it allows.
+/// Returns whether a permission is dangerous, and a description of what it allows. A dangerous permission can expose keys, the Kubernetes
+/// node or the user's workstation.
 pub(super) fn of(permission: &str) -> (bool, &'static str) {
     if let Some(variable) = permission.strip_prefix("env:") {
         let ending = variable.rsplit('_').next().unwrap_or_default();

@@ -13,12 +13,12 @@ use crate::network_view::{Liveness, Member};
 use crate::operate::network_hooks::{Heights, NetworkHooks, raise};
 use crate::stored::ChainContext;
 
-/// The only ledger of a chain, in messages.
+/// The name that messages use for the ledger if the chain has only one.
 const ONLY_LEDGER: &str = "the ledger";
 /// The number of blocks that a node may lag behind and still count as up to date.
 const BLOCKS_IN_TRANSIT: u64 = 2;
 
-/// The surviving copies of each ledger that loses a copy. Ledgers and copies are named as they appear in messages.
+/// For each ledger that a step removes from a node, the copies that remain. Ledgers and copies have the names that messages use.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Copies(BTreeMap<String, Vec<String>>);
 
@@ -109,7 +109,8 @@ impl Holders {
 
     /// Like [`Self::observe`], but a copy must have the newest blocks. Use this if the nodes that lose their data have no fork.
     pub async fn up_to_date(chain: &ChainContext) -> Result<Self> {
-        // The nodes answer at different times, so the newest heights come from an earlier round.
+        // Take the newest heights from an earlier round of queries. The nodes answer at different times, so heights from the same round
+        // cannot be compared.
         let mut newest = Heights::new();
         let earlier = NetworkHooks::new(chain)?
             .heights(Vec::from_iter(chain.ready_nodes().await?))

@@ -27,12 +27,13 @@ use crate::change::ChangeEvent;
 use crate::stored::ChainContext;
 use crate::{Progress, Result};
 
-/// The keyword at the top level of `options`. In its value, `argument` is the argument that lets an older version start, `option` names
-/// the option for extra arguments, and `versionOption` names the option with the image's version. No argument allows a downgrade below
-/// one of the `barriers`.
+/// The keyword at the top level of the `options` schema. Its value has these fields. `argument` is the command-line argument that lets an
+/// older version start. `option` names the plugin option for extra arguments. `versionOption` names the plugin option that states the
+/// image's version. `barriers` lists versions below which a downgrade is impossible, even with the argument.
 const KEYWORD: &str = "x-chain-one-way";
 
-/// The upgrade or downgrade that a revision causes, relative to the versions that have opened the nodes' data.
+/// The upgrade or downgrade that a revision causes. The revision's versions are compared with the versions that have already opened the
+/// nodes' data.
 #[derive(Default)]
 pub(crate) struct Moves {
     pub upgrade: Option<Step>,
@@ -97,7 +98,7 @@ fn release_of(entry: NodeService<'_>, service: &ResolvedService) -> Option<Strin
     stated.or_else(|| image_of(entry).map(str::to_owned))
 }
 
-/// Returns the remedy if the data format was converted between two releases.
+/// Checks whether the data format changed between the older and the newer release. If so, returns the plugin's suggested fix.
 fn barrier<'a>(
     service: &'a ResolvedService,
     entry: NodeService<'_>,
@@ -217,7 +218,8 @@ pub(crate) fn replace_rollback(advice: &str, hint: &mut Option<String>, remedy: 
 }
 
 impl<S: Store> Versions<'_, S> {
-    /// Returns the hints for a rollback to a revision that would be refused. If the cluster cannot be read, the rollback decides.
+    /// Returns an error message with hints if a rollback to revision `target` would be refused as a downgrade. Returns `None` if the
+    /// cluster cannot be read, because the rollback runs the same check itself.
     pub(crate) async fn refusal_of_rollback(&self, target: u32) -> Option<String> {
         services(self.resolved).next()?;
         let target = self.store.read_revision(target).await.ok()?;
@@ -332,8 +334,8 @@ impl<S: Store> Versions<'_, S> {
         Ok(found)
     }
 
-    /// Returns the hints for a refused downgrade, with the harmless fix first. Flags cannot change an image that is set on a single
-    /// node.
+    /// Returns the hints for a refused downgrade, with the harmless fix first. If the image is set on a single node, the hints say to edit
+    /// the chain file, because flags cannot change that image.
     fn hints(
         &self,
         service: &ResolvedService,

@@ -1,7 +1,7 @@
-//! Refuses commands that would interfere with an unfinished rotation or restore.
+//! Refuses commands that would interfere with an unfinished key rotation or restore.
 //!
-//! Such work can wait for a broken node, or for other parties. So the commands that heal a chain, or that cast a vote or submit a
-//! signature about something else, stay available.
+//! A rotation or restore may be waiting for a broken node, or for other parties. So commands that repair a chain stay available. So do
+//! commands that cast a vote or submit a signature on an unrelated matter.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ use serde_json::Value;
 use crate::operate::Request;
 use crate::stored::ChainContext;
 
-/// The minimum length of a fact that identifies its subject, such as an address.
+/// The minimum length at which a string in a subject's facts counts as an identifier of the subject, such as an address.
 const MIN_IDENTITY: usize = 32;
 
 /// The work that must finish before a command can run.
@@ -53,8 +53,8 @@ pub enum UnfinishedError {
 
 type Checked = Result<(), UnfinishedError>;
 
-/// Refuses a command during a restore. A node that does not start may need `repair` or `restart`, and a comparison with other
-/// parties may need their new bundles.
+/// Refuses a command while a restore is unfinished. `repair` and `restart` are allowed once nodes are starting, because a node may fail to
+/// start. `join` is allowed while the restore compares heights with other parties, because that may need their new bundles.
 pub(crate) fn check_restore(head: &Head, latest: &Revision, home: &str, command: &str) -> Checked {
     let journal = head.journal();
     let heals = matches!(journal.restore, Some(Restore::Starting(_)))
@@ -97,8 +97,8 @@ fn check_rotations(
     })
 }
 
-/// Refuses an operation that names a subject whose key is being switched, or that changes the spec. A renewal is allowed, because
-/// the rotation cannot finish with expired certificates.
+/// Refuses an operation that conflicts with an unfinished key rotation. An operation conflicts if it refers to the subject of the rotation,
+/// or if it changes the spec. Certificate renewal is allowed, because the rotation cannot finish with expired certificates.
 pub(crate) fn check_operation(chain: &ChainContext, request: &Request<'_>) -> Checked {
     let (_, operation) = request.operation;
     let amends = operation.changes() == Some(Changes::Spec) && operation.name != RENEW_OPERATION;
@@ -125,7 +125,8 @@ fn texts(value: &Value) -> Vec<&str> {
     }
 }
 
-/// Refuses to add subjects while a key is being switched, or to remove the key's subject. Their hooks would use the old key.
+/// Refuses membership changes while a key is being replaced: no subject may be added, and the key's owner may not be removed. The plugin
+/// hooks for these changes would use the old key.
 pub(crate) fn check_members(before: &Head, after: &Head, home: &str) -> Checked {
     let has = |head: &Head, id: &str| head.subjects.get(id).is_some_and(|record| !record.retired);
     let is_new = |id: &String| has(after, id) && !has(before, id);
@@ -134,7 +135,7 @@ pub(crate) fn check_members(before: &Head, after: &Head, home: &str) -> Checked 
     })
 }
 
-/// Refuses to repair a node that a rotation has stopped. The repair would make its old key a member again.
+/// Refuses to repair a node that a key rotation has stopped. The repair would add the node's old key to the network again.
 pub(crate) fn check_repair(chain: &ChainContext, node: &str) -> Checked {
     check_start(chain, &[node.to_owned()].into())?;
     check_rotations(&chain.head, &chain.resolved.namespace, |id, rotation| {

@@ -43,12 +43,13 @@ pub struct Written {
     pub modified: Vec<PathBuf>,
     /// The other chain that `gitops/` describes, if any. In that case, `gitops/` is left unchanged.
     pub gitops_owner: Option<String>,
-    /// The rendered data. Freeing it takes 5% of the run time, so a program can save that time by exiting without dropping it.
+    /// The rendered data, which is kept only to postpone freeing it. Freeing it takes 5% of the run time. A program can save that time by
+    /// exiting without dropping this value.
     _rendered: (Prepared, Vec<Object>, Vec<OutputFile>),
 }
 
 impl Folder {
-    /// Selects a folder that has a chain, whether or not its secrets are separate.
+    /// Opens an output folder that already contains the chain. Detects whether the secrets are in a separate folder.
     #[doc(hidden)]
     pub fn with_chain(path: &std::path::Path, chain: &str) -> Self {
         let separate_secrets = OutputFolder::new(path, true)
@@ -178,7 +179,7 @@ impl Folder {
         others.find(|other| previous.describes(other))
     }
 
-    /// Refuses a chain whose keys are not where this run would look for them.
+    /// Fails if the chain's keys are stored in a different folder than this run expects.
     fn check_keys(&self, chain: &str) -> Result<(), FolderError> {
         let state = self.output().state(chain);
         if state.join("head.json").exists() {
@@ -206,7 +207,7 @@ impl Folder {
     }
 }
 
-/// Returns the namespaces of the objects, without the primary ones, sorted by cluster.
+/// Returns a Namespace object for each namespace that `objects` use, sorted by cluster. Primary namespaces are left out.
 fn namespaces<'a>(resolved: &Resolved, objects: impl Iterator<Item = &'a Object>) -> Vec<Object> {
     let mut by_cluster: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     let clusters = resolved.clusters();

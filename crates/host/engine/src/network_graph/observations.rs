@@ -1,4 +1,4 @@
-//! The latest report of each node. Each turn queries only a few nodes, so a report stays until its node is queried again.
+//! The latest report of each node. Each poll queries only a few nodes, so a report is kept until its node is queried again.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -22,7 +22,7 @@ pub struct Observations {
 /// The latest report of one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ObservedNode {
-    /// The node's ledgers by name, each with the number of blocks that the node was behind when it reported.
+    /// The node's ledgers by name. The number next to each ledger is how many blocks the node was behind at the time of its report.
     pub ledgers: BTreeMap<String, (Ledger, u64)>,
     /// The node's peers, if known.
     pub peers: Option<Vec<String>>,
@@ -110,7 +110,8 @@ impl ObservedLedger {
                 self.blocks.pop_front();
             }
         }
-        // Keep the last known leader. In some chains only the leader knows that it leads, and it is not queried in each turn.
+        // Keep the last known leader if no node has reported one. In some chains only the leader knows who leads, and the leader is not
+        // queried in every poll.
         if seen.leader.is_some() {
             self.leader.clone_from(&seen.leader);
         }

@@ -72,8 +72,9 @@ impl NetworkView {
         lost
     }
 
-    /// Returns the errors for the groups that halt because of other parties. If there are none, returns the errors for the groups that
-    /// halt because of this party's broken nodes, with `hint`. A node without a ready pod has its own finding.
+    /// Returns an error for each consensus group that is halted because of other parties. If there is no such group, returns an error for
+    /// each group that is halted because this party's nodes are broken, and adds `hint` to these errors. Nodes without a ready pod are
+    /// reported elsewhere.
     pub fn quorum_errors(
         &self,
         is_broken: impl Fn(&str) -> bool,

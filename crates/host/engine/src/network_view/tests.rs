@@ -11,7 +11,8 @@ fn nodes(ids: &str) -> Nodes {
     ids.split_whitespace().map(str::to_owned).collect()
 }
 
-/// Returns the view of a party that has joined the bundles of beta and gamma. Its own nodes have names without a slash.
+/// Builds the network view of a party that has imported the bundles of the parties beta and gamma. The names of its own nodes have no
+/// slash.
 pub(crate) fn view_of(table: Value) -> NetworkView {
     let subject = |(id, name): (&str, &str)| Subject {
         id: id.to_owned(),

@@ -271,7 +271,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
     async fn renew(&self, on: &Subject, items: &[String]) -> Result<Response, Failure> {
         let mut renewal = Renewal::new();
         for item in items {
-            // `SUBJECT:ITEM` names an item of another subject, so that many nodes restart in one rollout.
+            // An item of the form `SUBJECT:ITEM` belongs to another subject. This form lets one rollout renew the items of many nodes.
             let (subject, name) = item.rsplit_once(':').unwrap_or((&on.id, item));
             if chain_render::run::replace::is_replacement(name) {
                 return Err(failure(

@@ -1,7 +1,8 @@
-//! Limits the names of the files that a third-party operation leaves in the user's working directory.
+//! Restricts the names of the files that a third-party operation writes to the user's working directory.
 //!
-//! Some programs automatically run a file with a certain name (`package.json`), extension (`*.tf.json`) or folder (`.github/`). So
-//! unless the user has granted a name, it gets a prefix and a suffix, and its folders are removed.
+//! Some programs automatically run a file with a certain name (`package.json`), extension (`*.tf.json`) or folder (`.github/`). So the user
+//! must grant permission for a file name. Without that permission, the name gets a prefix and a suffix, and its folder components are
+//! removed.
 
 use std::collections::BTreeSet;
 

@@ -82,7 +82,7 @@ pub struct HookRun<'a, S> {
     pub granted: &'a Grants,
     /// The secrets that plugins may read from each other.
     pub consents: &'a Consents,
-    /// The run's random seed.
+    /// The random seed of this run, from which plugins get their entropy.
     pub seed: [u8; 32],
     /// Replaces the time limit that each plugin sets for its hooks.
     pub timeout: Option<Duration>,
@@ -94,8 +94,9 @@ impl<S: Store> HookRun<'_, S> {
         due(&self.prepared.head, hook)
     }
 
-    /// Calls `hook` for every subject for which it is due, and records each call in the state record. Operations that cover many
-    /// subjects run first, followed by the per-subject operations in sequence. Returns the number of subjects.
+    /// Calls the plugin hook `hook` for every subject that is waiting for it, and records each finished call in the state record. First
+    /// runs the operations that handle many subjects at once. Then runs the operations for single subjects, one at a time. Returns the
+    /// number of subjects.
     pub async fn run(&self, hook: &str) -> Result<usize> {
         let due = self.due(hook);
         for (service, operation, whole) in self.covering_operations(hook, &due) {
@@ -249,8 +250,8 @@ impl<S: Store> HookRun<'_, S> {
         hooks(&self.prepared.outcome.services, hook)
     }
 
-    /// Returns the operations that cover many subjects at once, if any covered subject is due. Each comes with the subject to call it
-    /// on.
+    /// Returns the operations of a hook that handle many subjects in one call. An operation is included only if it handles at least one
+    /// subject in `due`. Each entry also has the operation's service, and the ID of the subject to call the operation on.
     fn covering_operations<'b>(
         &'b self,
         hook: &'b str,
@@ -391,13 +392,13 @@ impl<S: Store> HookRun<'_, S> {
     }
 }
 
-/// Returns the pod permissions that these services' hooks need during an apply. For hooks, the host forwards ports, runs commands in
-/// containers, reads logs and waits for pods. A stream into a pod starts with a GET, for which API servers require `get`, `create` or
-/// both.
+/// Returns the RBAC permissions on pods that the plugin hooks of these services need during an apply. Hooks forward ports, run commands in
+/// containers, read logs and wait for pods. A stream into a pod starts with an HTTP GET. Depending on the API server, that request needs
+/// `get`, `create` or both.
 pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     let mut rights = BTreeSet::new();
-    // These hooks are optional. If they cannot run, the voters come from the stored records. Only a change of options may require a
-    // hook's result.
+    // Require no permissions for these plugin hooks, because they are optional. If they cannot run, the list of voters comes from the
+    // stored records. A hook's result may be required only if options change.
     let optional = [
         BACKUP,
         BEFORE_APPLY,

@@ -36,7 +36,7 @@ pub(crate) struct Health {
     pub notes: Vec<Diagnostic>,
     /// The messages of the errors that keep the chain from committing.
     pub outages: Vec<String>,
-    /// Whether the check is conclusive: if it found no outage, the chain can commit.
+    /// Whether the check was complete. If it was, an empty `outages` list proves that the chain can commit.
     pub is_conclusive: bool,
 }
 
@@ -185,13 +185,13 @@ impl<'a> NetworkHooks<'a> {
         Ok(self.view(ready).await?.needs.quorums)
     }
 
-    /// Like [`Self::quorums`], with the other requirements of a transaction and the voters of other parties.
+    /// Like [`Self::quorums`], but also returns the other requirements for committing a transaction, and the voters of other parties.
     pub(crate) async fn view(&self, ready: &[String]) -> Result<NetworkView, OperateError> {
         self.ask_for_view(&json!({"ready": ready}), Vec::new())
             .await
     }
 
-    /// Like [`Self::view`], with the heights and all nodes of other parties. Some plugins need keys to query those.
+    /// Like [`Self::view`], but also returns the block heights and all nodes of other parties. Some plugins need keys for these queries.
     /// Call this only if the stored view [has details](NetworkView::has_details).
     pub(crate) async fn detailed_view(
         &self,

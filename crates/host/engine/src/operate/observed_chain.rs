@@ -73,7 +73,7 @@ impl ObservedChain {
         own.uid == head.uid && own.revision == head.revision
     }
 
-    /// Carries the observations of `before` over to this newly loaded chain.
+    /// Copies the observations from the previously loaded chain (`before`) to this newly loaded chain.
     #[must_use]
     pub fn after(mut self, before: Option<Self>) -> Self {
         // Keep earlier observations only for the same chain. A chain that was deleted and created again has different blocks.

@@ -67,10 +67,10 @@ impl<'a> Request<'a> {
 }
 
 impl Engine {
-    /// Runs an operation on a stored chain, and applies the changes of the spec that the operation requests.
+    /// Runs an operation on a stored chain, and applies any spec changes that the operation requests.
     ///
-    /// An operation that declares [`Changes`] holds the lock throughout. Any other operation takes the lock at its first
-    /// amendment, so queries and application transactions run beside other commands.
+    /// An operation that declares [`Changes`] holds the lock from start to end. Any other operation takes the lock only when it first
+    /// changes the chain. So queries and application transactions can run at the same time as other commands.
     pub async fn operate(
         &self,
         chain: &ChainContext,
@@ -159,7 +159,7 @@ impl Engine {
             progress,
             may_render: Cell::new(false),
         };
-        // Check before the operation stores any state, because that state also changes what is rendered.
+        // Run the check before the operation stores any state, because stored state also affects the rendered objects.
         match operation.changes() {
             // Check now, because a later refusal could leave the ledger half changed.
             Some(Changes::Spec) => amender.check().await?,
@@ -247,7 +247,8 @@ impl Amender<'_> {
             .engine
             .own(self.chain, &self.command, self.progress)
             .await?;
-        // A merge patch replaces whole lists, so a patch from an outdated spec would undo the change of another command.
+        // Check that the spec has not changed since the operation read it. A merge patch replaces whole lists, so a patch based on an
+        // outdated spec would undo another command's change.
         let (seen, now) = (&self.chain.revision, &latest.revision);
         if seen.configuration() != now.configuration() || seen.public != now.public {
             return Err(CommitError::Conflict(latest.head.chain).into());
@@ -269,7 +270,8 @@ impl Amender<'_> {
         }
         let after = before.reload(engine).await?;
         let old = NetworkHooks::new(before)?.quorums(&[]).await?;
-        // The budgets were rendered as if each new node had a vote, but a node may not have been voted in yet.
+        // Check whether the operation has added a node. The disruption budgets were rendered as if each new node were a voter, but the
+        // network may not have accepted the node as a voter yet.
         let has_candidate = after.nodes().any(|node| {
             before
                 .head

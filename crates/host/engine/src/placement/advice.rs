@@ -69,8 +69,8 @@ pub fn stopped_nodes(
     (!nodes.is_empty()).then(|| finding.resolved_by(Remedy::Start { nodes }, chain, home))
 }
 
-/// Reports a quorum that tolerates no failure although all voters run. A single voter is reported only if `has_shrunk`, because a
-/// chain that was created that way is for development.
+/// Warns about a quorum that cannot tolerate any failure, even though all its voters run. A chain with a single voter is reported only if
+/// it once had more (`has_shrunk`). A chain that was created with one voter is meant for development.
 pub fn too_few_voters(needs: &Needs, has_shrunk: bool) -> Option<Finding> {
     let quorums = needs.quorums.iter().filter(|quorum| {
         let need = Need::Quorum(quorum);
@@ -89,8 +89,9 @@ pub fn too_few_voters(needs: &Needs, has_shrunk: bool) -> Option<Finding> {
     Some(Code::FaultTolerance.warning(message, hint.to_owned()))
 }
 
-/// Returns the needs that would fail if one failure domain were lost. Skips a cluster with only one domain, which offers no
-/// alternative. Also skips a need that lost its fault tolerance because a node is down, which is reported separately.
+/// Returns the requirements for committing (needs) that would fail if one zone or Kubernetes node were lost, as selected by `level`. The
+/// result is empty if the cluster has only one such failure domain, because pods cannot move elsewhere. Skips a requirement that is at risk
+/// only because a node is down, because that is reported separately.
 fn at_risk<'a>(layout: &Layout, needs: &'a Needs, level: Level) -> Vec<Need<'a>> {
     let domains: BTreeSet<&str> = layout
         .hosts

@@ -1,7 +1,7 @@
-//! Spreads the volumes of nodes before the nodes first start.
+//! Spreads the volumes of nodes across failure domains before the nodes first start.
 //!
-//! Temporary placeholder pods with required spread rules bind the volumes. The nodes' pods have no such rules: they are scheduled where
-//! their volumes are, even if the cluster changes later.
+//! Temporary placeholder pods with strict spread rules cause the volumes to be bound. The nodes' own pods have no such rules. They are
+//! scheduled wherever their volumes are, even if the cluster changes later.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -64,8 +64,8 @@ impl FirstPlacement<'_> {
         Ok(())
     }
 
-    /// Places all workloads. An impossible spread causes only a warning, because the chain may be being restored after the loss of a
-    /// zone.
+    /// Places the volumes of all restored workloads. Only warns if they cannot be spread, because the reason for the restore may be the
+    /// loss of a zone.
     pub async fn of_restored_nodes(&self, workloads: &[Workload<'_>]) -> Result<(), ClusterError> {
         let mut is_strict = workloads
             .iter()

@@ -55,7 +55,8 @@ pub enum Freedom {
     Restart,
     /// The move ignores the location of the pod's volumes.
     NewVolumes,
-    /// The location of the volumes, and the nodes without a vote. The scheduler cannot distinguish those nodes from voters.
+    /// The move ignores the location of the pod's volumes, and also ignores non-voting nodes. The scheduler itself cannot distinguish
+    /// non-voting nodes from voters.
     VotersApart,
 }
 
@@ -175,7 +176,8 @@ impl Layout {
             let places = self
                 .usable_hosts(member)
                 .filter(|(_, host)| freedom != Freedom::Restart || can_mount(host));
-            // Without the list of Kubernetes nodes, only a restart can show whether an empty one exists.
+            // If the list of Kubernetes nodes is incomplete, assume that an empty Kubernetes node exists. Only a restart can show whether
+            // that is true.
             let unknown = self.is_partial.then_some(id);
             let best = places
                 .map(|(name, _)| name)

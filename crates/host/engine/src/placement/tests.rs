@@ -3,7 +3,8 @@ use serde_json::json;
 
 use super::*;
 
-/// `hosts` are named after their zone: `a1` and `a2` are in zone `a`. Node N runs on the Nth entry of `places`.
+/// Builds a layout for a test. Each name in `hosts` starts with its zone: `a1` and `a2` are in zone `a`. Node N runs on the Nth entry of
+/// `places`.
 fn layout(hosts: &str, places: &str) -> Layout {
     let host = |name: &str| {
         (

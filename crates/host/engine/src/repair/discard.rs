@@ -11,7 +11,8 @@ use crate::backup::size;
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Result};
 
-/// Prints the KiB that the node will fetch again, and the KiB that will be free. Takes the same arguments as [`DISCARD`].
+/// A shell script that prints two sizes in KiB: the data that the node must download again, and the space that will be free. It takes the
+/// same arguments as [`DISCARD`].
 const MEASURE: &str = r#"for folder; do :; done
 cd "$folder" && free=$(df -Pk . | awk 'END { print $(NF - 2) }') && [ -n "$free" ] || exit 0
 size() { du -sk "$1" 2>/dev/null | { read -r size _; echo "${size:-0}"; }; }
@@ -53,8 +54,8 @@ pub(super) struct Volume<'a> {
 }
 
 impl Volume<'_> {
-    /// Moves paths to `.discarded`. If the volume has no room for both the old data and its replacement, deletes the paths if
-    /// `may_delete` is set, and otherwise fails.
+    /// Moves paths into the folder `.discarded`. The volume then needs room for both the old data and its replacement. If there is not
+    /// enough room, `may_delete` decides: true deletes the paths instead, and false causes an error.
     pub(super) async fn discard(
         &self,
         paths: &[String],

@@ -26,8 +26,8 @@ use crate::{Engine, Error, ErrorContext as _, Progress, Result};
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
-/// Replaces the pods on failed Kubernetes nodes, and expands volumes. Returns the ready nodes whose volume expansion is pending. They
-/// are needed for quorum until the other nodes are repaired.
+/// Replaces the pods on failed Kubernetes nodes, and expands volumes. A ready node is not paused for its expansion yet, because the quorum
+/// needs it until the other nodes are repaired. Returns these postponed nodes.
 pub(super) async fn recover<'a>(
     engine: &Engine,
     chain: &'a ChainContext,
@@ -72,7 +72,7 @@ pub(super) async fn recover<'a>(
     Ok(nodes)
 }
 
-/// Fails unless the pods of these outages may be replaced, and their unreachable PVCs deleted.
+/// Checks that the pods on the failed Kubernetes nodes may be replaced, and that their unreachable PVCs may be deleted. Fails if not.
 async fn review(
     engine: &Engine,
     chain: &ChainContext,
@@ -212,7 +212,8 @@ impl NodeRepair<'_> {
             .extend(claims.iter().map(|claim| format!("delete PVC {claim}")));
         self.approve(plan)?;
         if !claims.is_empty() {
-            // While the PVCs still exist, the plugins list the data that the network cannot restore, or refuse the repair.
+            // Ask the plugins before the PVCs are deleted. The plugins list the data that the network cannot restore, or they refuse the
+            // repair.
             let volumes = claims.iter().filter_map(|claim| {
                 claim
                     .strip_prefix(label(&node.pod, WORKLOAD))?

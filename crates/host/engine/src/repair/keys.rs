@@ -1,5 +1,5 @@
-//! Recreates a lost key Secret. The private items come from a running pod or from the files that a plugin has rendered, and the
-//! public items from the stored revisions. The Secret is written only if its digest is the recorded one.
+//! Recreates a lost key Secret. Private items are read from a running pod, or from the files that a plugin has rendered. Public items are
+//! read from the stored revisions. The Secret is written only if its digest matches the digest in the chain's state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -77,14 +77,15 @@ struct Guess {
     secret: bool,
 }
 
-/// Tries contents and media types until the key Secret has this digest. `peers` has the items of other subjects.
+/// Rebuilds a key Secret. Tries combinations of candidate contents and media types until the Secret's digest equals `digest`. The argument
+/// `peers` holds the matching items of other subjects, which suggest the likely media types.
 fn find_items(
     mut vault: Vault,
     guesses: &BTreeMap<ItemKey, Guess>,
     digest: &str,
     peers: &BTreeMap<ItemKey, KeptItem>,
 ) -> Option<Vault> {
-    // `rotate` gives the same media type to all items that it activates.
+    // In the second pass, assume that `rotate` wrote the Secret. It gives the same media type to all items that it activates.
     for is_activated in [false, true] {
         let choices = guesses.iter().map(|(key @ (role, instance, name), guess)| {
             let peer = peers.get(&(
@@ -125,7 +126,7 @@ fn find_items(
     None
 }
 
-/// Returns the candidate values of a key that a plugin may have rendered into these files in another encoding.
+/// Searches these files for private keys that a plugin may have written in another encoding. Returns the candidate keys.
 fn embedded_keys(files: &[Vec<u8>]) -> BTreeSet<Vec<u8>> {
     let mut found = BTreeSet::new();
     for text in files.iter().map(|file| String::from_utf8_lossy(file)) {
@@ -186,7 +187,7 @@ async fn secret_files(chain: &ChainContext, subject: &str) -> Result<Vec<Vec<u8>
 struct Survivors {
     /// The items in the subject's earlier Secrets, which a later Secret does not repeat.
     earlier: BTreeMap<ItemKey, KeptItem>,
-    /// The items of all these Secrets, which show the length and the media type to expect.
+    /// The items of all surviving key Secrets. They show which length and media type to expect for a lost item.
     examples: BTreeMap<ItemKey, KeptItem>,
 }
 
@@ -316,7 +317,7 @@ async fn rebuild(
 }
 
 impl NodeRepair<'_> {
-    /// Recreates the lost key Secrets of the node, and those that its pod has mounted.
+    /// Recreates lost key Secrets. Handles the node's own Secrets, and any other Secrets that the node's pod has mounted.
     pub(super) async fn recover_keys(&mut self) -> Result<()> {
         let chain = self.chain.clone();
         for lost in key_check::lost(&chain).await? {

@@ -22,8 +22,8 @@ use crate::transaction::edit_head;
 use crate::{Engine, Progress, Result, change};
 use chain_operate::operate::{GATE, about, hooks};
 
-/// What a repair knows about the rendered objects. Most repairs leave them as they are, but a hook may store state that the
-/// node needs in its configuration, such as a new member ID.
+/// Tracks whether a repair changes the rendered objects. Most repairs do not. But a plugin hook may store state that the node needs in its
+/// configuration, such as a new member ID.
 #[derive(Default)]
 pub(super) struct Configuration {
     /// A digest of the objects before the hooks stored anything.
@@ -91,7 +91,8 @@ impl NodeSteps<'_> {
         Ok(plan.configuration_digest())
     }
 
-    /// Returns the configuration from before the repair. An interrupted command may have started this repair.
+    /// Returns the configuration from before the repair. If an interrupted command began this repair, uses the digest that it recorded in
+    /// the journal.
     pub(super) async fn configuration(self) -> Result<Configuration> {
         let mut journal = self.chain.head.journal();
         let digest = match journal.repairing.remove(&self.node.id) {
@@ -111,14 +112,14 @@ impl NodeSteps<'_> {
         })
     }
 
-    /// Starts the node if it is stopped, and makes the disruption budgets count the votes that the hooks have restored.
+    /// Starts the node if it is stopped. Also updates the disruption budgets to include the voters that the repair hooks have restored.
     pub(super) async fn start(self) -> Result<()> {
         let (engine, chain, id) = (self.engine, self.chain, &self.node.id);
         let nodes = with_descendants(chain, id)?;
         let current = chain.resolved.spec.stopped.clone().unwrap_or_default();
         let mut wanted = None;
         if chain_render::stopped::stopped(&current, &chain.topology.subjects)?.contains(id) {
-            // A repair by version 0.1.0 has no journal.
+            // Find leftover temporary pods directly, because a repair by version 0.1.0 did not record them in the journal.
             remove_left_pods(chain, std::slice::from_ref(id)).await?;
             wanted = Some(changed(
                 std::slice::from_ref(id),
@@ -129,7 +130,8 @@ impl NodeSteps<'_> {
         }
         let mut options = self.options();
         if !self.configuration.may_render {
-            // The new revision copies the pending rollout. A later repair must not mistake that copy for its own change.
+            // Name the revision `start` instead of `repair`. The revision inherits a pending rollout, and a later repair must not mistake
+            // that rollout for its own change.
             options.command = Some(format!("start {}", self.node.name));
         }
         if self.digest().await? == *self.configuration.digest.borrow() {
@@ -145,7 +147,8 @@ impl NodeSteps<'_> {
                 }
             };
         }
-        // If this command may not render, a later `apply` or `rollback` starts and checks this node before it restarts any other node.
+        // If this command is not allowed to render the chain, leave the node's health check pending. A later `apply` or `rollback` then
+        // starts and checks this node before it restarts any other node.
         let mut gates = hooks(&chain.services, GATE);
         let needs_check =
             !self.configuration.may_render && gates.any(|(_, gate)| about(gate) == self.node.kind);
@@ -202,8 +205,8 @@ impl NodeSteps<'_> {
         Ok(())
     }
 
-    /// Asks the guard before data is discarded. The host does not know which paths hold blocks. So if no other copy exists, the user
-    /// must confirm any discard, and discarding a whole volume counts as losing the last copy.
+    /// Asks the data-loss guard before data is discarded. This program does not know which paths contain blocks. So if no other node has
+    /// the ledger, the user must confirm the discard of any path. Discarding a whole volume then counts as losing the last copy.
     async fn guard_discard(self, volumes: &BTreeMap<String, Vec<String>>) -> Result<()> {
         let copies = Holders::observe(self.chain)
             .await?

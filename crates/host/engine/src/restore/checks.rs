@@ -49,8 +49,8 @@ pub(super) async fn name(store: &ClusterStore, head: &Head, home: &str) -> Resul
     Err(error.into())
 }
 
-/// Checks that no other chain, such as the original, uses the chain's other namespaces. The restore would overwrite that chain's keys
-/// and volumes, and deleting that chain would later delete them from the restored chain too.
+/// Checks that no other chain, such as the original chain, uses the secondary namespaces of this chain. If one did, the restore would
+/// overwrite its keys and volumes. Deleting the other chain later would also delete the keys and volumes of the restored chain.
 pub(super) async fn other_namespaces(
     clusters: &Clusters,
     head: &Head,
@@ -127,8 +127,8 @@ pub(super) async fn storage_classes(clusters: &Clusters, spec: &ChainSpec) -> Re
     Ok(())
 }
 
-/// Asks about the builds in the backup, and checks that the available plugins accept the spec. Removes the defaults of the plugins
-/// that the request upgrades.
+/// Asks the user to accept the plugin builds in the backup, and checks that the spec is valid for the available plugins. If the request
+/// upgrades a plugin, removes the old default values of that plugin from the spec.
 pub(super) async fn plugins(
     engine: &crate::Engine,
     request: &super::Request,

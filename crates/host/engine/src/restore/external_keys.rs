@@ -50,7 +50,8 @@ pub(crate) fn report_unsaved(chain: &ChainContext, progress: &Progress) {
     }
 }
 
-/// Returns the IDs of the nodes that cannot reach their keys. Fails if there are any, unless the user has confirmed that.
+/// Returns the IDs of the nodes that cannot reach their external keys. If there are such nodes, fails unless the user has chosen to
+/// continue anyway.
 pub(super) async fn check(
     engine: &Engine,
     chain: &ChainContext,

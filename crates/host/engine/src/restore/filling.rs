@@ -30,7 +30,8 @@ const READ_AHEAD: usize = 2;
 /// How many nodes are filled from one copy in one pass over the backup. This bounds the memory.
 const TARGETS_PER_PASS: usize = 8;
 
-/// The maximum number of attempts for a pass whose pods are killed. A broken connection does not need a new pass.
+/// The maximum number of attempts for one pass over the backup. A pass is repeated if its pods are killed, but not if a connection merely
+/// breaks.
 const ATTEMPTS: usize = 3;
 
 /// A part that another thread decompresses.
@@ -151,7 +152,8 @@ struct Filler<'a> {
 }
 
 impl Filler<'_> {
-    /// Fills the next nodes from each copy. `done` is the number of nodes per copy that earlier passes have filled.
+    /// Makes one pass over the backup. Each copied volume may restore several nodes, and this pass fills the next batch of them. The
+    /// argument `done` is the number of nodes per copy that earlier passes have filled.
     async fn fill_all(self, nodes: &[NodeVolumes], done: usize) -> Result<()> {
         let saved = self.saved;
         let nodes: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, node)).collect();
@@ -288,8 +290,8 @@ impl Filler<'_> {
         if let Some(open) = upload {
             match open.finish().await {
                 Err(CopyError::Failed { .. }) if self.saved.truncated.contains(&node.id) => {
-                    // Empty the volume, because a partial database can cause a fork. An upload without data does that, even though its
-                    // tar fails.
+                    // The node's copy is truncated, so erase the volume, because a partial database can cause a fork. An upload without
+                    // data erases the volume, even though its `tar` process fails.
                     let empty = VolumeUpload::begin(&node.connection.client, pod, claim).await?;
                     let _ = empty.finish().await;
                 }

@@ -48,8 +48,8 @@ impl Layout {
         (span.end, span.parts) = (end, span.parts + 1);
     }
 
-    /// Returns the nodes in the order of their first parts. Fails if the volumes of one node, or more than [`MAX_NODES`] nodes, are
-    /// interleaved. `backup` never writes such an archive.
+    /// Returns the nodes in the order in which their data begins in the archive. Fails if the volumes of one node are interleaved with each
+    /// other. Also fails if more than [`MAX_NODES`] nodes are interleaved. `backup` never writes such an archive.
     pub fn nodes(mut self, volumes: &[SavedVolume]) -> Result<Vec<NodeData>, AgeError> {
         let mut spans: Vec<_> = volumes
             .iter()

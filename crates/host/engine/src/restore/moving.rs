@@ -9,14 +9,14 @@ use super::RestoreError;
 use crate::backup::places::fixed_address;
 use crate::backup::{Origin, Records};
 
-/// Returns the state record for the namespace `home`. The record marks the chain as stopped, and as being restored from the backup
-/// `id`.
+/// Returns the state record to store in the new primary namespace (`home`). The record marks the chain as stopped, and as being restored
+/// from the backup with the ID `id`.
 pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head {
     let mut head = saved.clone();
     head.phase = Phase::Stopped;
     head.lock = None;
     head.applied = 0;
-    // Drop the node port claims, so that ports that are in use in this cluster are chosen again.
+    // Release the claimed node ports, so that new ports are chosen if the old ports are in use in this cluster.
     head.claims.retain(|claim| !is_node_port(claim));
     for cluster in head.clusters.values_mut() {
         // Clear the UID, because a recreated namespace has a different one.
@@ -41,7 +41,7 @@ pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head 
     head
 }
 
-/// Refuses another namespace if an immutable item has an address in the original namespace.
+/// Refuses to restore into a different namespace if immutable data, such as a certificate, contains an address in the original namespace.
 pub(super) fn check_address(
     records: &Records,
     saved: &Head,

@@ -74,7 +74,8 @@ impl Saved {
         }
     }
 
-    /// Returns the nodes that get the data of a copied node. That node comes first, unless it is itself a replica.
+    /// Returns the nodes that are restored from the copy of `source`. The source node itself comes first. It is left out if it is restored
+    /// from another node's copy.
     pub(super) fn targets<'a>(
         &'a self,
         source: &'a NodeData,
@@ -89,7 +90,8 @@ impl Saved {
             .chain(replicas.map(|replica| (&replica.id, Some(replica))))
     }
 
-    /// Makes the nodes of each group replicas of the group's newest complete copy.
+    /// For each group of interchangeable nodes, selects the newest complete copy. The other nodes of the group are then restored from that
+    /// copy.
     pub(super) fn share_newest_copies(
         &mut self,
         groups: &[Replicas],
@@ -122,7 +124,7 @@ impl Saved {
 
 /// A backup that is complete and undamaged.
 pub struct Verified {
-    /// The third-party builds that a restore needs, each with a flag that is true if the backup contains the build.
+    /// The third-party plugin builds that a restore needs. The flag next to each build is true if the backup contains the build.
     pub plugins: Vec<(chain_model::spec::OutsidePlugin, bool)>,
     /// The chain and the volumes in the backup.
     pub contents: Contents,
@@ -245,7 +247,7 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
     })
 }
 
-/// Decompresses parts, passes each to the check of its folder, and returns their total size.
+/// Decompresses parts, and returns their total size. Also passes each part to the checker that detects whether its volume is truncated.
 fn verify_parts(
     parts: Vec<(String, Vec<u8>)>,
     ends: &mut BTreeMap<String, TarEnd>,

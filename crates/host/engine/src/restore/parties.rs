@@ -1,7 +1,7 @@
-//! Keeps restored voters from forking a ledger that other parties have continued since the backup.
+//! Prevents restored voters from forking a ledger that other parties have extended since the backup.
 //!
-//! The journal blocks every node that may vote, so that no command can start it. The non-voting nodes start, along with one voter that
-//! cannot form a quorum alone. These nodes observe the other parties, and may fetch their newer blocks.
+//! The journal blocks every node that may vote, so that no command can start it. At first, only the non-voting nodes start, together with
+//! one voter that cannot form a quorum alone. These nodes observe the other parties, and may fetch their newer blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -91,8 +91,8 @@ fn can_commit(quorums: &[Group], nodes: &Nodes) -> bool {
     quorums.is_empty() || quorums.iter().any(commits)
 }
 
-/// Compares the heights of the `restored` voters with the other parties' heights. `followed` holds the ledgers of this party's
-/// non-voting nodes, which would see any other party on those ledgers.
+/// Compares the heights of the restored voters (`restored`) with the heights of the other parties. Returns the reason if the voters may not
+/// start. `followed` lists the ledgers that this party's non-voting nodes have. These nodes would notice any other party on those ledgers.
 fn compare(view: &NetworkView, restored: &Heights, followed: &Heights) -> Option<Obstacle> {
     let members = &view.parties.members;
     for member in members {
@@ -152,8 +152,9 @@ impl Starter<'_> {
         }
     }
 
-    /// Waits until it is known that no other party is ahead, and returns the quorums. Returns `None` if the restored voters cannot
-    /// commit alone. `startable` has the nodes that may run, with the newest copy last.
+    /// Waits until a comparison shows that no other party has newer blocks, and then returns the quorums. Returns `None` if the restored
+    /// voters cannot commit without other parties. `startable` lists the nodes that may run. Its last entry is the node with the newest
+    /// copy.
     pub(super) async fn check_parties(&self, startable: &[&String]) -> Result<Option<Vec<Group>>> {
         let (chain, hooks) = (self.chain, NetworkHooks::new(self.chain)?);
         let (voters, saved) = (possible_voters(chain), self.saved_quorums().await?);
@@ -242,7 +243,7 @@ impl Starter<'_> {
         quorums: &[Group],
     ) -> Result<Vec<String>> {
         let released = voters - &self.chain.head.journal().unconfirmed;
-        // An earlier run may have released a voter already.
+        // Choose a voter to start only if an earlier run has not already unblocked one.
         let first = startable.iter().copied().filter(|id| {
             released.is_empty()
                 && voters.contains(*id)

@@ -1,8 +1,8 @@
 //! Starts the nodes of a restored chain in stages, so that no block of the backup is replaced.
 //!
-//! The copies in a backup have different heights. If the older copies formed a quorum alone, they would replace final blocks with new
-//! ones. So the voter with the newest copy starts first, followed by just enough voters for a quorum. Every decision then needs that
-//! first voter. The other nodes start when this quorum has caught up.
+//! The nodes in a backup were copied at different heights. If the nodes with older copies formed a quorum alone, they would replace
+//! finalized blocks with new blocks. So the voter with the newest copy starts first. Then just enough voters start to form a quorum, so
+//! that every decision needs the first voter. The remaining nodes start after this quorum has caught up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -31,13 +31,14 @@ use crate::{Engine, Interrupt, Progress, Result};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Pause between two checks of a pod that does not respond.
 const EXPLAIN_INTERVAL: Duration = Duration::from_secs(10);
-/// How long the newest voter may run alone without answering. Some nodes answer only when they have peers.
+/// How long to wait for an answer from the voter with the newest copy while it runs alone. Some nodes answer only when they are connected
+/// to other nodes.
 pub(super) const ALONE: Duration = Duration::from_mins(1);
 
 /// The voters of the first two stages.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Stages {
-    /// The voter of each consensus group that was copied last.
+    /// For each consensus group, the voter that was copied last.
     pub(super) newest: BTreeSet<String>,
     /// The nodes of the first stage, plus enough of the next newest voters to form a quorum.
     quorum: BTreeSet<String>,
@@ -113,7 +114,8 @@ impl Starter<'_> {
             .copied()
             .filter(|id| !left_stopped.contains(*id))
             .collect();
-        // Start even the stopped voters for the height comparison, because no later command compares the heights.
+        // If all blocked voters were stopped when the backup was made, start them anyway to compare heights with the other parties. No
+        // later command makes this comparison.
         let excluded = if held.is_subset(&left_stopped) {
             &unusable
         } else {
@@ -164,8 +166,8 @@ impl Starter<'_> {
         Ok(())
     }
 
-    /// Starts the first quorum of a network with other parties, unless that could fork their ledger. Returns false if this
-    /// party cannot form a quorum alone.
+    /// Starts the first quorum of voters in a network that has other parties. Fails if starting could fork the ledger. Returns false if
+    /// this party cannot form a quorum alone.
     async fn start_shared(&self, copied: &[&String], excluded: &BTreeSet<String>) -> Result<bool> {
         let empty = self
             .chain
@@ -201,7 +203,8 @@ impl Starter<'_> {
         self.apply(named.clone(), options).await
     }
 
-    /// Lets these nodes start, if the journal blocks them because of other parties.
+    /// Unblocks these nodes, so that they can start. The journal blocks restored voters until their heights are compared with other
+    /// parties.
     pub(super) async fn release(&self, nodes: &BTreeSet<String>) -> Result<()> {
         if !self.chain.head.journal().unconfirmed.is_disjoint(nodes) {
             edit_journal(&self.chain.store, |journal| {
@@ -231,8 +234,9 @@ impl Starter<'_> {
         Ok(has_rules)
     }
 
-    /// Starts a quorum that includes the newest copy, and waits until its members have the blocks of that copy. `copied` has the
-    /// nodes to start in the order of the backup, and `left_stopped` those that were stopped when the backup was made.
+    /// Starts a quorum that includes the node with the newest copy. Waits until all members of the quorum have the blocks of that copy.
+    /// `copied` lists the nodes to start, in the order in which they were copied. `left_stopped` lists the nodes that were stopped when the
+    /// backup was made.
     async fn start_quorum(
         &self,
         quorums: &[Group],
@@ -296,8 +300,8 @@ impl Starter<'_> {
         prevents_start(why.text()).then(|| why.text().to_owned())
     }
 
-    /// Waits until the voters of a stage reach the `wanted` heights, and returns their heights. If no voter can be queried, ready pods
-    /// are accepted instead.
+    /// Waits until the voters in `stage` reach the heights in `wanted`, and returns their actual heights. If no voter can be queried, only
+    /// waits until their pods are ready.
     async fn wait(
         &self,
         hooks: &NetworkHooks<'_>,

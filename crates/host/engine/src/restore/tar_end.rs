@@ -1,6 +1,7 @@
-//! Detects a volume whose tar stream lost its end, which earlier releases could save without an error.
+//! Detects a volume whose tar stream is truncated. Earlier releases could save such a stream without an error.
 //!
-//! The reader of the `tar` crate pulls its input, and accepts an archive that ends between two entries.
+//! The reader of the `tar` crate cannot do this. It must read from its own source instead of being fed bytes, and it accepts an archive
+//! that is cut off between two entries.
 
 use tar::Header;
 
@@ -16,7 +17,7 @@ pub(super) struct TarEnd {
     /// The remaining bytes of the current entry.
     left: u64,
     in_sparse_map: bool,
-    /// Whether the end marker has arrived, or a header that this check cannot follow.
+    /// True once the end marker was read. Also true after a header that this check cannot interpret.
     pub is_reached: bool,
 }
 

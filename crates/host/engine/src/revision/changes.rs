@@ -43,7 +43,8 @@ pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
     lines
 }
 
-/// The spec of `revision` without the pins of builds that `other` replaces, because [`changed_builds`] describes those by version.
+/// Returns the spec of `revision` without the pins of plugins that have a different build in the revision `other`. [`changed_builds`]
+/// already describes these differences, with version numbers.
 fn without_replaced_pins(revision: &Revision, other: &Revision) -> Value {
     let is_replaced = |digest: &str| {
         revision.lock.iter().any(|(role, own)| {

@@ -4,8 +4,9 @@ use chain_render::options::PREVIOUS_DEFAULT;
 use chain_runtime::Catalog;
 use serde_json::{Value, json};
 
-/// For each option that is in the spec `now` but not in `then`, adds its previous default to `then`. Third-party plugins are skipped,
-/// because a rollback returns to their earlier builds.
+/// Makes a rollback undo options that were introduced later. `now` is the current spec, and `then` is the earlier spec. If an option is
+/// missing from the earlier spec, sets it there to its previous default. Skips third-party plugins, because a rollback returns to their
+/// earlier builds.
 pub(super) fn reset(then: &mut Value, now: &Value, catalog: &Catalog) {
     let services = now
         .get("services")

@@ -2,7 +2,8 @@
 
 use serde_json::{Map, Value, json};
 
-/// Sets every `storage.size` of `current` in `earlier`, at any depth: for the chain, a kind, or one node.
+/// Copies every `storage.size` from the current spec to the earlier spec. This covers sizes at any depth: for the chain, for a kind of
+/// node, or for one node.
 pub(super) fn keep(earlier: &mut Value, current: &Value) {
     if !has_size(current) {
         return;
@@ -22,7 +23,8 @@ pub(super) fn keep(earlier: &mut Value, current: &Value) {
     }
 }
 
-/// Entries match by name, or by position if they have none. A count is first expanded into that many entries.
+/// Copies the volume sizes between the entries of two lists. Entries are matched by name, or by position if they have no name. If the
+/// earlier value is a count, it is first expanded into that many entries.
 fn keep_in_list(earlier: &mut Value, current: &[Value]) {
     if let Some(count) = earlier.as_u64() {
         let entry = |(index, _)| {

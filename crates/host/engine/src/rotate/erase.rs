@@ -1,7 +1,8 @@
-//! Erases the chain's copy of a key that has moved to a secret store or a token.
+//! Erases the chain's own copy of a key that has moved to a secret store or a hardware token.
 //!
-//! Key Secrets are immutable, and have other items too. So those items move to a new Secret first. Then one write of the state marks
-//! the old Secrets as empty, and finally they are replaced. Each step starts from what exists, so a second run completes the first.
+//! A key Secret is immutable, and also contains other items. So the erasure has three steps. First, the other items are copied to a new
+//! Secret. Then a single write to the chain's state marks the old Secrets as empty. Finally, the old Secrets are replaced. Each step checks
+//! what already exists, so you can run the command again after an interruption.
 
 mod other_copies;
 
@@ -85,14 +86,14 @@ struct Contents {
     holders: BTreeSet<String>,
     /// The private items of those keys.
     keys: Vec<Vec<u8>>,
-    /// The next Secret, with only the other items. `None` if the newest Secret already has exactly those items.
+    /// The new key Secret, which contains all items except the erased key. `None` if the newest Secret already has exactly these items.
     copy: Option<Vault>,
 }
 
 struct Eraser<'a, S> {
     engine: &'a Engine,
     chain: &'a ChainContext,
-    /// The store that has the keys: the folder's, or else the cluster's.
+    /// The store that holds the keys. This is the output folder if the chain is applied from one, and the cluster otherwise.
     store: &'a S,
     request: &'a Erasure<'a>,
     node: &'a Subject,
@@ -274,7 +275,8 @@ impl<S: Store> Eraser<'_, S> {
         })
     }
 
-    /// Fails unless the node takes part with its own identity. The hook `gate` only warns if it cannot verify that.
+    /// Fails unless the node participates in the network with its own identity. This is stricter than the plugin hook `gate`, which only
+    /// warns if it cannot verify the identity.
     async fn check_node(&self) -> Result<()> {
         let (chain, node) = (&self.chain.reload(self.engine).await?, self.node);
         let unproven = |reason| EraseError::Unproven {
@@ -430,7 +432,8 @@ impl<S: Store> Eraser<'_, S> {
         }
     }
 
-    /// Writes the next Secret. The next render adopts it, in the same way as a Secret from an interrupted command.
+    /// Writes a new key Secret with the items that are not erased. The next render adopts this Secret, as it would adopt a Secret from an
+    /// interrupted command.
     async fn move_other_items(&self, contents: &Contents) -> Result<()> {
         if let Some(copy) = &contents.copy {
             let new = [self.placed(copy)];

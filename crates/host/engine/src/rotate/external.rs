@@ -1,6 +1,7 @@
-//! Rotates to a key that the user has created in a secret store or a token.
+//! Rotates to a key that the user has created in a secret store or a hardware token.
 //!
-//! The options of the new key are held in a mark in the chain's state until the activation step. The node keeps its old key until then.
+//! The options that identify the new key are saved in the chain's state, and take effect in the activation step. The node keeps its old key
+//! until then.
 
 use chain_model::spec::{ChainFile, NodeEntry, Nodes};
 use chain_model::state::PublicData;
@@ -16,7 +17,8 @@ use crate::change::{Options, Request};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
-/// Returns the external key to which a rotation switches, if any. Different options restart an unfinished rotation.
+/// Returns the external key that a rotation switches to, if any. If the user gives different key options than before, an unfinished
+/// rotation starts again.
 pub(super) async fn next_key(
     engine: &Engine,
     chain: &ChainContext,
@@ -112,7 +114,8 @@ pub(super) async fn next_key(
     Ok(Some(next))
 }
 
-/// Returns the request that gives a node the options of its next key, and that renews these entries.
+/// Builds the change request that activates a new external key. The request sets the key's options on the node, and regenerates the items
+/// in `entries`.
 pub(super) async fn activation(
     chain: &ChainContext,
     subject: &Subject,

@@ -111,7 +111,8 @@ pub(super) async fn make(
     if let Some(reason) = &declared.refusal {
         return Err(refuse(reason));
     }
-    // A service that inherits the hook cannot know which of its keys the network must learn about, so the stack decides.
+    // Separate the inherited default hooks from the plugins' own hooks. A service with an inherited hook does not know which of its keys
+    // must be announced to the network, so the stack decides that.
     let (inherited, mut planners): (Vec<_>, Vec<_>) = hooks(&chain.services, ROTATE)
         .filter(|_| addon_of(subject).is_none())
         .partition(|(service, operation)| is_default(service, operation));

@@ -51,7 +51,8 @@ fn own_expiries(chain: &ChainContext) -> Vec<Expiry<'_>> {
     all
 }
 
-/// Returns the certificates on the revocation lists in public items, and in the fields of the state that operations have stored.
+/// Returns the revoked certificates. Searches for revocation lists in two places: the chain's public items, and the state that plugin
+/// operations have stored.
 fn revoked(chain: &ChainContext) -> BTreeSet<CertificateId> {
     let items = chain
         .public
@@ -86,7 +87,8 @@ fn listed(pem: &[u8]) -> Vec<CertificateId> {
     entries.collect()
 }
 
-/// Returns the `rotate` command that renews a certificate, if a plugin declares a key with that item and without a secret.
+/// Returns the `rotate` command that renews a certificate. This requires a plugin to declare a rotatable key that includes the certificate
+/// and has no secret items.
 fn rotation(chain: &ChainContext, expiry: &Expiry<'_>) -> Option<Remedy> {
     let subject = chain
         .topology
@@ -137,7 +139,7 @@ pub(crate) fn check(chain: &ChainContext) -> Vec<Finding> {
     let mut operations = operations.flat_map(|service| &service.plugin.descriptor.operations);
     // By convention, a plugin that issues certificates has an operation with `renew` in its name.
     let renew = operations.find(|operation| operation.name.contains("renew"));
-    // The nodes of an expired CA reject each other until all of them have restarted.
+    // Treat an expired CA specially. The nodes with certificates from that CA reject each other until all of them have restarted.
     let is_ca = |id: &String| chain.nodes().all(|node| node.id != *id);
     let has_expired_ca = expired(chain).iter().any(is_ca);
     let hint = renew.map(|operation| {

@@ -46,7 +46,8 @@ impl Selection {
         while let Some((home, heads, shown)) = reading.next().await {
             match shown {
                 Ok(mut shown) => {
-                    // A chain with a different primary namespace is shown under that namespace.
+                    // Keep only the chains whose primary namespace is this namespace. Each other chain is listed under its own primary
+                    // namespace.
                     shown.retain(|chain| heads.iter().any(|head| head.chain == chain.name));
                     seen.chains.extend(shown);
                 }

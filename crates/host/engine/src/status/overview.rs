@@ -1,4 +1,5 @@
-//! `status` without a probe: adds the survey of each chain to what its objects show.
+//! Implements `status` without a probe. Combines the status of each chain's Kubernetes objects with a survey, which shows whether the chain
+//! can commit.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ use crate::{Engine, Progress, Result};
 pub type Surveys = BTreeMap<(String, String), Survey>;
 
 impl Engine {
-    /// Like [`Engine::survey`], without the surveys.
+    /// Like [`Engine::survey`], but returns only the status of each chain.
     pub async fn status_with_tolerance(
         &self,
         connection: &Connection,
@@ -45,15 +46,15 @@ impl Engine {
         Ok((seen, parties, programs))
     }
 
-    /// Like [`Engine::status`], with the fault tolerance, the errors and the survey of each chain. A user who lacks the plugins of
-    /// a chain, or may not query its nodes, still gets the rest of its status.
+    /// Like [`Engine::status`], but also returns the fault tolerance, the errors and the survey of each chain. If the user lacks a chain's
+    /// plugins or may not query its nodes, the rest of the status is still returned.
     pub async fn survey(
         &self,
         connection: &Connection,
         selection: &Selection,
         progress: &Progress,
     ) -> Result<(SeenChains, Surveys)> {
-        // The plugins of a single chain run while the API server lists its objects.
+        // If only one chain is selected, save time by running its plugins while the API server is still listing its objects.
         let early = async {
             let mut heads = chain_cluster::heads(connection, Some(&connection.namespace))
                 .await

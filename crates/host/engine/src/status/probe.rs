@@ -70,15 +70,15 @@ pub struct Examination {
     pub probe: Probe,
     /// The messages of the errors that keep the chain from committing.
     pub(crate) outages: Vec<String>,
-    /// Whether the probe is conclusive: if it found no outage, the chain can commit.
+    /// Whether the probe was complete. If it was, an empty `outages` list proves that the chain can commit.
     pub(crate) is_conclusive: bool,
     /// The IDs of the nodes that do not respond, or that an error names.
     pub(crate) failing: BTreeSet<String>,
-    /// The names of the nodes whose findings explain why their pods are not ready.
+    /// The names of the unready nodes for which a finding already explains the cause.
     pub(crate) explained: BTreeSet<String>,
 }
 
-/// Reports the end of a probe when it is dropped, so that a canceled probe ends too.
+/// Reports the end of a probe when this guard is dropped. That way, the end is also reported if the probe is canceled.
 struct ProbeGuard<'a>(&'a Progress);
 
 impl Drop for ProbeGuard<'_> {

@@ -62,8 +62,8 @@ impl SeenChains {
     }
 }
 
-/// Reads a chain's full status from its primary namespace, when the connection's namespace holds only part of the chain. If the primary
-/// namespace is unreadable, reports the reason and returns `None`, so that only the local part is shown.
+/// Reads a chain's full status from its primary namespace. Use this if the current namespace contains only part of the chain. If the
+/// primary namespace cannot be read, reports the reason and returns `None`. The caller then shows only the local part.
 async fn read_from_home(
     flags: &ConnectFlags,
     connection: &Connection,
@@ -96,8 +96,8 @@ async fn read_from_home(
     }
 }
 
-/// Returns the status of the chains that have a state record or workloads in the connection's namespace. `here` holds that namespace's
-/// objects, if the caller has already read them.
+/// Returns the status of each chain that has a state record or workloads in the connection's namespace. If the caller has already read the
+/// objects of that namespace, it passes them in the argument `here`.
 pub(super) async fn read_status(
     flags: &ConnectFlags,
     connection: &Connection,

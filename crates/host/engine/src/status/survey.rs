@@ -61,24 +61,24 @@ pub struct Survey {
     pub findings: Vec<Finding>,
     /// Whether the chain can commit.
     pub commits: Commits,
-    /// Whether the nodes have reported their state. Otherwise, every ready pod counts toward the fault tolerance.
+    /// Whether the nodes have reported their own state. If not, the fault tolerance assumes that every node with a ready pod works.
     pub has_evidence: bool,
-    /// Describes each of this party's nodes that has a ready pod but does not participate, by ID.
+    /// Describes this party's broken nodes, by ID. A node is broken if its pod is ready but it does not participate in the network.
     pub broken: BTreeMap<String, String>,
     /// The plugin and image tag that identify the chain's software to users.
     pub program: Option<String>,
-    /// The names of the nodes whose findings explain why their pods are not ready.
+    /// The names of the unready nodes for which a finding already explains the cause.
     pub(crate) explained: BTreeSet<String>,
 }
 
-/// A view of a chain, and whether the nodes were asked for it.
+/// A view of a chain's network, with a flag that says whether the view comes from querying the nodes.
 pub(crate) struct Observation {
     pub view: NetworkView,
     pub is_live: bool,
 }
 
 impl Observation {
-    /// Asks the ready nodes. A node that has lost a volume may know outdated voters, and is not asked.
+    /// Queries the ready nodes. Skips a node that has lost a volume, because its list of voters may be outdated.
     pub async fn live(
         chain: &ChainContext,
         status: &ChainStatus,
@@ -105,7 +105,8 @@ impl Observation {
         })
     }
 
-    /// Queries the nodes if that is cheap, or if the result depends on other parties, whose state no Kubernetes object shows.
+    /// Returns a view of the network at low cost. Queries the nodes if the chain is small. Also queries them if other parties are involved,
+    /// because no Kubernetes object shows the state of those parties. In all other cases, uses the stored view.
     pub async fn quick(
         chain: &ChainContext,
         status: &ChainStatus,
@@ -261,7 +262,8 @@ impl Survey {
         }
     }
 
-    /// Adds the findings to the probe's findings. A lost quorum replaces the outages that it causes.
+    /// Combines the findings of this survey with the findings of a probe. If the quorum is lost, omits the outages that result from that
+    /// loss.
     pub(crate) fn complete(&self, examined: &Examination) -> Probe {
         let mut probe = examined.probe.clone();
         if self

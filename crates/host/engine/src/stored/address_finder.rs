@@ -25,7 +25,7 @@ pub struct AddressFinder<'a> {
 /// The purpose of a port.
 #[derive(Debug, Clone, Copy)]
 struct PortUse {
-    /// Whether other parties' peers need the port.
+    /// Whether the nodes of other parties need to connect to the port.
     for_peers: bool,
     web_socket: bool,
 }
@@ -78,7 +78,7 @@ impl<'a> AddressFinder<'a> {
         Self::read(&chain.clusters, &chain.resolved, &chain.services, subjects).await
     }
 
-    /// Returns whether other parties' peers need the named port.
+    /// Returns whether the nodes of other parties need to connect to the named port.
     pub fn is_for_peers(&self, port: &str) -> bool {
         self.ports.get(port).is_some_and(|kind| kind.for_peers)
     }

@@ -206,7 +206,7 @@ impl ChainContext {
             .review(catalog, &builds, &file.spec.plugins, &is_needed)
             .await?;
         catalog.select_recorded(&revision, &BTreeSet::new());
-        // Change a copy of the catalog, because a later request of this engine may need the add-ons.
+        // Modify a clone of the catalog instead of the original, because a later request of this engine may need the add-ons.
         let catalog = &mut catalog.clone();
         catalog.select_placeholders(&file.spec, &head, &revision, true);
         check_builds(&head, &revision, &file, catalog, &namespace, progress)?;
@@ -246,7 +246,8 @@ impl ChainContext {
         })
     }
 
-    /// Returns a warning for each add-on whose build is not accepted. `effect` says what the command therefore omits.
+    /// Returns a warning for each add-on whose build the user has not accepted. The text `effect` describes what the command skips as a
+    /// result.
     pub fn unavailable_addons(&self, effect: &str) -> Vec<Finding> {
         let warning = |build: &OutsidePlugin| {
             let is_stored = build
@@ -295,8 +296,8 @@ impl ChainContext {
         stored_spec::file_of(self.clusters.of("")?, &head, &revision).await
     }
 
-    /// Finds a subject of a kind by its ID, by its name, by the part of its name before the first dot if that is unique, or as
-    /// `NAME.PARENT`.
+    /// Finds a subject of the given kind. `name` can be the subject's ID, its name, or `NAME.PARENT`. It can also be the part of the
+    /// subject's name before the first dot, if that part is unique.
     pub fn subject(&self, kind: &str, name: &str) -> Option<&Subject> {
         named(&self.topology.subjects, kind, name)
     }
@@ -372,7 +373,7 @@ fn check_builds(
     namespace: &str,
     progress: &Progress,
 ) -> Result<()> {
-    // For a plugin that the spec lists, `resolve_pinned` reports the required build and how to install it.
+    // Skip the plugins that are listed in the spec. For these plugins, `resolve_pinned` reports the required build and how to install it.
     let listed = &file.spec.plugins;
     let is_listed = |name: &str| listed.iter().any(|plugin| plugin.name == name);
     let (pins, mut is_upgraded) = (revision.lock.iter(), false);

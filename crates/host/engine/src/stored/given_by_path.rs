@@ -10,7 +10,7 @@ use chain_render::resolve::outside;
 use chain_runtime::Plugin;
 use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
 
-/// Warns about each file of a chain that takes precedence over a built-in plugin.
+/// Warns about each of the chain's plugin files that overrides a built-in plugin.
 pub fn warn_of_overrides(resolved: &Resolved, progress: &Progress) {
     for plugin in files(resolved).filter(|plugin| plugin.replaces.is_some()) {
         let (path, plugin) = (&plugin.origin, plugin.name());
@@ -18,7 +18,7 @@ pub fn warn_of_overrides(resolved: &Resolved, progress: &Progress) {
     }
 }
 
-/// Keeps a copy of each file of a chain, so that later commands do not need its path. Warns if a copy cannot be written.
+/// Saves a copy of each of the chain's plugin files, so that later commands do not need the file's path. Warns if a copy cannot be written.
 pub fn keep_copies(resolved: &Resolved, progress: &Progress) {
     // A user without a home directory has no place for copies, and passes the paths each time.
     let Ok(installed) = InstalledPlugins::of_user() else {

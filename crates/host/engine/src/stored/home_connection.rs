@@ -16,9 +16,10 @@ pub struct HomeConnection {
     pub from: Option<String>,
 }
 
-/// Finds the chain called `name`, or the only chain. Prefers a chain whose primary namespace is the connection's namespace, and
-/// otherwise follows a reference. Fails unless exactly one chain matches, or if its primary namespace is in another cluster or
-/// unreadable.
+/// Finds the chain called `name`. Without a name, finds the only chain. First looks for a chain whose primary namespace is the connection's
+/// namespace. If there is none, follows a reference ConfigMap to another namespace.
+///
+/// Fails unless exactly one chain matches. Also fails if the chain's primary namespace is in another cluster or cannot be read.
 pub async fn find(
     connection: &Connection,
     name: Option<&str>,
@@ -64,7 +65,7 @@ pub async fn find_in(
     }
 }
 
-/// Returns the only reference to another namespace, if no chain has its state in this one.
+/// If this namespace has no chain state and exactly one reference to another namespace, returns that reference.
 pub fn sole_reference(found: &Records) -> Option<&HomeReference> {
     match found.home_references.as_slice() {
         [(_, home_reference)] if found.heads.is_empty() => Some(home_reference),

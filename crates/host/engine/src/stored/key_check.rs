@@ -39,8 +39,8 @@ impl fmt::Display for MissingKeys {
     }
 }
 
-/// Fails if a key Secret is missing. Reports an event instead if the change only `stops` pods, or if the chain was restored without
-/// that Secret. Reads no key.
+/// Fails if a key Secret is missing. Only reports an event in two cases: the change does nothing but stop pods (`stops` is true), or the
+/// chain was restored from a backup that lacked the Secret. Does not read any key.
 pub fn check(secrets: &KnownSecrets, head: &Head, stops: bool, progress: &Progress) -> Result<()> {
     let chain = &head.chain;
     for place in &secrets.forbidden_namespaces() {
@@ -60,7 +60,7 @@ pub fn check(secrets: &KnownSecrets, head: &Head, stops: bool, progress: &Progre
     Ok(())
 }
 
-/// Returns whether one of these nodes has a lost Secret, or mounts one.
+/// Returns whether any of these nodes owns or mounts a lost key Secret.
 pub(crate) fn are_needed(
     lost: &[LostVault],
     prepared: &Prepared,
@@ -110,8 +110,8 @@ pub(crate) async fn holders(
     Ok((connection, pods))
 }
 
-/// Returns the guard's step for stopping the last pods that still have the lost keys. `stops` receives the label `chain.dev/node` of
-/// each such pod.
+/// Detects whether a change stops the last pods that still have the keys of a lost Secret. If so, returns a step for the data-loss guard to
+/// approve. The callback `stops` receives a pod's label `chain.dev/node`, and returns whether that pod will stop.
 pub(crate) async fn last_copies(
     (clusters, head): (&Clusters, &Head),
     lost: &[LostVault],

@@ -103,7 +103,7 @@ pub async fn outages<'a>(
         .collect())
 }
 
-/// Fails with the remedy if there are outages, so that a command does not wait for pods that can neither stop nor start.
+/// Fails with a suggested fix if `outages` is not empty. This keeps a command from waiting for pods that can neither stop nor start.
 pub fn refuse_outages(chain: &str, home: &str, outages: &[&Outage]) -> Result<(), OperationError> {
     let problems = outage::findings(outages, chain, home);
     if problems.is_empty() {

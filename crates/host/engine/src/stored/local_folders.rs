@@ -1,7 +1,8 @@
-//! Remembers where the folders of a chain were read, so that `apply NAME` can read them again.
+//! Remembers the local paths of the folders that a chain uses, so that `apply NAME` can read these folders again.
 //!
-//! The paths stay in the user's data directory. A path in the cluster would let others choose which local files are uploaded. Each
-//! path is tied to the chain's UID and to the digest that was read from it, so a version that someone else deployed is not replaced.
+//! The paths are stored in the user's data directory. If they were stored in the cluster, other users could choose which local files are
+//! uploaded. Each path is tied to the chain's UID and to the digest of the folder's content. So a version of the folder that someone else
+//! has deployed is not replaced.
 
 use std::collections::BTreeMap;
 use std::io;

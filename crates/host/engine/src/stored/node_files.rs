@@ -1,4 +1,5 @@
-//! Opens chains of the first release, which stored the path of a node's own file option instead of the file's content.
+//! Supports chains that the first release created. For a file option that is set on a single node, that release stored the file's path
+//! instead of its content.
 
 use chain_model::spec::{ChainSpec, Nodes};
 use chain_model::state::Revision;
@@ -7,10 +8,10 @@ use chain_render::resolve::STACK_ROLE;
 use chain_runtime::Catalog;
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// Removes the paths of node file options from the `spec` of `revision`, because stored state must not name a local file. Returns a
-/// warning for each, with the plugin's name.
+/// Removes local file paths from the per-node options in `spec`, which is the spec of `revision`. Stored state must never name a local
+/// file. Returns a warning for each removed path, together with the plugin's name.
 ///
-/// Do not render an existing node from the result: the node would lose its file.
+/// Do not render an existing node from the result, because the node would lose its file.
 pub(crate) fn omit_paths(
     spec: &mut ChainSpec,
     revision: &Revision,

@@ -151,7 +151,7 @@ impl CopySearch<'_> {
         }
     }
 
-    /// Updates a chain's state to forget the recorded replacement copies that can no longer be found.
+    /// Updates the list of restored copies that have replaced this chain. Removes each copy that can no longer be found.
     pub async fn forget_missing(
         &self,
         head: &Head,
@@ -166,10 +166,10 @@ impl CopySearch<'_> {
         crate::transaction::edit_head(store, |head| head.set_other_copies(&recorded)).await
     }
 
-    /// Refuses to start a stopped or deleted chain while another copy runs. `head` names the copies in other clusters, and
-    /// those in namespaces that the user cannot list.
+    /// Refuses to start a stopped or deleted chain while another copy of it is running. Searches this cluster for copies. Also checks the
+    /// copies that `head` records, which may be in other clusters or in namespaces that the user cannot list.
     ///
-    /// Fails if another copy is running, or if the copy that replaced this one cannot be checked.
+    /// Fails if another copy is running. Also fails if a restored copy has replaced this chain and cannot be checked.
     pub async fn check_start(&self, head: &Head, progress: &Progress) -> Result<()> {
         let chain = self.chain;
         let mut copies = self.in_cluster().await?;
@@ -213,7 +213,8 @@ impl CopySearch<'_> {
 }
 
 async fn is_cluster_of(connection: &Connection, place: &Origin) -> Result<bool, ClusterError> {
-    // A pod cannot read the cluster's UID, and the API server URL that it sees is the same in many clusters.
+    // If the location was recorded from inside a pod, identify the cluster by the namespace's UID. A pod cannot read the cluster's UID, and
+    // it sees the same API server URL in many clusters.
     if place.context.is_empty() && place.cluster_uid.is_empty() && !place.namespace_uid.is_empty() {
         let state = namespace_state(connection, &place.namespace).await?;
         return Ok(

@@ -103,7 +103,8 @@ impl Member {
         }
     }
 
-    /// Returns once the new pod has crashed repeatedly, so that the user can move the node back without delay.
+    /// Waits until the new pod has crashed repeatedly, and returns the error. The takeover can then fail early, and the user can move the
+    /// node back without delay.
     async fn crash(&self, connection: &Connection) -> Obstacles {
         let id = self.pod_id();
         loop {
@@ -168,7 +169,8 @@ impl Member {
 
         let back = if stop { " --back" } else { "" };
         let command = format!("take-over {}{back}", self.subject.name);
-        // The quorum check would count the nodes that have not moved as stopped. The takeover has checked them itself.
+        // Skip the quorum check, because it would count the nodes that have not moved yet as stopped. The takeover has already checked
+        // these nodes.
         let options = change::Options {
             only_stops: stop,
             allow_quorum_loss: true,

@@ -45,7 +45,8 @@ impl Network {
         Ok(Self { chain, ready })
     }
 
-    /// Waits until a node answers and sees new blocks. After a restart, it must also pass the health check between restarts.
+    /// Waits until a node responds and receives new blocks. If the node has restarted, also waits until it passes the health check that
+    /// rolling restarts use.
     pub async fn wait_for(
         &self,
         node: &Subject,

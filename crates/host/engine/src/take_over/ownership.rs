@@ -19,7 +19,7 @@ const SCRIPT: &str = r#"find /volumes -mindepth 1 ! -user "$0" -exec chown -h "$
 
 /// A change of the owner of the files on one PVC.
 pub(super) struct Ownership {
-    /// The node, with root as the user of its workload.
+    /// The node. Its workload is modified to run as root.
     node: NodeVolumes,
     user: u64,
     group: u64,

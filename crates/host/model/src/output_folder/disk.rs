@@ -166,7 +166,8 @@ impl Disk {
         }
     }
 
-    /// Returns the files whose path is taken by something with other content. Fails if a symbolic link is on the way to a file.
+    /// Returns the files that cannot be written because something with different content exists at their path. Fails if a parent folder of
+    /// a file is a symbolic link.
     pub fn conflicts<'f, 'c>(
         &self,
         files: &[&'f File<'c>],
@@ -198,7 +199,8 @@ impl Disk {
         }
     }
 
-    /// Writes the files that are missing, or with [`Existing::Replace`] also those that differ. Returns their paths.
+    /// Writes the files that are missing. With [`Existing::Replace`], also overwrites files that have different content. Returns the
+    /// written paths.
     pub fn write<'f>(
         &self,
         files: &[&'f File<'_>],
@@ -254,7 +256,8 @@ impl Disk {
         written
     }
 
-    /// Outside the state folder, the temporary name is fixed, so that the next run replaces a file that an interrupted run has left.
+    /// Returns the temporary path for a file. Outside the state folder, this path is always the same, so the next run overwrites any
+    /// leftover from an interrupted run.
     fn temporary_path(&self, file: &File<'_>) -> PathBuf {
         let path = Path::new(&file.path);
         let name = path.file_name().unwrap_or_default().display();
@@ -310,7 +313,8 @@ impl Disk {
         root.remove_file(&temporary).map(|()| is_new)
     }
 
-    /// Removes a file if it exists. Also removes its ancestors as long as they are empty and `is_needed` does not keep them.
+    /// Removes a file if it exists. Then removes its parent folders, from the inside out. Stops at the first folder that is not empty, or
+    /// for which `is_needed` returns true.
     pub fn remove(&self, path: &str, is_needed: impl Fn(&Path) -> bool) -> Result<(), FileError> {
         self.check_folders(Path::new(path).parent(), None)?;
         crash::point(format_args!("before remove {path}"));

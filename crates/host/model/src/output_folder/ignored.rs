@@ -44,10 +44,10 @@ impl OutputFolder {
     }
 }
 
-/// Returns the patterns for the folders that hold only secrets, and for all other secret files.
+/// Returns `.gitignore` patterns for the folders that contain only secrets, and for all other secret files.
 ///
-/// Plugins choose the file names, so a pattern is limited to the file's top-level folder, where it cannot match the user's files.
-/// If a public file has the same name as a secret file, the pattern is the secret file's whole path.
+/// Plugins choose the file names. So each pattern is limited to the file's top-level folder, where it cannot match the user's own files. If
+/// a public file has the same name as a secret file, the pattern is the whole path of the secret file.
 fn patterns(files: &[File<'_>]) -> BTreeSet<String> {
     fn name<'a>(file: &'a File<'_>) -> &'a str {
         file.path.rsplit('/').next().unwrap_or_default()

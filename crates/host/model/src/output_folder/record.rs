@@ -1,10 +1,10 @@
 //! The record of the files that a chain has written into an output folder.
 //!
-//! A new path is recorded as pending before its file is written. A pending path belongs to the chain only if its file has the
-//! recorded content, so an interrupted run never claims a file that the user creates later.
+//! A new path is recorded as pending before its file is written. A pending path belongs to the chain only if the file has the recorded
+//! content. So an interrupted run never claims a file that the user creates later.
 //!
-//! Release 0.4 listed its paths without digests, and omitted the GitOps folders. Older releases listed nothing. Their
-//! files are recognized by a manifest that contains the chain's UID and is not recorded.
+//! Release 0.4 listed its paths without digests, and omitted the GitOps folders. Older releases listed nothing. Output from these releases
+//! is recognized by its manifest, which contains the chain's UID but is missing from the record.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
@@ -53,12 +53,13 @@ pub struct Record {
     entries: Entries,
     /// The entries of the files that are being written.
     current: Entries,
-    /// The paths of the folder's other chains. Two chains share the folder of an add-on that has the same name in both.
+    /// The paths that other chains in the same output folder have written. If two chains have an add-on with the same name, they share that
+    /// add-on's folder.
     shared: BTreeSet<String>,
 }
 
 impl Record {
-    /// Records `files` as pending. Fails if a path has other content that no earlier run wrote.
+    /// Records `files` as pending. Fails if a file already exists with different content and was not written by an earlier run.
     pub fn claim(
         folder: &OutputFolder,
         chain: &str,
@@ -163,8 +164,8 @@ impl Record {
                 Some(folder) => format!("{folder}/chain/objects.yaml"),
                 None => format!("{chain}.yaml"),
             };
-            // Accept a file that has the chain's UID, because earlier releases left the workload of a removed node behind, and the node
-            // may return.
+            // Treat a file as our own output if it contains the chain's UID. Earlier releases left the workload file of a removed node
+            // behind, and the node may be added again.
             (!self.entries.contains_key(&manifest) && has_uid(&manifest))
                 || (gitops.is_some() && has_uid(&file.path))
         })
@@ -250,7 +251,7 @@ fn key(file: &File<'_>, has_secrets_folder: bool) -> String {
     format!("{}{}", if is_separate { "/" } else { "" }, file.path)
 }
 
-/// Splits a key into whether its file is in `DIR.secrets`, and the file's path.
+/// Parses a key of the record. Returns whether the file is in `DIR.secrets`, and the file's path.
 fn split(key: &str) -> (bool, &str) {
     key.strip_prefix('/')
         .map_or((false, key), |path| (true, path))

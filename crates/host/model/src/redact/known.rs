@@ -25,7 +25,7 @@ struct Known {
     seen: HashSet<Vec<u8>>,
     /// Secrets whose fragments are not computed yet. Most commands print few messages, so the fragments are computed on demand.
     pending: Vec<Vec<u8>>,
-    /// The parts of secrets that no ordinary message contains.
+    /// The fragments of secrets that are distinctive enough not to occur in an ordinary message.
     distinct: Redactor,
     /// All parts of secrets, including the short and the ordinary parts.
     all: Redactor,

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use super::{MASK, Redactor};
 use crate::state::labels::CHAIN;
 
-/// The fields of a Secret, a list of Secrets or an error about a Secret whose values are shown.
+/// The fields whose values are shown unmasked. This list applies to a Secret, a list of Secrets, and an error about a Secret.
 const PUBLIC_FIELDS: [&str; 13] = [
     "apiVersion",
     "code",

@@ -12,7 +12,7 @@ use regex::Regex;
 use super::MASK;
 use crate::spec::redact::hide_url_passwords;
 
-/// The length of the fragments. Any part of a secret that is twice as long contains a fragment.
+/// The length of the fragments to search for. Any excerpt of a secret with twice this length contains at least one whole fragment.
 const FRAGMENT_LENGTH: usize = 12;
 /// Shorter secrets would match almost any text.
 const MIN_SECRET_LENGTH: usize = 4;
@@ -47,7 +47,8 @@ impl Redactor {
             let trimmed = text.lines().map(str::trim);
             trimmed.filter(|line| !line.starts_with("-----"))
         };
-        // Logs put a timestamp before each line. The short lines of a file are mostly syntax.
+        // Add the lines of a secret separately, because logs put a timestamp before each line. Skip the short lines of a file unless they
+        // are single words, because they are mostly syntax.
         for line in lines() {
             let is_word = line.trim_end_matches('=').chars().all(is_word_character);
             if line.len() >= FRAGMENT_LENGTH || is_word || line == text {

@@ -44,7 +44,8 @@ pub struct Addon {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(example = json!({"NAME": "mirror.example/tool:v1"}))]
     pub images: BTreeMap<String, String>,
-    // The field also holds `env`; see `env::split`. The alias only lists that key in the error about an unknown field.
+    // This field also stores the `env` variables; see `env::split`. The alias exists only so that the error about an unknown field lists
+    // `env` as a valid key.
     /// resource requests and limits of the main container; defaults to the plugin's values
     #[serde(alias = "env", skip_serializing_if = "Value::is_null")]
     #[schemars(example = json!({"requests": {"cpu": "500m", "memory": "1Gi"}, "limits": {"memory": "2Gi"}}))]

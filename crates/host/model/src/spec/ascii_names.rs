@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::chain_spec::{ChainSpec, Nodes, Stopped};
 
-/// Converts non-ASCII names to labels for each kind that the stack lists in `labels`. Both definitions and references (under the kind's
-/// name or key) are converted. Returns a map from the original names to their labels.
+/// Converts non-ASCII names to ASCII labels, for each kind that the stack lists in `labels`. Converts each name where it is defined, and
+/// where it is referenced under the kind's name or key. Returns a map from the original names to their labels.
 pub fn names_to_ascii(spec: &mut ChainSpec, stack: &Descriptor) -> BTreeMap<String, String> {
     let mut made = BTreeMap::new();
     let mut write = |name: &mut String| {

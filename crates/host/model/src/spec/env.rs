@@ -1,8 +1,8 @@
 //! The key `env` of a service or an add-on.
 //!
-//! [`Service`](super::Service) and [`Addon`](super::Addon) cannot get fields without breaking their users. So the variables are kept
-//! in the field `resources`, which also describes the main container. Use [`split`] to read that field. New keys
-//! belong in [`Settings`](super::settings::Settings) instead.
+//! A new field in [`Service`](super::Service) or [`Addon`](super::Addon) would break the code that uses these types. So the variables are
+//! stored inside the existing field `resources`, which also describes the main container. Use [`split`] to read that field. Add new keys to
+//! [`Settings`](super::settings::Settings) instead.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -189,7 +189,8 @@ pub fn references(value: &Value) -> Vec<(&'static str, &str)> {
     }
 }
 
-/// Writes a service or an add-on that has variables. `fields` is the result of its derived implementation.
+/// Serializes a service or an add-on that has environment variables, and moves the variables from `resources` to `env`. `fields` is the
+/// output of the derived `Serialize` implementation.
 pub(super) fn serialize<S: Serializer>(
     fields: serde_json::Result<Value>,
     to: S,
@@ -229,7 +230,8 @@ pub(super) fn extend_schema(schema: &mut Schema) {
     }
 }
 
-/// A map that hides its entry `env` from the derived implementation. `#[serde(flatten)]` would lose the line numbers of errors.
+/// Wraps a map, and hides its entry `env` from the derived `Deserialize` implementation. We avoid `#[serde(flatten)]`, because it would
+/// lose the line numbers of errors.
 pub(super) struct WithoutEnv<A> {
     map: A,
     variables: Vec<Variable>,

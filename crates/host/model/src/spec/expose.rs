@@ -1,4 +1,4 @@
-//! The keys of `expose` that have no field in [`Expose`]. Adding fields to that type would break its users.
+//! The keys of `expose` that have no field in [`Expose`]. A new field in that type would break the code that uses the type.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use super::{Expose, LoadedSpec, SpecError};
 
-/// The annotation that carries the keys from [`deserialize`] to [`ExposeAccess::take_from`]. No valid annotation has this name.
+/// The name of a temporary annotation that carries the extra `expose` keys from [`deserialize`] to [`ExposeAccess::take_from`]. No valid
+/// annotation has this name.
 const IN_TRANSIT: &str = "\0";
 
 /// Who may connect to the external Services, and the overrides of single nodes. Read it as `spec.shared.expose`.
@@ -92,7 +93,7 @@ impl ExposeAccess {
         }
     }
 
-    /// Refuses invalid ranges, and ranges that would protect nothing.
+    /// Refuses invalid IP address ranges, and ranges that would not restrict access.
     pub(super) fn check(&self, loaded: &LoadedSpec) -> Result<(), SpecError> {
         let of_nodes = self.nodes.iter().filter_map(|(name, node)| {
             let name = plugin_yaml::json_pointer::escape(name);

@@ -137,8 +137,8 @@ fn is_digest(digest: &str) -> bool {
     })
 }
 
-/// Returns the version numbers in the tags of two images of one program. The registries may differ, and a suffix such as `-amd64` is
-/// ignored. A tag such as `1.2` follows the newest patch release. Returns `None` if a tag is not a version.
+/// Returns the version numbers in the tags of two images of the same program. The registries may differ, and a suffix such as `-amd64` is
+/// ignored. A tag without a patch number, such as `1.2`, counts as the newest patch release. Returns `None` if a tag is not a version.
 pub fn versions(first: &str, second: &str) -> Option<([u32; 3], [u32; 3])> {
     fn parse(image: &str) -> Option<(&str, [u32; 3])> {
         let (program, tag) = image

@@ -61,7 +61,7 @@ pub struct LoadedSpec {
     pub text: String,
     /// The flag that set each value, keyed by the value's JSON pointer.
     pub flags: BTreeMap<String, String>,
-    /// The plugins for which the user accepts a different build than the file or the chain pins.
+    /// The plugins for which the user accepts a new build, even though the file or the chain pins another build.
     pub accepted_plugins: BTreeSet<String>,
 }
 
@@ -127,7 +127,8 @@ impl LoadedSpec {
             flags: BTreeMap::new(),
             accepted_plugins: BTreeSet::new(),
         };
-        // Only the stack knows the types of its keys, so preserve every digit of a value that may turn out to be a string.
+        // Keep every digit of each value that looks like a number. The value may actually be a string, and only the stack knows the types
+        // of its keys.
         for (key, value) in &mut loaded.file.spec.kinds {
             let spec = tree.get("spec").map(plugin_yaml::Node::single);
             if let Some(said) = spec.and_then(|spec| spec.get(key)) {
@@ -192,7 +193,8 @@ impl LoadedSpec {
                 path,
                 text: self.text.clone(),
             };
-            // Read `SettingsFile` first, because `ChainSpec` reads the newer settings without their positions.
+            // Deserialize `SettingsFile` first, because it reports errors with line numbers. `ChainSpec` loses the line numbers of the
+            // newer settings.
             let tree = raw.tree()?;
             tree.read::<SettingsFile>()
                 .and_then(|_| tree.read::<ChainFile>())

@@ -1,7 +1,8 @@
-//! Tracks which values of a spec come from the user. Only those may name a local file or an environment variable.
+//! Tracks which values of a spec come from the user. Only these values may name a local file or an environment variable.
 //!
-//! [`ChainSpec::from_json`] reads every spec that comes from a cluster, a backup or a plugin, and marks all its texts as foreign.
-//! The mark belongs to the text instead of its position, so it survives when an option is renamed, inherited or merged with a flag.
+//! Every spec from a cluster, a backup or a plugin is read by [`ChainSpec::from_json`], which marks all its strings as foreign. The mark is
+//! attached to the string's value, not to its position in the spec. So the mark survives when an option is renamed, inherited or merged
+//! with a flag.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -29,7 +30,8 @@ impl ForeignTexts {
         Self(Arc::new(texts))
     }
 
-    /// A text with several lines is file content and cannot be a path, so it need not be stored here.
+    /// Returns whether a string is foreign. A multi-line string always counts as foreign, and is not stored in this set. Such a string is
+    /// file content, and cannot be a path.
     fn contains(&self, text: &str) -> bool {
         text.contains('\n') || self.0.contains(text)
     }
@@ -48,7 +50,7 @@ impl UserInput<'_> {
         self.text
     }
 
-    /// Returns the value as a path, relative to the chain file. Expands `~/`, which a shell keeps in `--flag name=~/path`.
+    /// Returns the value as a path, relative to the chain file. Expands `~/`, because a shell does not expand it in `--flag name=~/path`.
     pub fn path(&self) -> PathBuf {
         match (self.text.strip_prefix("~/"), std::env::home_dir()) {
             (Some(rest), Some(home)) => home.join(rest),
@@ -62,7 +64,7 @@ impl UserInput<'_> {
     }
 }
 
-/// A file, folder, variable or Kubernetes object of the user that a plugin receives.
+/// A resource of the user that is passed to a plugin: a file, a folder, an environment variable or a Kubernetes object.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct LocalInput {
@@ -87,9 +89,9 @@ pub struct LocalInput {
 }
 
 impl LoadedSpec {
-    /// Returns `text`, which is the value of `key` in this spec, if it comes from the user.
+    /// Returns `text` as trusted user input, or `None` if it did not come from the user. `text` is the value of `key` in this spec.
     pub fn user_input<'a>(&self, key: &str, text: &'a str) -> Option<UserInput<'a>> {
-        // A flag may repeat a text that the stored spec has elsewhere.
+        // Trust a value that the user has passed in a flag, even if the stored spec happens to contain the same string elsewhere.
         let is_typed = || {
             let file = json!(self.file);
             self.flags.keys().any(|pointer| {

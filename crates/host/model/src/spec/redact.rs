@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-/// Parts of keys whose values may be secret, or may contain secrets at any depth.
+/// Substrings that make a YAML key sensitive. The value of such a key may be a secret, or may contain secrets at any depth.
 const SENSITIVE: [&str; 10] = [
     "pass",
     "pwd",
@@ -18,7 +18,8 @@ const SENSITIVE: [&str; 10] = [
     "patch",
 ];
 
-/// A password in a URL: `//user:password@`, Oracle's `thin:user/password@`, or a parameter. One group has the text before it.
+/// Matches a password in a URL: `//user:password@`, Oracle's `thin:user/password@`, or a query parameter. In each case, a capture group
+/// holds the text before the password.
 static URL_PASSWORD: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let parameter = r"([?;&,(:]\w*(?i-u:password|passwd|pwd)=)[^&;\s`]+";
     Regex::new(&format!(
@@ -27,7 +28,8 @@ static URL_PASSWORD: LazyLock<Option<Regex>> = LazyLock::new(|| {
     .ok()
 });
 
-/// The pattern of passwords in URLs, if `text` may have one. Most commands never compile it.
+/// Returns the regular expression for passwords in URLs, but only if `text` may contain such a password. That way, most commands never
+/// compile the expression.
 fn url_password(text: &str) -> Option<&'static Regex> {
     let is_candidate = text.contains("://") || text.contains("jdbc:");
     if is_candidate && text.contains(['@', '=']) {
@@ -68,7 +70,8 @@ pub(super) fn is_sensitive_at(text: &str, number: usize) -> bool {
         return false;
     };
     let mut previous = lines.clone();
-    // The indentation of a broken line may be wrong, so the line may also continue the previous one.
+    // Check the enclosing lines of both this line and the previous line. A line with a syntax error may be indented wrongly, and may really
+    // be a continuation of the previous line.
     let enclosed = |first: &str, above: &mut dyn Iterator<Item = &str>| {
         let mut depth = indentation(first);
         let mut enclosing = above.filter(|line| {
@@ -112,7 +115,8 @@ pub(super) fn hide_quoted_value(message: &str) -> String {
     message.to_owned()
 }
 
-/// Strips the value from an unknown key that includes it because of a missing space, as in `{password:value}`.
+/// Removes the value from an unknown key. If the space after the colon is missing, as in `{password:value}`, YAML reads the value as part
+/// of the key.
 pub fn hide_attached_value(key: &str) -> String {
     match key.split_once([':', '=', '：', ' ']) {
         Some((name, _)) => format!("{name}…"),

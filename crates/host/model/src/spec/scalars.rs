@@ -1,7 +1,7 @@
-//! Reads the values in a stack's kinds that the stack declares with `x-chain-scalars`.
+//! Corrects the types of scalar values under the keys that a stack lists in `x-chain-scalars`.
 //!
-//! The file is parsed before its stack is known, so the first pass guesses the types: `1.10` stays text, and `0x1F` becomes 31. That is
-//! wrong for a JSON document such as a database index, and for text such as an environment variable.
+//! The file is parsed before its stack is known, so the first pass guesses the types: `1.10` stays text, and `0x1F` becomes 31. The first
+//! guess is wrong in a JSON document, such as a database index. The second guess is wrong in text, such as an environment variable.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use super::LoadedSpec;
 /// The keyword at the top level of a stack's option schema.
 const KEYWORD: &str = "x-chain-scalars";
 
-/// The keys, at any depth in the entries of a kind, whose scalars have a known type.
+/// The keys whose scalar values have a known type. These keys may occur at any depth in the entries of a stack's kind.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct DeclaredKeys {
@@ -57,8 +57,8 @@ impl DeclaredKeys {
     }
 }
 
-/// Replaces the values whose type the parser guessed. They are found by content, because flags may have added, removed or reordered
-/// entries.
+/// Replaces the values whose type the parser has guessed. Finds each value by its content instead of its position, because flags may have
+/// added, removed or reordered entries.
 fn correct(value: &mut Value, readings: &mut Vec<Reading<'_>>) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(|item| correct(item, readings)),
@@ -77,7 +77,8 @@ fn correct(value: &mut Value, readings: &mut Vec<Reading<'_>>) {
 }
 
 impl LoadedSpec {
-    /// Reads the keys that a stack's option `schema` declares with `x-chain-scalars` from the file again, with their types.
+    /// Reads some values from the file again, this time with their declared types. The stack's option `schema` lists the affected keys
+    /// under `x-chain-scalars`.
     pub fn read_declared_scalars(&mut self, schema: &Value) {
         let declared = schema
             .get(KEYWORD)

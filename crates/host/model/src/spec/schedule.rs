@@ -33,7 +33,8 @@ pub const APPLIED_KINDS: [&str; 5] = [
 /// The environment variable of a schedule's pod that has its [`Approval`] as JSON.
 pub const APPROVAL_VARIABLE: &str = "KUBECTL_CHAIN_APPROVAL";
 
-/// What the user who applied a schedule has approved. It is part of the `CronJob`, so the chain's state cannot extend it.
+/// The plugin builds and permissions that the user approved when applying a schedule. The approval is stored in the `CronJob`, so editing
+/// the chain's state cannot add to it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Approval {

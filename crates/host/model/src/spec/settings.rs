@@ -1,7 +1,8 @@
-//! Declares every new key under `spec`. Adding fields to [`ChainSpec`](super::ChainSpec) would break its users.
+//! Declares the newer keys under `spec`. Add every new key here, because a new field in [`ChainSpec`](super::ChainSpec) would break the
+//! code that uses that type.
 //!
-//! A field of [`Settings`] is a key directly under `spec`. Parsing, storing, the schema, `explain` and the precedence of a stack's
-//! key all follow from its declaration. Read it as `spec.shared.settings`.
+//! Each field of [`Settings`] is a key directly under `spec`. Declaring the field is enough: parsing, storage, the schema and `explain`
+//! then work automatically, and a stack's key with the same name takes precedence. Read the settings as `spec.shared.settings`.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -40,7 +41,7 @@ impl Settings {
         &PROPERTIES
     }
 
-    /// Removes the settings from the keys that `ChainSpec` has no field for.
+    /// Removes the settings from the map `rest`, and parses them. That map holds the keys of `spec` that have no field in `ChainSpec`.
     pub(super) fn take_from(rest: &mut BTreeMap<String, Value>) -> serde_json::Result<Self> {
         let fields = PROPERTIES.keys().filter_map(|key| {
             let value = rest.remove(&qualified(key)).or_else(|| rest.remove(key))?;

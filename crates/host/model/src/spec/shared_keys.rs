@@ -1,7 +1,8 @@
-//! Keys of `spec` that the host added after the first release, and that a stack may therefore use for itself.
+//! Resolves name conflicts between the host's keys and a stack's keys under `spec`. The host added these keys after the first release, so a
+//! stack may already use the same names.
 //!
-//! The stack's key wins. The host's setting is always available as `chain.dev/KEY`. A spec is parsed before its stack is known, so
-//! a short key is first read as the host's setting, and [`ChainSpec::yield_keys`] corrects that.
+//! In a conflict, the stack's key wins. The host's setting is always available as `chain.dev/KEY`. A spec is parsed before its stack is
+//! known, so a key without that prefix is first read as the host's setting. [`ChainSpec::yield_keys`] corrects that later.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -32,7 +33,7 @@ pub fn keys() -> impl Iterator<Item = &'static str> {
         .chain(Settings::properties().keys().map(String::as_str))
 }
 
-/// Returns whether a stack may use a key of the host.
+/// Returns whether this is a host setting whose name a stack may also use for its own key.
 pub fn is_shared(key: &str) -> bool {
     keys().any(|shared| shared == key)
 }
@@ -108,7 +109,8 @@ impl ChainSpec {
         Ok(parsed)
     }
 
-    /// Records the values of the short keys, each with a flag that is true if the key can only belong to the stack.
+    /// Records the values of the keys that were written without the prefix `chain.dev/`. The flag in each entry is true if the key can only
+    /// belong to the stack.
     pub(super) fn note_short_keys(&mut self, short: Vec<(&str, Value, bool)>) {
         for (key, value, is_of_stack) in short {
             let values = if is_of_stack {
@@ -157,8 +159,8 @@ impl<'de> Deserialize<'de> for ChainSpec {
     }
 }
 
-/// Writes the qualified key `chain.dev/KEY` next to each key that the stack also uses, even without a value. This lets readers parse
-/// the spec without knowing the stack.
+/// Serializes the spec. If the stack uses the same key as a host setting, also writes the key `chain.dev/KEY`, even if that setting has no
+/// value. This lets readers parse the spec without knowing the stack.
 impl Serialize for ChainSpec {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let is_of_stack =

@@ -193,7 +193,7 @@ impl Head {
             );
         }
         if self.is_unfinished() {
-            // The rollout that completes the revision also handles everything else.
+            // Report nothing more. The rollout that completes the unfinished revision also resolves the remaining leftovers.
             return findings;
         }
         for node in journal

@@ -11,7 +11,7 @@ use super::{Head, PublicData, Store, StoreError, Vault, VaultRef};
 
 /// The fact that maps the name of each external key to its location.
 pub const FACT: &str = "externalKeys";
-/// The mark that lists a subject's keys that are not stored in any key Secret.
+/// The key of the state entry that lists a subject's external-only keys. No key Secret contains these cryptographic keys.
 const ONLY_EXTERNAL: &str = "chain.dev/external-keys";
 /// The key of the state entry (mark) that holds a subject's [`NextKey`].
 const NEXT_KEY: &str = "chain.dev/next-key";
@@ -41,7 +41,7 @@ impl fmt::Display for ExternalKey {
     }
 }
 
-/// Returns the external keys in the facts of one service about a subject, by name.
+/// Returns the external keys, by name, that one service has reported in its facts about a subject.
 pub fn in_facts(facts: &Value) -> BTreeMap<String, ExternalKey> {
     let keys = facts
         .get(FACT)
@@ -72,7 +72,7 @@ pub fn find(public: &PublicData, subject: &str, name: &str) -> Option<ExternalKe
         .find(|key| key.subject == subject && key.name == name)
 }
 
-/// The options that name the external key to which an unfinished rotation switches.
+/// The new external key of an unfinished rotation, described by the service options that select the key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NextKey {
     /// The service that has the options.
@@ -117,8 +117,8 @@ impl Head {
         }
     }
 
-    /// Returns a listed key Secret without its items. The Secret keeps its name, because the recovery of a lost state stops at the
-    /// first missing version.
+    /// Returns an empty version of a key Secret that the state record lists. An erased Secret is emptied instead of deleted, because the
+    /// recovery of a lost state record reads the Secrets in version order and stops at the first gap.
     pub fn without_items(&self, subject: &str, listed: &VaultRef) -> Vault {
         let version = listed
             .name

@@ -55,7 +55,8 @@ pub struct SubjectRecord {
     /// Whether the subject has a pod.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pod: bool,
-    /// Whether `vaults` may be incomplete. If so, the next run looks for key Secrets from an interrupted run and adopts them.
+    /// Whether the list `vaults` may be incomplete. If so, the next run looks for key Secrets that an interrupted run has written, and adds
+    /// them to the list.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pending: bool,
     /// Whether the subject was removed from the spec. Its key Secrets and volumes are kept, and are reused if it is added again.
@@ -74,7 +75,7 @@ pub struct SubjectRecord {
     /// In a multi-cluster chain, the `host:port` addresses that the cluster assigned, by port name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub observed: BTreeMap<String, String>,
-    /// The stack's description of the subject, if the stack needs it back in the next run.
+    /// The stack plugin's own data about the subject. It is stored only if the plugin needs the data again in the next run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub extra: Option<Value>,
 }

@@ -99,9 +99,10 @@ impl HomeReference {
         }
     }
 
-    /// Prepares this reference to replace the stored reference `there`. Keeps the stored UID if this user cannot read the UID, and
-    /// keeps the stored context if it points to the same primary namespace. Otherwise, two users who apply in turn would rewrite the
-    /// object each time.
+    /// Prepares this reference to replace the stored reference (`there`). If this user cannot read the namespace's UID, keeps the stored
+    /// UID. If the stored kubeconfig context points to the same primary namespace, keeps that context.
+    ///
+    /// Without this, two users who take turns applying the chain would rewrite the object each time.
     #[must_use]
     pub fn keep_known_home(mut self, there: &Self) -> Self {
         let (home, known) = (&mut self.home, &there.home);
@@ -120,8 +121,8 @@ impl HomeReference {
     }
 }
 
-/// Returns the kinds of objects in each namespace where the chain has subjects or objects, which may include the primary namespace. A
-/// namespace with only retired subjects is omitted, because it may be deleted.
+/// Returns the object kinds for each namespace in which the chain has subjects or objects. This may include the primary namespace. A
+/// namespace that has only retired subjects is omitted, because the user may delete it.
 pub fn kinds_by_namespace<'a>(
     head: &'a Head,
     objects: impl IntoIterator<Item = &'a ObjectId>,

@@ -1,8 +1,8 @@
-//! The unfinished work on a chain. A command writes each entry before it acts, so the next command can clean up after a kill, or
-//! refuse to interfere.
+//! The journal, which lists the unfinished work on a chain. A command writes each entry before it acts. If the command is killed, the next
+//! command can clean up or refuse to interfere.
 //!
-//! The journal is stored in marks, which earlier versions preserve. Rotations and restores keep the marks of version 0.2.0, so
-//! that its schedules and users still see them.
+//! The journal is stored as extra entries (marks) in the state record, which earlier versions preserve. Rotations and restores use the same
+//! marks as version 0.2.0, so that schedules and users on that version still see them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,15 +25,17 @@ pub enum Restore {
     Starting(String),
 }
 
-/// Unfinished rotations and restores, temporary objects, and the IDs of nodes that are down although the spec does not stop them.
+/// The unfinished work on a chain: key rotations, restores and temporary objects. Also lists the IDs of nodes that are down although the
+/// spec says that they should run.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Journal {
     /// The command that wrote the latest entry, such as `backup by alice`.
     pub command: String,
-    /// The nodes that any command may start, each with a flag that is true if the node was ready before its pause.
+    /// The paused nodes, which any command may start again. The flag of each node is true if the node was ready before its pause.
     pub paused: BTreeMap<String, bool>,
-    /// The nodes whose data may be inconsistent until `repair` ends, each with a digest of the configuration before the repair.
+    /// The nodes under repair, whose data may be inconsistent until `repair` ends. Each value is a digest of the configuration before the
+    /// repair.
     pub repairing: BTreeMap<String, String>,
     /// The repaired or rotated nodes that need a new configuration. The next rollout starts them.
     pub awaiting_rollout: BTreeSet<String>,
@@ -86,8 +88,10 @@ impl Journal {
         self.temporary.clear();
     }
 
-    /// Returns whether a restore is unfinished. If another command, such as `start`, has stored a revision since, the user is
-    /// considered to manage the remaining nodes. The restore then counts as unfinished only if some nodes are `unconfirmed`.
+    /// Returns whether a restore is unfinished.
+    ///
+    /// There is a special case while the restore starts the nodes. If another command, such as `start`, has stored the latest revision, the
+    /// user has taken over starting the nodes. The restore then counts as finished, unless some nodes are still `unconfirmed`.
     pub fn is_restoring(&self, latest: Option<&Revision>) -> bool {
         let command = latest.and_then(|revision| revision.command.as_ref());
         match self.restore {
@@ -114,7 +118,7 @@ impl Head {
             .rotations()
             .map(|(id, rotation)| (id.to_owned(), rotation))
             .collect();
-        // An earlier version may have finished the rotation.
+        // Drop the nodes whose key rotation no longer exists. An earlier version of this program may have finished the rotation.
         journal
             .rotating
             .retain(|node| journal.rotations.keys().any(|id| self.is_within(node, id)));

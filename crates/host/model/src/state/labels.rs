@@ -38,7 +38,8 @@ pub const PUBLIC: &str = "chain.dev/public";
 pub const COMMAND: &str = "chain.dev/command";
 /// The annotation with the digest of a revision's configuration.
 pub const CONFIGURATION: &str = "chain.dev/configuration";
-/// The annotation with the space-separated images of containers that the chain's programs start themselves. Any object may have it.
+/// An annotation that lists additional container images, separated by spaces. The chain's own programs start containers from these images.
+/// Any object may have this annotation.
 pub const IMAGES: &str = "chain.dev/images";
 /// The annotation on an Ingress that must become a route with TLS passthrough.
 pub const TLS_PASSTHROUGH: &str = "chain.dev/tls-passthrough";
@@ -48,9 +49,11 @@ pub const INGRESS_SPEC: &str = "chain.dev/ingress-spec";
 pub const ARCHITECTURE: &str = "kubernetes.io/arch";
 /// The label with the zone of a Kubernetes node.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
-/// The pod annotation with a topology key. When the pod's volumes are first placed, they must be spread across that key.
+/// A pod annotation whose value is a topology key, such as the zone label. When volumes are first placed, they must be spread across the
+/// domains of that key.
 pub const SPREAD_ACROSS: &str = "chain.dev/spread-across";
-/// The `minDomains` of a required spread. With fewer zones or Kubernetes nodes, each gets at most one pod of a group.
+/// The `minDomains` of a required topology spread constraint. If the cluster has fewer zones or Kubernetes nodes than this, each of them
+/// gets at most one pod of a group.
 pub const MIN_DOMAINS: usize = 3;
 /// If this annotation is `true`, the object is never pruned or deleted.
 pub const KEEP: &str = "chain.dev/keep";

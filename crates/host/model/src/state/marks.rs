@@ -1,5 +1,5 @@
-//! Marks are the entries that `apply`, `backup`, `restore` and `repair` record in a chain's state for later commands. They are stored
-//! with the state of operations, under keys that no plugin can use.
+//! Marks are entries that `apply`, `backup`, `restore` and `repair` record in a chain's state for later commands. They are stored in the
+//! same map as the state of plugin operations, under map keys that no plugin can use.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,21 +15,23 @@ use chain_process::suggestion::suggest;
 const BACKUP: &str = "chain.dev/backup";
 /// The key for the ID of the backup that is being restored.
 const RESTORE: &str = "chain.dev/restore";
-/// The key for the ID of the restored backup whose nodes are being started in stages.
+/// The key of the state entry that holds a backup's ID while `restore` starts the nodes in stages.
 const RESTORE_START: &str = "chain.dev/restore-start";
-/// The key for the voters that the nodes reported. It is set only in backups.
+/// The key of the state entry that holds the voters, as the nodes reported them. This entry exists only in backups.
 const QUORUMS: &str = "chain.dev/quorums";
 /// The key for the chain's [`OtherCopies`].
 const COPIES: &str = "chain.dev/copies";
-/// The key for the names of a node's volumes that were replaced by empty volumes.
+/// The key of the state entry that lists a node's lost volumes, which were replaced by empty volumes.
 const LOST_VOLUMES: &str = "chain.dev/lost-volumes";
-/// The key for the revisions whose nodes failed, each with the revision to roll back to.
+/// The key of the state entry that maps each failed revision to the revision to roll back to.
 const FAILURES: &str = "chain.dev/failed-revisions";
-/// The key for the last failed revision that upgraded a node's data, which makes a rollback unsafe.
+/// The key of the state entry that names the last failed revision that upgraded a node's data. A rollback from that revision is unsafe.
 const IRREVERSIBLE: &str = "chain.dev/irreversible-revision";
-/// The key for a subject's key Secrets that were missing when a backup was made. Backups and restored chains have it.
+/// The key of the state entry that lists a subject's missing key Secrets, as of the time of a backup. This entry exists in backups and in
+/// restored chains.
 const LOST_KEYS: &str = "chain.dev/lost-keys";
-/// The key for the pod of the latest scheduled run of version 0.1.0. That version holds the lock only between its copies.
+/// The key of the state entry that names the pod of the latest scheduled run of version 0.1.0. That version holds the lock only between the
+/// copies of two nodes.
 const SCHEDULED_POD: &str = "chain.dev/scheduled-pod";
 /// The subject ID of the chain itself.
 pub(super) const CHAIN: &str = "chain";
@@ -105,7 +107,8 @@ impl Head {
         })
     }
 
-    /// If a restored copy has replaced this chain, returns the advice to show instead of any command that would start this chain.
+    /// Returns a hint if this chain was replaced by a restored copy. Show this hint instead of suggesting any command that would start this
+    /// chain.
     pub fn replaced_hint(&self, home: &str) -> Option<String> {
         let copies = self.mark(CHAIN, COPIES)?;
         let place = copies.pointer("/restoredTo/0/namespace")?.as_str()?;

@@ -67,8 +67,8 @@ pub struct PluginPin {
     pub digest: String,
 }
 
-/// All public data that was derived for a chain: facts, configured results and public kept items. The record is content-addressed, so
-/// revisions can share it.
+/// All public data that was derived for a chain: facts, results of `configure`, and permanent public items such as certificates. The record
+/// is content-addressed, so revisions can share it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PublicData {
@@ -76,7 +76,7 @@ pub struct PublicData {
     pub facts: BTreeMap<String, BTreeMap<String, Value>>,
     /// The results of `configure`, by subject and then by `role/instance`.
     pub configured: BTreeMap<String, BTreeMap<String, ConfiguredResult>>,
-    /// The public kept items in Base64, by subject, `role/instance` and item name.
+    /// The permanent public items, such as certificates, in Base64. They are indexed by subject, `role/instance` and item name.
     pub items: BTreeMap<String, BTreeMap<String, BTreeMap<String, String>>>,
     /// The name of the key Secret that holds each secret item, by subject, `role/instance` and item name. With these names, an apply
     /// can bind the items without reading any keys.
@@ -85,10 +85,12 @@ pub struct PublicData {
     /// The chain's other parties, by name, from their bundles.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parties: BTreeMap<String, Party>,
-    /// Whether init containers get the limits of their pod. It is off in chains from earlier releases, whose pods would restart.
+    /// Whether init containers get the resource limits of their pod. This is off for chains from earlier releases, because turning it on
+    /// would restart their pods.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub init_limits: bool,
-    /// Whether pods require the CPU architectures of their images. It is off in chains from earlier releases, whose pods would restart.
+    /// Whether pods are restricted to the CPU architectures that their images support. This is off for chains from earlier releases,
+    /// because turning it on would restart their pods.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub architecture_affinity: bool,
     /// The digests of the packed folders that the spec names or a pod mounts.
@@ -204,8 +206,9 @@ pub struct Summary {
     pub configuration: String,
 }
 
-/// Returns the revisions to delete once `current` is applied. Only one revision per command is kept. Among these, the newest `kept`
-/// configuration changes remain, as do the newest `kept` other revisions, such as the revisions from `stop` and `start`.
+/// Returns the revisions to delete once the revision `current` is applied. First, keeps only one revision per command. Then applies the
+/// limit `kept` separately to two groups: revisions that change the configuration, and all other revisions, such as those from `stop` and
+/// `start`. In each group, the newest revisions remain.
 pub fn obsolete(all: &BTreeMap<u32, Summary>, current: u32, kept: u32) -> BTreeSet<u32> {
     let command = all.get(&current).map(|summary| &summary.command);
     let command = command.filter(|id| !id.is_empty());

@@ -8,7 +8,8 @@ use super::Head;
 
 /// The key for a subject's unfinished [`Rotation`].
 pub(super) const ROTATION: &str = "chain.dev/rotation";
-/// The key for the number of key Secrets that a removed subject had when the key of one of its ancestors was replaced.
+/// The key of a state entry that marks a removed subject's keys as outdated. The entry is set when an ancestor's key is replaced. Its value
+/// is the number of key Secrets that the subject had at that time.
 const OUTDATED: &str = "chain.dev/outdated-keys";
 
 /// The plan and progress of a key rotation.
@@ -34,7 +35,8 @@ impl Rotation {
         self.finished().any(|action| *action == Action::Activate)
     }
 
-    /// Returns whether the network has begun to replace the old key, while other commands would still use that key.
+    /// Returns whether the rotation is halfway done: the network has begun to replace the old key, but other commands would still use the
+    /// old key.
     pub fn is_switching(&self) -> bool {
         !self.is_active()
             && self.finished().any(|action| *action != Action::Generate)
@@ -44,7 +46,7 @@ impl Rotation {
                 .any(|step| step.action == Action::Activate)
     }
 
-    /// Returns whether the subject must stay stopped, because the next step is between its stop and its start.
+    /// Returns whether the subject must stay stopped. That is the case after the rotation's stop step and before its start step.
     pub fn keeps_stopped(&self) -> bool {
         let last = self
             .finished()
@@ -82,7 +84,8 @@ impl Head {
         line.any(|id| id == ancestor)
     }
 
-    /// Records that a subject's removed descendants missed the subject's new key, such as a new CA key.
+    /// Marks the keys of a subject's removed descendants as outdated. Call this when the subject (`ancestor`) gets a new key, such as a new
+    /// CA key.
     pub fn outdate_removed(&mut self, ancestor: &str) {
         let removed = self
             .subjects

@@ -128,8 +128,8 @@ pub enum HeadPut {
 pub enum VaultCreation {
     /// The Secret was created.
     Created,
-    /// A Secret with this name and these contents already exists. The caller compares digests, and adopts the existing Secret if it has
-    /// the same chain UID.
+    /// A Secret with this name already exists. Holds the contents of that Secret. The caller compares digests, and adopts the existing
+    /// Secret if it has the same chain UID.
     Exists(Box<Vault>),
 }
 

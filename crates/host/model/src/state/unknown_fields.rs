@@ -1,7 +1,7 @@
 //! Preserves the fields that a later version has added to the state record, or to the record of a subject.
 //!
-//! In memory, these fields are one more mark, so they survive every copy and merge of a record. They are written back to their
-//! original place.
+//! In memory, the unknown fields are stored as one extra state entry (a mark), so they survive every copy and merge of a record.
+//! Serialization writes them back to their original place.
 
 use std::borrow::Cow;
 

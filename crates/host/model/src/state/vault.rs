@@ -31,7 +31,7 @@ impl fmt::Debug for KeptItem {
 /// Identifies an item within a subject by role, instance and name.
 pub type ItemKey = (String, String, String);
 
-/// Identifies a plugin's output within a chain: a kept item, a configured file or a rendered file.
+/// Identifies one output of a plugin within a chain: a permanent item such as a key, a file from `configure`, or a rendered file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ItemAddress {
     /// The subject's ID.
@@ -61,7 +61,7 @@ impl ItemAddress {
     }
 }
 
-/// One version of a subject's kept items.
+/// One version of a subject's permanent items, such as its keys and certificates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Vault {
     /// The UID of the chain that the subject belongs to.

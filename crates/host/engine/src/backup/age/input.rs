@@ -54,8 +54,8 @@ fn read_header(file: impl BufRead) -> Result<Vec<u8>, AgeError> {
     }
 }
 
-/// Returns the whole header as the first line. The crate parses the header again after each line that it reads, which would
-/// take quadratic time for a header with many short lines.
+/// A reader that returns the whole header at once, as if it were one line. The `age` crate parses the header again after each line that it
+/// reads. Without this reader, a header with many short lines would take quadratic time.
 struct HeaderFirst<R>(Chain<Cursor<Vec<u8>>, R>);
 
 impl<R: Read> Read for HeaderFirst<R> {

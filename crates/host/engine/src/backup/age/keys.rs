@@ -203,7 +203,7 @@ fn parse_ssh_identity(
 /// An SSH key that, like the `age` program, prompts for its passphrase only if the file was encrypted for this key. The crate's adapter
 /// would prompt once for every recipient of the file.
 struct EncryptedSshKey<F> {
-    /// Returns the key's fingerprint, which is the first argument of its age stanzas.
+    /// Returns the key's fingerprint. In an age header, the fingerprint is the first argument of each stanza for this key.
     fingerprint: String,
     decrypt: F,
 }

@@ -68,7 +68,7 @@ pub(super) fn unlock(identities: impl AsRef<[u8]>, prompts: &impl Callbacks) -> 
 
 pub(super) fn seal(content: &[u8], lock: &Lock, armor: bool) -> Vec<u8> {
     let mut encryptor = encrypt(Vec::new(), lock, armor).unwrap();
-    // The pieces do not align with the chunks.
+    // Write 1000 bytes at a time, so that the writes do not align with the encrypted chunks.
     for piece in content.chunks(1000) {
         encryptor.write_all(piece).unwrap();
     }
@@ -276,7 +276,7 @@ fn the_header_and_armor_lines_are_bounded() {
         let file = format!("age-encryption.org/v1\n{stanzas}--- {mac}\n{:32}", "");
         open(file.as_bytes(), &keys)
     };
-    // A header just below 1 MiB is parsed. This would take hours in quadratic time.
+    // Check that a header of almost 1 MiB is parsed. A parser with quadratic run time would need hours for it.
     assert!(matches!(with_stanzas(174_000), Err(AgeError::WrongKey)));
     assert!(matches!(with_stanzas(175_000), Err(AgeError::Header)));
     let endless = input::ARMOR.chain(&b"\n"[..]).chain(io::repeat(b'A'));

@@ -15,7 +15,7 @@ use crate::backup::volumes::NodeVolumes;
 use crate::operate::OperationEvent;
 use crate::{Error, Progress, Result};
 
-/// How long the deletion of a checkpoint may take after an error. Otherwise the pod deletes it later.
+/// The timeout for deleting a checkpoint after an error. If the timeout expires, the pod deletes the checkpoint later.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The reason that is reported if a pod does not support checkpoints.
@@ -29,7 +29,7 @@ pub(super) enum Attempt {
     Unavailable(String),
 }
 
-/// Reports that a node is stopped for its copy.
+/// Warns that a node stays stopped for the whole time that its data is being copied.
 pub(super) fn report_stop(
     node: &NodeVolumes,
     reason: &str,
@@ -85,7 +85,7 @@ impl Copier<'_> {
         let renewing = async {
             loop {
                 tokio::time::sleep(RENEW_EVERY).await;
-                // Ignore errors. Renewal is expected to fail while the pod restarts.
+                // Ignore errors, because renewing a checkpoint is expected to fail while the pod restarts.
                 join_all(checkpoints.iter().map(Checkpoint::renew)).await;
             }
         };

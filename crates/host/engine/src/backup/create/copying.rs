@@ -22,7 +22,7 @@ use crate::backup::{ArchiveWriter, BackupError, BackupEvent, SavedVolume, part};
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
 
-/// The seconds to wait before each retry of a node whose pod or `tar` was killed.
+/// The delays, in seconds, between attempts to copy a node. The copy is retried if the temporary pod or its `tar` process was killed.
 const RETRY_DELAYS: [u64; 3] = [1, 5, 20];
 
 /// The progress of a node's copy: how much of its data is in the archive.
@@ -30,9 +30,9 @@ const RETRY_DELAYS: [u64; 3] = [1, 5, 20];
 pub(super) struct Position {
     /// The number of complete volumes.
     volumes: usize,
-    /// The number of parts of the next volume.
+    /// The number of parts of the current, incomplete volume that are in the archive.
     parts: u32,
-    /// The CRC-32 of these parts.
+    /// The CRC-32 of the parts that the archive already has for the current volume.
     checksum: u32,
 }
 
@@ -188,9 +188,10 @@ impl Copier<'_> {
         Ok(())
     }
 
-    /// Compresses each part on another thread while the next part arrives. Returns the uncompressed size.
+    /// Writes the parts of a volume to the archive, and returns their uncompressed size. Each part is compressed on another thread while
+    /// the next part is being received.
     ///
-    /// Nothing writes to the volume, so a retry receives the same bytes. It skips the parts that the archive has.
+    /// Nothing writes to the volume, so a retry receives the same bytes. A retry therefore skips the parts that are already in the archive.
     async fn save_parts(
         &self,
         mut download: VolumeDownload,

@@ -13,11 +13,11 @@ use crate::{Progress, Result, transaction};
 /// How the volumes of a node are copied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Method {
-    /// Directly, because the node is already stopped.
+    /// The volumes are copied directly, because the node is already stopped.
     Stopped,
-    /// While the node is stopped for the copy.
+    /// The node is stopped while its volumes are copied.
     Pause,
-    /// From snapshots of these classes, one for each volume, while the node runs.
+    /// The volumes are copied from snapshots while the node keeps running. Holds the snapshot class of each volume.
     Snapshot(Vec<String>),
     /// From snapshots that are taken while the node is stopped.
     PausedSnapshot(Vec<String>),
@@ -75,8 +75,8 @@ pub(super) async fn find(
             .collect();
         own.volumes
             .sort_by_key(|volume| ordered.iter().position(|claim| *claim == volume.claim));
-        // Snapshots of two volumes are not simultaneous, so such a node should stop. However, no command can stop a node that is
-        // applied from Git.
+        // Decide whether the node can keep running. A node with several volumes should stop, because its snapshots are not taken at the
+        // same moment. The exception is a node that is deployed from Git, because no command can stop it.
         let keeps_running =
             own.volumes.len() == 1 || (is_from_git && ordered.len() == own.volumes.len());
         let method = match wanted {

@@ -1,7 +1,8 @@
 //! The order in which nodes are copied, and the block heights of the copies.
 //!
-//! Nodes are copied at different times while blocks are added. A restore is consistent if the last voter has every block that
-//! any other copy has. So nodes without a vote come first, and a voter is copied only when it has the blocks of all earlier copies.
+//! Nodes are copied at different times, while the chain keeps adding blocks. For a consistent restore, the voter that is copied last must
+//! have all blocks of all other copies. So non-voting nodes are copied first. Each voter is copied only after it has caught up with all
+//! earlier copies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -35,13 +36,14 @@ pub(super) struct CopyOrder<'a> {
     pub is_timeout_hard: bool,
     /// Kinds of nodes in the order that the plugins declare.
     kinds: Vec<String>,
-    /// The nodes that vote, or whose copy restores a voter.
+    /// The voting nodes, and the nodes whose data will be used to restore a voting node.
     voters: BTreeSet<String>,
     /// The network when the backup began.
     pub view: NetworkView,
     /// The nodes that are not copied.
     pub replicas: Vec<Replica>,
-    /// An upper bound on the heights of the copies so far. It is never lower than the heights at the start of the backup.
+    /// The block heights that a node must reach to have all blocks of the copies made so far. These heights are an upper estimate. They are
+    /// never lower than the heights at the start of the backup.
     floor: Heights,
     /// The heights of each node when the backup began.
     initial: BTreeMap<String, Heights>,
@@ -52,8 +54,10 @@ pub(super) struct CopyOrder<'a> {
 }
 
 impl<'a> CopyOrder<'a> {
-    /// Asks the running nodes for their votes and heights, and selects the nodes that restore others. Fails if the plugins require a
-    /// stopped chain and `request` would copy the nodes at different times.
+    /// Plans the copy order. Asks the running nodes whether they vote and which heights they have. Then decides which nodes can be restored
+    /// from the copy of another node.
+    ///
+    /// Fails if the plugins require a stopped chain, but `request` would copy the nodes at different times.
     pub(super) async fn new(
         chain: &'a ChainContext,
         nodes: &[Node],
@@ -89,7 +93,7 @@ impl<'a> CopyOrder<'a> {
             .collect();
         let replicas = replicas::select(sources, &candidates, &current, &voters)?;
         for (id, heights) in &current {
-            // No node can catch up with a fork.
+            // Ignore the heights of an unhealthy node that is not copied. It may be on a fork, and no other node can catch up with a fork.
             if !(sources.unhealthy.contains(id) && replicas.iter().any(|replica| replica.id == *id))
             {
                 raise(&mut floor, heights);
@@ -116,7 +120,8 @@ impl<'a> CopyOrder<'a> {
         })
     }
 
-    /// Returns the current node and its heights, if another node could be copied instead.
+    /// Returns the ID and the initial heights of the node that is being copied. Returns `None` if no other node could be copied in its
+    /// place.
     pub(super) fn replaceable_source(&self, sources: &Sources) -> Option<(String, Heights)> {
         let id = self.previous.as_ref()?;
         self.replicas
@@ -152,8 +157,8 @@ impl<'a> CopyOrder<'a> {
         Ok(None)
     }
 
-    /// Records the heights of the node that is copied next. A voter or a source must first receive the blocks of all earlier copies.
-    /// Fails if it does not receive them in time.
+    /// Records the heights of the node that is copied next. If the node votes, or if its copy restores other nodes, first waits until it
+    /// has the blocks of all earlier copies. Fails if that wait times out.
     pub(super) async fn before_copy(&mut self, node: &Node) -> Result<()> {
         let id = &node.own.id;
         if let Some(previous) = self.previous.replace(id.clone()) {

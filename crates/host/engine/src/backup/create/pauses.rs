@@ -21,7 +21,7 @@ use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use chain_verdict::Change;
 use tokio::time::Instant;
 
-/// The maximum number of times to restart a paused node because another party's voter went down at the same time.
+/// The maximum number of times that a pause is undone. A pause is undone if a voter of another party goes down at the same time.
 const MAX_YIELDS: u32 = 2;
 
 /// Pauses and resumes nodes of one chain.
@@ -67,8 +67,8 @@ impl Pauses<'_> {
         Box::pin(self.copy_each(&stopping, copier)).await
     }
 
-    /// Pauses each node for its snapshots, restarts it for its checkpoints, or pauses it for a direct copy, in that order of
-    /// preference.
+    /// Copies the nodes one at a time, with the first method that works for each node. The preferred method pauses the node to take
+    /// snapshots. The second method restarts the node to create checkpoints. The last method pauses the node for the whole copy.
     async fn copy_each(&self, nodes: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
         if nodes.is_empty() {
             return Ok(());
@@ -111,9 +111,9 @@ impl Pauses<'_> {
         Ok(())
     }
 
-    /// Copies a node from the checkpoints of a restart. Returns false if the node must be paused instead.
+    /// Restarts a node so that it creates checkpoints, and copies these checkpoints. Returns false if the node must be paused instead.
     async fn copy_restarted(&self, plan: &Plan, node: &Node, copier: &Copier<'_>) -> Result<bool> {
-        // `Stop` rules out checkpoints, except in a schedule, which uses it only to rule out snapshots.
+        // Do not use checkpoints if the method is `Stop`. Scheduled backups are an exception: for them, `Stop` only means "no snapshots".
         if self.request.volumes == VolumeMethod::Stop && !self.engine.is_scheduled {
             return Ok(false);
         }
@@ -172,7 +172,8 @@ impl Pauses<'_> {
         let running = &running - &addons.collect();
         for node in nodes {
             let mut change = Change::stop([node.own.id.clone()].into());
-            // Refuse here, because the quorum check would mistake this for `stop --all`, which may halt the chain.
+            // Refuse to pause the only running node. The quorum check would accept that pause, because it looks like `stop --all`, which is
+            // allowed to halt the chain.
             if change.stopping == running && others.is_empty() {
                 let (chain, node) = (self.chain.head.chain.clone(), node.own.name.clone());
                 return Err(BackupError::WouldHalt { chain, node }.into());
@@ -211,8 +212,10 @@ impl Pauses<'_> {
         resumed
     }
 
-    /// Pauses the batches in order, runs `work`, and resumes them. The inner result is an error if only resuming failed. Otherwise, it
-    /// holds whether all nodes were ready before the pause.
+    /// Pauses the batches of nodes in order, runs `work`, and resumes the nodes.
+    ///
+    /// The outer result reports a failure to pause or a failure of `work`. The inner result reports a failure to resume. On success, the
+    /// value is true if all nodes were ready before the pause.
     async fn while_paused(
         &self,
         plan: &Plan,
@@ -253,7 +256,8 @@ impl Pauses<'_> {
         Ok(resumed)
     }
 
-    /// Pauses the batches. If a voter of another party goes down at the same time, resumes them and waits for that voter.
+    /// Pauses the batches of nodes. If a voter of another party goes down at the same time, resumes the paused nodes and waits for that
+    /// voter to return.
     async fn pause_or_yield(
         &self,
         plan: &Plan,
@@ -265,7 +269,8 @@ impl Pauses<'_> {
         }
         let (members, start) = (batches.concat(), Instant::now());
         let nodes: BTreeSet<String> = members.iter().map(|node| node.own.id.clone()).collect();
-        // Wait only in a schedule, or once copying has begun. Otherwise report the refusal to the user immediately.
+        // A scheduled backup waits until the pause is allowed. So does a backup that has already copied a node. Any other backup reports a
+        // refused pause to the user immediately.
         let waits = self.engine.is_scheduled || self.copied.get() > 0;
         let mut yields = 0;
         loop {
@@ -334,7 +339,7 @@ impl Pauses<'_> {
             nodes.extend(with_descendants(chain, &node.own.id)?);
         }
         nodes.retain(|id| paused.contains_key(id));
-        // If the quorum check has refused, nothing is paused.
+        // The list is empty if the quorum check refused the pause. In that case, there is nothing to resume.
         if !nodes.is_empty() {
             Box::pin(engine.resume(chain, &nodes, self.request.timeout, self.progress)).await?;
         }
@@ -358,7 +363,7 @@ impl Pauses<'_> {
         Ok(())
     }
 
-    /// Plans the pauses. A missing key Secret does not prevent them, because the nodes that need it are not paused.
+    /// Plans the pauses. Planning succeeds even if a key Secret is missing, because the nodes that need this Secret are not paused.
     async fn plan(&self) -> Result<Plan> {
         let options = Options {
             only_stops: true,

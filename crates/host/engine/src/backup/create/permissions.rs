@@ -1,4 +1,4 @@
-//! Checks in advance the permissions that a backup needs only after it has stopped a node.
+//! Checks permissions before a backup starts. Without this check, a missing permission would be noticed only after a node was stopped.
 
 use std::collections::BTreeMap;
 

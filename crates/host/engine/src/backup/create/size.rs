@@ -8,7 +8,8 @@ use super::Request;
 use super::nodes::Node;
 use crate::Result;
 
-/// Returns the used bytes of the volumes. A volume that `df` cannot measure counts as full. A file needs no estimate.
+/// Returns the number of bytes that are in use on the volumes. A volume counts as full if `df` cannot measure it. A backup to a local file
+/// does not need this estimate.
 pub(super) async fn expected(nodes: &[Node], request: &Request) -> Result<u64> {
     if !request.output.starts_with("s3://") {
         return Ok(0);

@@ -48,7 +48,8 @@ impl Copier<'_> {
         self.interrupt.during(Box::pin(taking)).await
     }
 
-    /// Copies the snapshots that `taking` creates, and deletes them. Returns false if the node must be stopped and copied instead.
+    /// Waits for the future `taking` to create snapshots, copies the snapshots, and then deletes them. Returns false if the node must be
+    /// stopped and copied instead.
     pub(super) async fn copy_snapshots(
         &self,
         node: &NodeVolumes,
@@ -119,7 +120,7 @@ impl Copier<'_> {
     }
 }
 
-/// Runs `sync` in the first container that has it. A snapshot lacks the blocks that are only in the page cache.
+/// Flushes the page cache, because a snapshot contains only data that is on disk. Runs `sync` in the first container that has this program.
 async fn flush(node: &NodeVolumes, pod: &serde_json::Value) {
     for container in list(pod, &["spec", "containers"]) {
         let request = ExecRequest {

@@ -11,11 +11,14 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::{Error, Progress, Result, with_causes};
 
-/// The maximum number of failed source nodes to replace. Each attempt may restart a node, and the cause may affect all nodes.
+/// The maximum number of times that the backup switches to another source node after a failed copy. The limit is low, because each attempt
+/// may restart a node, and the cause of the failure may affect all nodes.
 const MAX_FAILED: usize = 2;
 
-/// Checks the network's health, and reports errors as warnings. After a fork, or a permanent error that names no node, any node may
-/// have wrong data, so the result has no groups. A halt does not imply wrong data.
+/// Checks the network's health to find out which nodes can be restored from each other. Reports health errors as warnings.
+///
+/// After a fork, any node may have wrong data. The same is true after a permanent error that names no node. In both cases, the result has
+/// no groups of interchangeable nodes. A halted chain does not imply wrong data.
 pub(super) async fn check(
     chain: &ChainContext,
     groups: &[Replicas],

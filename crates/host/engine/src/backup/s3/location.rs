@@ -84,7 +84,7 @@ fn configure(
     let mut builder = AmazonS3Builder::new()
         .with_client_options(options)
         .with_retry(RETRIES)
-        // Some servers lack `DeleteObjects`.
+        // Disable bulk deletion, because some servers do not support `DeleteObjects`.
         .with_disable_bulk_delete(true);
     let mut uses_instance_role = false;
     for (name, value) in variables {
@@ -114,8 +114,8 @@ fn configure(
         }
         builder = builder.with_config(key, value);
     }
-    // Without credentials, the client would ask the instance metadata service. A pod must not use its Kubernetes node's role
-    // by accident.
+    // Check that credentials are configured. Without them, the client would get credentials from the instance metadata service, and the pod
+    // would use the cloud role of its Kubernetes node by accident.
     let has = |key| builder.get_config_value(&key).is_some();
     let has_credentials = (has(Key::AccessKeyId) && has(Key::SecretAccessKey))
         || (has(Key::WebIdentityTokenFile) && has(Key::RoleArn))

@@ -1,4 +1,4 @@
-//! Transfers to an S3 server on loopback that fails as each test directs.
+//! Tests transfers with a local S3 server. Each test chooses which requests fail.
 
 use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;

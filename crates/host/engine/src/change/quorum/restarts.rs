@@ -1,7 +1,8 @@
 //! Decides when a voter may go down for a restart or a pause.
 //!
-//! Parties share no lock, and two commands that check at the same moment both see a complete network. So the parties take turns
-//! by the clock: a party checks and stops a voter only at the start of its turn, and the next party then sees that stop.
+//! Parties do not share a lock. If two parties check the network at the same moment, both see all voters running, and both may stop a
+//! voter. To prevent that, each party gets a time slot (a turn). A party checks the network and stops a voter only at the start of its
+//! turn, so the next party sees the stopped voter.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,10 +22,10 @@ use crate::network_view::{NetworkView, Nodes};
 use crate::status::StatusEvent;
 use crate::{Progress, Result};
 
-/// The length of a turn. A pod must stop, and other nodes must notice that, within this time.
+/// The length of the time slot in which one party may stop a voter. It must be long enough for a pod to stop and for other nodes to notice.
 const TURN_MS: u64 = 10_000;
 
-/// The maximum number of turns, which limits the wait. Any further parties share a turn.
+/// The maximum number of time slots in one cycle, which limits the wait. If there are more parties than slots, some parties share a slot.
 const MAX_TURNS: u64 = 6;
 
 /// The pause between two checks of an absent voter.
@@ -53,7 +54,7 @@ fn restart(view: &NetworkView, nodes: &Nodes, returning: &Nodes) -> Change {
     }
 }
 
-/// Returns whether a stop of `nodes` is safe only as long as the other parties stop no voter.
+/// Returns true if stopping `nodes` is safe now, but would become unsafe if the other parties also stopped their voters.
 fn depends_on_parties(view: &NetworkView, nodes: &Nodes) -> bool {
     let (alone, together) = (
         Change::stop(nodes.clone()),
@@ -106,8 +107,10 @@ impl Plan {
             .await
     }
 
-    /// Refuses a rolling restart of the selected workloads if absent voters leave no margin. This counts only absences that pod status
-    /// does not show. The rollout itself waits for pods that are down, and restarts the selected broken nodes first.
+    /// Refuses a rolling restart of the selected workloads if too many voters are already absent.
+    ///
+    /// Counts only the absent voters that cannot be detected from pod status. The rollout handles the rest: it waits for pods that are
+    /// down, and restarts broken nodes first.
     pub(in crate::change) async fn check_restarts(
         &self,
         restarts: impl Fn(&ObjectId) -> bool,
@@ -167,8 +170,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns how many voters among the `members` of a disruption group may be down at once, and the broken members. `down` are
-    /// the members that are down now.
+    /// Computes the restart limits for a disruption group. Returns how many of its voters may be down at once, and which of its members are
+    /// broken. `members` are the workloads of the group, and `down` are the workloads that are down now.
     pub(in crate::change) async fn quorum_limits(
         &self,
         members: &BTreeSet<ObjectId>,
@@ -232,7 +235,8 @@ impl Plan {
         Ok((limits, broken.collect()))
     }
 
-    /// Fails if stopping `nodes`, which have just stopped, turns out to be unsafe given the voters that run now.
+    /// Checks the quorum again just after `nodes` have stopped. Fails if the stop has become unsafe because a voter of another party is
+    /// down too.
     pub(crate) async fn check_after_stop(&self, nodes: &Nodes, progress: &Progress) -> Result<()> {
         let view = self.observe(&NodeChanges::default(), progress).await?;
         let refusal = view.judge(&restart(&view, nodes, nodes)).refusal();
@@ -243,7 +247,8 @@ impl Plan {
         })
     }
 
-    /// Waits until `nodes` may go down. Returns whether that depends on the other parties, which may stop a voter at any time.
+    /// Waits until `nodes` can be stopped without losing quorum. Returns true if the stop is safe only while the other parties keep their
+    /// voters running. Those parties may stop a voter at any time.
     pub(crate) async fn wait_for_margin(
         &self,
         nodes: &Nodes,
@@ -303,7 +308,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Waits for this party's turn to stop the nodes that the quorum check has just allowed to stop.
+    /// Waits for this party's time slot for stopping voters. Call this after the quorum check has allowed the stop.
     pub(in crate::change) async fn wait_for_turn_to_stop(&self, progress: &Progress) -> Result<()> {
         if self.prepared.outcome.public.parties.is_empty() {
             return Ok(());

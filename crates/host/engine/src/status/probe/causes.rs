@@ -1,5 +1,6 @@
-//! Merges the reports about a chain, so that one cause has one finding. The most specific report about a node wins: an expired
-//! certificate or a full volume, then the hook `health`, then a crash, and last the hook `status`.
+//! Merges the reports about a chain, so that each cause has only one finding. For each node, only the most specific report is kept. From
+//! most to least specific, the reports are: an expired certificate or a full volume, a report from the plugin hook `health`, a crash, and a
+//! report from the plugin hook `status`.
 
 use std::collections::BTreeSet;
 

@@ -19,8 +19,8 @@ pub(super) fn classify(
     let (hung, others): (Vec<_>, Vec<_>) = replies
         .into_iter()
         .partition(|reply| reply.may_hang && !reply.answers);
-    // Suggest one command that restarts all hung nodes. Together they may break the quorum, which the health check after each restart
-    // may need.
+    // Suggest one command that restarts all hung nodes. Separate restarts may fail: the hung nodes together may break the quorum, and the
+    // health check after each restart may need a quorum.
     let mut seen = BTreeSet::new();
     let names = hung.iter().map(|reply| &reply.name);
     let nodes = names.filter(|name| seen.insert(*name)).cloned().collect();
@@ -38,7 +38,7 @@ pub(super) fn classify(
     (faults, warnings)
 }
 
-/// Groups equal notes. `advise` adds a hint to each error that has none, and receives the name of the error's first node.
+/// Groups identical notes. If an error has no hint, calls `advise` to add one, and passes the name of the first affected node.
 fn group_notes(
     replies: Vec<NodeReply>,
     advise: impl Fn(Finding, &str) -> Finding,

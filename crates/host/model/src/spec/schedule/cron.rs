@@ -56,8 +56,8 @@ fn parse(cron: &str) -> Option<Cron> {
     lists?.join(" ").parse().ok()
 }
 
-/// Lists the values of a field. A wildcard stays `*`, because it changes the semantics: a day must match both day fields only if one of
-/// them is a wildcard.
+/// Expands one cron field into a list of numbers. A wildcard stays `*`, because it has a special meaning for the two day fields. If either
+/// day field is a wildcard, a date must match both fields. If neither is, a date needs to match only one field.
 fn expand(field: &str, (min, max, names): (usize, usize, &str)) -> Option<String> {
     let value = |text: &str| {
         let index = names

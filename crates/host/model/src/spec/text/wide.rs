@@ -96,7 +96,8 @@ fn detect(bytes: &[u8]) -> Option<TextEncoding> {
     })
 }
 
-/// The number of consecutive characters that must each consist of two ASCII bytes. Real UTF-16 text has shorter runs.
+/// The minimum length of text that counts as ASCII appended to a UTF-16 file. The length is the number of consecutive UTF-16 characters
+/// whose two bytes are both ASCII. In real UTF-16 text, such sequences are shorter.
 const MIN_APPENDED_CHARS: usize = 8;
 
 /// Finds the offset at which ASCII text was appended to a UTF-16 file. Each pair of appended bytes decodes as one non-Latin character.
