@@ -95,7 +95,7 @@ async fn keys(of: &Operator) -> BTreeMap<String, Value> {
         .collect()
 }
 
-/// Returns the commands of the backup guide, with the test's namespaces substituted.
+/// Returns the commands of the backup guide. The guide's namespaces are replaced with the namespaces of this test.
 fn commands(home: &Operator, west: &Operator) -> Vec<Vec<String>> {
     let page = std::fs::read_to_string("docs/guides/backup.md").unwrap();
     let blocks = pages::blocks(&page);
@@ -181,7 +181,7 @@ async fn what_cannot_be_opened_changes_nothing() {
     home.write_file("wrong", "battery staple\n");
     home.run("create demo --nodes 1 --expose-type ClusterIP --wait");
     write_data(&here, &home).await;
-    // Stopping the only node would lose quorum.
+    // The backup is refused, because it would have to stop the only node, and the chain would lose quorum.
     let said = home.fails("backup demo -o demo.age -R backup.pub");
     said.assert_contains("--allow-quorum-loss");
     home.run("status demo").assert_contains("1/1 nodes ready");
@@ -236,7 +236,8 @@ async fn an_interrupted_restore_starts_nobody_and_goes_on() {
     home.run("backup demo -o demo.age -R backup.pub");
     home.run("delete demo -y --purge");
     std::fs::remove_dir_all(here.join(&home.admin.namespace)).unwrap();
-    // These crash points fall in the writes of the state ConfigMap, the records, the objects, and the pods that fill the volumes.
+    // Crash at four points: while the command writes the state ConfigMap, the records, the Kubernetes objects, and the pods that fill the
+    // volumes.
     for at in [2, 6, 12, 30] {
         let mut command = home.command("restore demo.age -i key.txt");
         let stopped = command.env("CHAIN_CRASH_AT", at.to_string()).output();
@@ -394,7 +395,8 @@ async fn with_snapshots_no_node_is_stopped() {
     let status = saving_is_served(&home, &mut saving).await;
     assert!(status.success());
     assert_eq!(pods().await, before, "nobody was stopped");
-    // Without a snapshot controller, the backup falls back to stopping nodes, which this chain cannot tolerate.
+    // Without a snapshot controller, the backup would have to stop nodes instead. It fails, because this chain cannot tolerate a stopped
+    // node.
     let stderr = home.fails("backup demo -o demo.age -R backup.pub --timeout 1s");
     stderr.assert_contains("cannot copy node0 from a snapshot");
     stderr.assert_contains("--allow-quorum-loss");

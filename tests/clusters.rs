@@ -10,7 +10,8 @@ use crate::support::operator;
 use crate::support::plane;
 use crate::support::sample::sample;
 
-/// The two sides of a chain. `home` is the primary cluster and has a kubeconfig for both clusters. `west` is the other cluster.
+/// The users of the two clusters that a chain spans. `home` uses the primary cluster, and has a kubeconfig for both clusters. `west` uses
+/// the other cluster.
 struct Two {
     chain: String,
     home: Operator,
@@ -242,7 +243,7 @@ async fn the_other_cluster_alone(home: &Operator, west: &Operator) {
         assert!(said.contains("of another cluster"), "{line}: {said}");
         assert!(said.contains(&way), "{line}: {said}");
     }
-    // A chain that cannot be read does not make the whole list fail.
+    // Listing chains succeeds even though one chain cannot be read.
     let (code, shown, said) = west.output("get -o yaml");
     assert!(code == Some(0) && shown.contains("List"), "{shown}");
     said.assert_contains("of another cluster");
@@ -280,7 +281,7 @@ async fn a_place_that_is_anothers_is_refused_before_anything_is_written() {
     }
     assert_eq!(names(home, "", "ConfigMap").await, [""; 0]);
     west.kubectl(&["delete", "configmap"], "chain-taken");
-    // The namespace is the primary namespace of another chain with the same name.
+    // The namespace in the other cluster is already the primary namespace of a different chain with the same name.
     west.run("create taken --stack quorum --nodes 1 --expose-type ClusterIP");
     let said = home.fails("create -f chain.yaml");
     said.assert_contains("holds the state of another chain");
@@ -311,12 +312,12 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
     let (home, west) = (&two.home, &two.west);
     let nodes = [("a", None), ("b", Some("west"))];
 
-    // With ClusterIP Services and a host for only one cluster, the node in the other cluster is unreachable.
+    // Use ClusterIP Services, and give only one cluster an external host. The node in the other cluster is then unreachable.
     two.file(&nodes, &json!({"type": "ClusterIP"}));
     let said = home.fails("create -f chain.yaml");
     said.assert_contains("port p2p of node/a");
     said.assert_contains("--expose-type");
-    // A corrected file completes the partial creation.
+    // Running the command again with a corrected file finishes creating the chain.
     two.file(&nodes, &NODE_PORT());
     home.run("create -f chain.yaml --wait");
 

@@ -225,7 +225,8 @@ fn a_folder_is_byte_identical_when_written_again_and_keeps_keys_when_it_grows() 
         "node_address",
         "network-config.toml",
         "config/cert.pem",
-        // These files belong to the chain and are mounted by the node. The node's folder has a copy, as its services see it.
+        // These files are shared by the whole chain, and each node mounts them. The node's output folder also has a copy, so that it shows
+        // what the node's services see.
         "genesis.toml",
         "init_sys_config.toml",
         "config/config.xml",
@@ -282,7 +283,7 @@ fn the_database_of_the_kms_is_opened_by_sqlite_and_decrypts_to_the_address() {
     let place = Place::new();
     place.write("pw", "secret-of-mine\n");
     place.run("create demo --nodes 1 --kms-password-file pw --output-dir out");
-    // Passing a password again has no effect, and the command says so.
+    // Passing a new password for an existing node has no effect, and the command reports that.
     place.write("other", "another-secret\n");
     let line = "apply demo --nodes 1 --kms-password-file other --output-dir out";
     let output = place.command(line).output().unwrap();
@@ -514,8 +515,8 @@ fn a_node_less_and_a_node_more_in_a_folder_is_the_same_node() {
     place.run("create x --nodes 3 --output-dir out");
     let again = files(&place.path().join("out"));
     for (path, bytes) in &before {
-        // Only two things may change: the revision number in the records, and the GitOps manifests, which restart pods one at a time
-        // after the first revision.
+        // Only two things may change. The records get a new revision number. The GitOps manifests change because, from the second revision
+        // on, they restart pods one at a time.
         let is_record = path.starts_with("state/") || path.starts_with("gitops/");
         let changes = is_record && !path.contains("vaults/");
         assert!(changes || again.get(path) == Some(bytes), "{path}");
@@ -654,7 +655,7 @@ fn apply_in_a_folder_changes_the_chain_that_is_there_and_founds_none_by_a_slip()
     let said = place.refused("apply demp --nodes 2 --output-dir out", 1);
     said.assert_contains("did you mean `demo`?");
     let said = place.refused("apply --nodes 2 --output-dir out", 1);
-    // Without `--output-dir`, the suggested command would change a cluster.
+    // The suggested command must include `--output-dir`. Without that flag, it would change a cluster.
     said.assert_contains("kubectl chain apply demo --output-dir out");
     place.run("apply demo --nodes 2 --output-dir out");
     let manifest = std::fs::read_to_string(place.path().join("out/demo.yaml")).unwrap();

@@ -289,7 +289,7 @@ async fn status_tells_how_nodes_are_and_why_to_a_viewer_too() {
     node(&admin, place, "c", "node0", "x:1").await;
     wait_until_running(plane().await, &admin, place, "c-node0-0", "").await;
     node(&admin, place, "c", "node1", "nosuch:1").await;
-    // The quota allows this pod, but not a third one.
+    // Wait until node1 has its pod. The quota allows this second pod, but not a third pod.
     let pods: Api<Pod> = Api::namespaced(admin.clone(), place);
     let there = async {
         while pods.get_opt("c-node1-0").await.unwrap().is_none() {

@@ -162,9 +162,9 @@ fn with_help(args: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// Returns a form of the command that renders its chain without a cluster.
+/// Rewrites a command so that it renders its chain without a cluster.
 ///
-/// Returns `None` for other commands, and for commands that need a file that the page does not provide.
+/// Returns `None` if the command does not render a chain, or if it needs a file that the documentation page does not provide.
 fn without_cluster(folder: &Path, args: &[String]) -> Option<Vec<String>> {
     let writes_folder = args.iter().any(|arg| arg == "--output-dir");
     let is_provided = |file: &str| {
@@ -245,7 +245,8 @@ fn the_architecture_page_names_existing_files_and_every_crate() {
     let page = std::fs::read_to_string(root.join("docs/contributing/architecture.md")).unwrap();
     let mut named = 0;
     for row in page.lines().filter(|line| line.starts_with('|')) {
-        // If a page names `merge.rs` after `manifest/assemble.rs`, both files are in the same folder.
+        // Remember the folder of the last path, because a bare file name refers to that folder. For example, `merge.rs` after
+        // `manifest/assemble.rs` means `manifest/merge.rs`.
         let mut folder = PathBuf::new();
         for code in row.split('`').skip(1).step_by(2) {
             let is_path = code.contains('/')

@@ -92,7 +92,8 @@ async fn every_built_in_plugin_passes_without_a_word() {
         assert!(skipped.is_empty(), "{}: {skipped:?}", plugin.name());
         count += 1;
     }
-    // Only a node with an external key, and an orderer whose address has changed, need these permissions.
+    // Ignore the warnings about two unused permissions. `volume:csi` is needed only for a node with an external key, and `externalIPs` only
+    // for an orderer whose address has changed.
     said.retain(|line| !line.contains("`volume:csi` was not used"));
     said.retain(|line| {
         !(line.starts_with("fabric: ") && line.contains("`externalIPs` was not used"))
@@ -101,7 +102,7 @@ async fn every_built_in_plugin_passes_without_a_word() {
     assert!(count >= 30, "{count}");
 }
 
-/// Returns a catalog of the sample stack, with `component` as the plugin for the chorus role.
+/// Returns a catalog with the sample stack. In this catalog, the given component fills the stack's `chorus` role.
 fn among_pebbles(name: &str, component: Vec<u8>) -> (SharedPlugin, Catalog) {
     let mut catalog = Catalog::default();
     for name in ["pebble", "pebble_talker", "pebble_chorus"] {
@@ -145,7 +146,7 @@ async fn guests_that_mean_harm_fail_their_check_and_nothing_else() {
     let said = hostile("forbidden_import").await;
     let wasi = "contract F  the plugin imports wasi:cli/environment@0.2.0, which the host does not provide";
     assert!(said.contains(&wasi.to_owned()), "{said:?}");
-    // A plugin that violates the contract is never started. `start_loop` would never return.
+    // The host must not start a plugin that violates the contract. If it started `start_loop`, this test would hang.
     for guest in ["start_loop", "missing_export"] {
         let said = hostile(guest).await;
         let fault = "contract F  the component does not export the interface `plugin`".to_owned();
@@ -243,7 +244,7 @@ fn an_author_sees_a_line_for_each_check() {
 
 /// Builds a component that has a descriptor but no working code.
 fn described(descriptor: &Value) -> Vec<u8> {
-    // The host reads the first section with a given name, so remove the existing sections.
+    // Cut off the component's existing plugin sections. If two sections have the same name, the host reads only the first.
     let bare = hostile_component("missing_export");
     let at = bare
         .windows(14)

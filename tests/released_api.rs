@@ -1,6 +1,8 @@
-//! A client of the Rust library, as released at `c61bde3`. If it no longer compiles, fix the library and not this file.
+//! Code that uses the Rust library as it was released at commit `c61bde3`. If this file no longer compiles, fix the library and not this
+//! file.
 //!
-//! `make test-api` compares the items of each crate. It cannot see re-exports from other crates, or changed types.
+//! `make test-api` also checks compatibility, by comparing the items of each crate. But that check cannot see re-exports from other crates,
+//! or changed types.
 
 #[expect(unused_imports, reason = "these paths must exist")]
 mod re_exports {

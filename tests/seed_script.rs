@@ -1,7 +1,7 @@
-//! Tests the exact seed script that pods run, on local folders.
+//! Tests `seed.sh`, the script with which a pod's init container copies files to its volume. The tests run it on local folders.
 //!
-//! The script guarantees that only one pod runs an identity, that a volume belongs to one subject, and that a file is either complete
-//! or absent.
+//! The script guarantees that only one pod runs an identity, that a volume belongs to one subject, and that a file is either complete or
+//! absent.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -13,7 +13,8 @@ use chain_rehearsal::TextAssertions as _;
 use chain_render::manifest::seed::{CHECKING_SCRIPT, SCRIPT};
 use tempfile::TempDir;
 
-/// A simulated pod with one volume and two sources: `key`, which is copied once, and `config`, which is copied at each start.
+/// A simulated pod with one volume and two source files. The file `key` is copied to the volume once, and the file `config` is copied at
+/// each start.
 struct Pod {
     home: TempDir,
     volume: PathBuf,
@@ -74,7 +75,7 @@ impl Pod {
         assert!(said.is_empty(), "{said}");
     }
 
-    /// Asserts that the script fails with a message that contains `because`.
+    /// Asserts that the script fails, and that its error message contains the given text (`because`).
     fn refuses(&self, because: &str) {
         let out = self.start();
         let said = String::from_utf8_lossy(&out.stderr).into_owned();
@@ -153,7 +154,7 @@ fn a_restart_keeps_what_was_copied_once_and_renews_what_is_copied_at_start() {
     );
     assert_eq!(pod.read("conf/config"), "config 2\n");
     assert_eq!(pod.read("logs/log"), "line");
-    // An unchanged marker is not rewritten.
+    // The script does not rewrite the volume's marker file if the content is unchanged.
     assert_eq!(
         marker,
         (
@@ -322,7 +323,8 @@ fn needs_root_an_ordinary_user_can_seed_only_a_writable_volume() {
 
 #[test]
 fn on_a_shared_pvc_nothing_is_written_into_the_folder_of_another_tool() {
-    // `KEY-ONE` equals the pod's key, as if the user had imported the key from the other tool.
+    // Test with a different key and with the pod's own key (`KEY-ONE`). The keys are equal if the user has imported the key from the tool
+    // that owns the folder.
     for key in ["OTHER-KEY", "KEY-ONE"] {
         let pod = Pod::new();
         pod.source("seed.sh", CHECKING_SCRIPT);
@@ -354,7 +356,7 @@ fn on_a_shared_pvc_a_folder_stays_with_the_chain_that_first_wrote_to_it() {
     let mut pod = Pod::new();
     pod.source("seed.sh", CHECKING_SCRIPT);
     crate::support::guests::put(&pod.volume.join("keys/node key"), b"KEY-ONE");
-    // The first start fails after it has written the configuration, which then changes.
+    // Make the first start fail after it has written the configuration file. The file's content then changes before the second start.
     fs::write(pod.volume.join("a"), "not a folder").unwrap();
     pod.refuses("cannot make folder");
     fs::remove_file(pod.volume.join("a")).unwrap();

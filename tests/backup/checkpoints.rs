@@ -1,4 +1,5 @@
-//! A backup copies a running node from a checkpoint. Pods run nothing here, so the node's `sh` also acts as `chain-init`.
+//! Tests that a backup copies a running node from a checkpoint. The test pods run no containers, so the node's fake `sh` also does the work
+//! of the `chain-init` container.
 
 #![cfg(target_os = "linux")]
 
@@ -17,7 +18,8 @@ const GROWING: &str = "dd/geth/chaindata/ancient/bodies.0000.cdat";
 const JOURNAL: &str = "dd/geth/chaindata/000002.log";
 const CACHE: &str = "dd/geth/triecache/data";
 
-/// Backs up a node that runs `after_start` in its volume, and restores it. Returns the output of the backup, and the files.
+/// Backs up a node and restores it. `after_start` is a script that the node runs in its volume. Returns the output of the backup, and the
+/// restored files.
 async fn back_up_and_restore(name: &str, after_start: &str) -> (String, [String; 4]) {
     let store = volumes(plane());
     let user = Operator::new(plane(), name).await;

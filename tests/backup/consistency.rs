@@ -1,4 +1,5 @@
-//! A backup of a running network restores without replacing blocks, and its keys never run in two places.
+//! Tests that restoring a backup of a running network replaces no blocks, and that two copies of a node never run with the same private
+//! keys.
 
 use std::path::Path;
 
@@ -47,7 +48,7 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
         wait_until_gone(&home.admin, &format!("q-node{index}-0")).await;
     }
 
-    // The newest copy has fewer blocks than the height that the backup recorded.
+    // Make the restored nodes report fewer blocks than the backup recorded. The restore must fail, even for the node with the newest data.
     for node in &nodes {
         node.set_height(7);
         node.connect();
@@ -67,7 +68,7 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
             .assert_contains("kubectl chain restore FILE");
     }
 
-    // The oldest copy stays stopped until the quorum has caught up.
+    // The node with the oldest data must stay stopped until a quorum of the other nodes has caught up.
     nodes[3].set_height(9);
     let stderr = home.fails(restore);
     stderr.assert_contains("node1 does not have the newest blocks");
@@ -203,7 +204,7 @@ async fn only_one_copy_of_a_chain_runs() {
     refused(&copy, "start demo --all", &home);
 }
 
-/// Makes `tar` in one pod run a script.
+/// Replaces the `tar` program of one pod with a script.
 pub(super) fn replace_tar(pod: &Path, script: &str) {
     let program = pod.join("bin/tar");
     std::fs::create_dir_all(pod.join("bin")).unwrap();
@@ -270,7 +271,7 @@ async fn a_failing_or_stalled_tar_ends_the_command() {
     replace_tar(&pods.join("demo-0-0"), full);
     let stderr = home.fails("cp large node0:large");
     stderr.assert_contains("exit code 2: No space left on device");
-    // The stream ends between two entries and reports success, with and without a shell.
+    // Truncate the tar stream between two entries, while the pod still reports success. Test a pod with a shell and a pod without a shell.
     let pod = pods.join("demo-0-0");
     crate::support::guests::put(&pod.join("folder/file"), b"data");
     for (shell, tar, error) in [
@@ -356,7 +357,8 @@ async fn a_node_with_a_truncated_copy_stays_stopped() {
     for index in 0..4 {
         Node::serve(&pods.join(format!("q-node{index}-0")), 9).await;
     }
-    // The end marker makes the truncated stream look complete, as in a backup from a release that had no markers.
+    // Truncate the output of `tar`, so that the end marker still follows it. The stream then looks complete, like a truncated backup from a
+    // release that wrote no end markers.
     let pod = pods.join("q-node1-volumes");
     replace_tar(&pod, r#"command -p tar "$@" | head -c 515"#);
     home.run("backup q -o q.age -R backup.pub");

@@ -1,4 +1,4 @@
-//! SSH keys, armor, age plugins and the passphrase prompt, through the commands.
+//! Tests backup encryption through the command line: SSH keys, ASCII armor, age plugins and the passphrase prompt.
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -59,7 +59,8 @@ async fn an_armored_backup_opens_with_an_ssh_key_or_a_plugin() {
     assert!(text.starts_with("-----BEGIN AGE ENCRYPTED FILE-----\n"));
     user.run("delete demo -y --purge");
 
-    // The chain's name is checked after the whole file is decrypted.
+    // Pass the wrong chain name. The command checks the name only after it has decrypted the whole file, so this error shows that
+    // decryption worked.
     let stderr = user.fails("restore demo.age -i ed25519 --chain other");
     stderr.assert_contains("is a backup of chain `demo`");
     let stderr = user.fails("restore demo.age -i encrypted");
@@ -110,7 +111,7 @@ fn the_prompt_hides_the_passphrase_and_restores_the_terminal() {
             screen.read_exact(&mut byte).unwrap();
             shown.push(byte[0].into());
         }
-        // Echo is turned off just after the prompt appears.
+        // Wait before typing, because the command turns off terminal echo shortly after it prints the prompt.
         std::thread::sleep(std::time::Duration::from_millis(500));
         keyboard.write_all(typed.as_bytes()).unwrap();
         screen.read_to_string(&mut shown).unwrap();

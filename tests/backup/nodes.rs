@@ -1,4 +1,4 @@
-//! Ethereum nodes and Fabric orderers that report the block heights which a test sets.
+//! Simulated Ethereum nodes and Fabric orderers. Each reports the block height that the test sets.
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts the server for the pod with this folder on the control plane.
+    /// Starts the server for one pod. `folder` is the folder in which the test control plane keeps that pod's files.
     pub async fn serve(folder: &Path, height: u64) -> Self {
         Self::with_results(folder, height, Results::default()).await
     }

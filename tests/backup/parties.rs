@@ -1,4 +1,4 @@
-//! One party's commands neither halt nor fork a network that it shares.
+//! Tests that one party's commands neither halt nor fork a network that it shares with another party.
 
 use std::time::Duration;
 
@@ -70,7 +70,7 @@ impl Alpha {
                     .await;
             routes.spawn(async move {
                 loop {
-                    // The folder of a pod disappears with the pod.
+                    // Reconnect repeatedly, because the port routes are stored in the pod's folder, which is deleted with the pod.
                     node.try_connect().ok();
                     tokio::time::sleep(Duration::from_millis(50)).await;
                 }
@@ -88,7 +88,7 @@ impl Alpha {
         }
     }
 
-    /// Connects beta's node with this height, or disconnects it.
+    /// Connects the node of party beta, which then reports this block height. With `None`, disconnects the node.
     fn set_beta(&self, height: Option<u64>) {
         let peer = height
             .map(|_| json!({"enode": self.beta_enode, "protocols": {"eth": {"head": "0x1"}}}));
@@ -183,13 +183,13 @@ async fn a_restored_quorum_starts_only_when_no_other_party_is_ahead() {
     user.run("delete q -y --purge --allow-quorum-loss");
 
     let restore = "restore q.age -i key.txt";
-    // Three writes create the workloads, and the fourth write starts one of them.
+    // Crash after the fourth StatefulSet write. The first three writes create the workloads, and the fourth write starts one of them.
     user.command(&format!("{restore} --timeout 30s"))
         .env("CHAIN_CRASH_AT", "4,after,statefulset")
         .assert()
         .code(chain_process::crash::EXIT_CODE);
-    // The restore observes beta through the node whose copy finished last. Stopped nodes are copied in parallel, so that can be any
-    // node.
+    // Find the node that the restore has started to observe party beta. It is the node whose backup copy finished last. That can be any
+    // node, because stopped nodes are copied in parallel.
     let [observer]: [String; 1] = running(user).await.try_into().unwrap();
     user.output("doctor q --fix --force-unlock")
         .1

@@ -1,4 +1,4 @@
-//! A copy continues after a broken connection, and after its process was killed.
+//! Tests that copying a volume resumes after a broken connection, and after the copying process was killed.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -132,7 +132,7 @@ async fn a_killed_tar_repeats_only_its_volume() {
             user.run("delete demo -y --purge");
             std::fs::remove_dir_all(&folder).unwrap();
         }
-        // The script is deleted with the first pod.
+        // Make `tar` exit as if it were killed. This affects only the first attempt, because the fake `tar` is deleted with the first pod.
         replace_tar(&pods.join("demo-0-volumes"), &format!("{tar}; exit 137"));
         let (code, _, stderr) = user.output(line);
         assert_eq!(code, Some(0), "{stderr}");

@@ -15,11 +15,11 @@ use crate::support::operator::Operator;
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"));
 
-/// A job on a runner. Dropping it ends the port forward, as a runner does.
+/// A simulated GitHub Actions job. Dropping it ends the port forward, as a real runner does at the end of a job.
 struct Job(Operator);
 
 impl Job {
-    /// Publishes a release whose program starts the binary under test.
+    /// Publishes a local release. The release's executable is a wrapper that starts the binary under test.
     async fn new(test: &str) -> Self {
         let job = Self(Operator::new(plane(), test).await);
         let release = job.path(VERSION);
@@ -109,7 +109,7 @@ async fn the_action_creates_a_chain_and_exports_its_masked_settings() {
         &mut files,
     );
     for (name, content) in files {
-        // Without requests, the chain needs no simulated node.
+        // Remove the `requests` section from the stack's files, so that the test needs no simulated node.
         let content = match content.split_once("requests:\n") {
             Some((start, rest)) => format!("{start}{}", &rest[rest.find("connect:").unwrap()..]),
             None => content,

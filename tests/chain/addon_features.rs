@@ -30,7 +30,7 @@ pub async fn with_cache(test: &str, flags: &str) -> Operator {
     user
 }
 
-/// Replaces a Job with a failed Job. The simulated pods always succeed, so the Job controller must not manage it.
+/// Replaces a Job with a failed Job. The replacement must not be managed by the Job controller, because simulated pods always succeed.
 pub fn fail_job(user: &Operator, name: &str) {
     let mut job: Value =
         serde_json::from_str(&user.kubectl(&["get", "job", "-ojson"], name)).unwrap();
@@ -64,7 +64,7 @@ async fn job(user: &Operator) -> (String, Value) {
     jobs.pop_first().unwrap()
 }
 
-/// Returns the password in the Job's environment, which must also be in the database's file.
+/// Returns the password from the Job's environment, and asserts that the database's file has the same password.
 async fn password(user: &Operator) -> String {
     let (secrets, (_, job)) = (user.of_chain("", "Secret").await, job(user).await);
     let source =
@@ -110,7 +110,7 @@ async fn a_job_runs_again_when_an_option_changes_and_replicas_survive_a_stop() {
     }
     user.run("status demo")
         .assert_contains("1/1 nodes ready, 2/2 add-on pods ready");
-    // The pods of the control plane run no commands, but the error shows that a replica was selected.
+    // The test pods cannot run commands, so ask for a missing container. The error shows that `exec` has selected a replica.
     user.fails("exec cache -c missing -- true")
         .assert_contains("has no container");
     fail_job(&user, &second);

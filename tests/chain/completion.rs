@@ -75,7 +75,7 @@ impl Kubectl {
     }
 }
 
-/// Replaces the deadline for names from the cluster, which a busy machine would miss.
+/// The environment variable that overrides how long completion waits for names from the cluster. A busy machine would exceed the default.
 const DEADLINE: &str = "CHAIN_TEST_COMPLETION_MS";
 
 #[tokio::test(flavor = "multi_thread")]

@@ -63,7 +63,8 @@ impl Client {
         command
     }
 
-    /// Returns an `exec` command line with its own `-n`, because the `-n` that `Tool` appends has no effect after `--`.
+    /// Returns an `exec` command line that already contains `-n`. `Tool` appends `-n` at the end, where it has no effect because it follows
+    /// `--`.
     fn exec_line(&self) -> String {
         format!("exec node0 -n {} -- true", self.admin.namespace)
     }
@@ -386,7 +387,7 @@ async fn errors_of_streams_have_no_debug_dump() {
     let errors = client.errors("version --tls-server-name other.test", &[]);
     errors.assert_contains("not valid for the name other.test");
 
-    // The API server refuses the log request only after the pod is scheduled.
+    // Retry until the pod is scheduled. Only then does the API server return the expected error for the log request.
     let deadline = Instant::now() + Duration::from_mins(1);
     while !client
         .errors("logs node0 -c controller", &[])

@@ -1,4 +1,5 @@
-//! Interrupts a run at a write, and checks that the next run finishes without data loss. `make test-all` tries every write.
+//! Interrupts a command when it writes to the API server, and checks that the next run finishes without data loss. `make test-all`
+//! interrupts the command at every write.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -19,7 +20,7 @@ pub async fn vaults(connection: &Connection) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Asserts that each validator in the genesis has its key database and its address in a single key Secret.
+/// Asserts, for each genesis validator, that a single key Secret holds both its key database and its address.
 pub async fn every_validator_has_its_key(connection: &Connection, count: usize) {
     let config = list(connection, "", "ConfigMap")
         .await
@@ -250,7 +251,7 @@ async fn apply_stopped_at_each_write_is_finished_by_a_second_run() {
     all_points(Sweep::of(&[CREATE], APPLY)).await;
 }
 
-/// The export files of two parties: the party that [`CREATE`] creates, and a party that joined it.
+/// The export files of two parties. [`CREATE`] creates the chain of the first party, and the second party has joined that chain.
 struct Bundles {
     /// Keeps the files from being deleted.
     _folder: tempfile::TempDir,
@@ -347,7 +348,8 @@ fn a_folder_stopped_at_each_write_is_finished_by_a_second_run() {
                     open.push(path);
                 } else {
                     let name = path.strip_prefix(folder).unwrap().display().to_string();
-                    // The chain state and the revisions contain an author and a timestamp, and the record has their digests.
+                    // Identify the entries that differ between runs. The chain state and the revisions contain an author and a timestamp,
+                    // and `written.json` contains their digests.
                     let is_record = ["head.json", "written.json", "revisions", "gitops/chain"];
                     if !is_record.iter().any(|record| name.contains(record)) {
                         all.insert(name, std::fs::read(&path).unwrap());

@@ -1,4 +1,4 @@
-//! Checks that a plugin that names a built-in plugin as its base, and changes nothing, behaves like that plugin.
+//! Tests derived plugins, which name a built-in plugin as their base. A derived plugin that overrides nothing must behave like its base.
 
 use chain_authoring::sample_chain::SampleChain;
 use chain_model::state::Store as _;
@@ -45,7 +45,7 @@ fn bases(catalog: &Catalog) -> Vec<&SharedPlugin> {
     services.collect()
 }
 
-/// Rewrites the first revision as a release with another default image would have stored it.
+/// Rewrites the chain's first revision, so that it looks as if an older release with a different default image had stored it.
 async fn age_default_image(user: &Operator, place: &str, image: &str) {
     let store = chain_cluster::ClusterStore::new(&user.admin, "demo", "", &user.admin.namespace);
     let mut revision = store.read_revision(1).await.unwrap();
@@ -115,7 +115,7 @@ async fn a_derived_plugin_behaves_like_its_base() {
         else {
             continue;
         };
-        // An older version of the image would need different flags, so change only the registry.
+        // To simulate an old default image, change only the registry. An older image version would need different flags.
         let resolved = user.run("create -f mine.json -o spec");
         let resolved: Value = serde_yaml::from_str(&resolved).unwrap();
         let image = resolved["spec"]["services"][&about.role]["image"].as_str();

@@ -72,12 +72,12 @@ fn mounted<'a>(workloads: impl IntoIterator<Item = &'a Value>) -> BTreeSet<Strin
         .collect()
 }
 
-/// A chain named `demo` that a tool syncs from its folder.
+/// A chain named `demo` that a simulated Argo CD or Flux syncs from the output folder.
 struct Synced {
     admin: Connection,
     tool: Tool,
     manager: &'static str,
-    /// The objects that the tool applied last and may prune.
+    /// The objects that Argo CD or Flux applied in the last sync, and may prune in the next sync.
     prunable: BTreeSet<String>,
 }
 
@@ -231,7 +231,7 @@ async fn drift_is_reported_and_left_to_the_tool() {
     let report = text(&chain.tool.output("doctor demo").stdout);
     report.assert_contains("sync the chain with Argo CD or Flux");
 
-    // Earlier releases shared fields with the tool.
+    // Simulate an earlier release, whose field manager shared the ownership of fields with Argo CD or Flux.
     let mut accounts = build(&chain.tool.path("demo/gitops"));
     accounts.retain(|object| object["kind"] == "ServiceAccount");
     chain.apply_as("kubectl-chain", &accounts);
@@ -348,7 +348,8 @@ fn unused_config_maps_leave_the_folder_after_ten_revisions() {
     assert!(!has_first());
 }
 
-/// Flux may reconcile a Kustomization at a new commit before it updates the Kustomization itself.
+/// Flux may apply the manifests of a new commit before it has updated its Kustomizations. The Kustomizations of a new chain have no
+/// ordering, so they must not be able to apply the chain's first change.
 #[test]
 fn the_unordered_steps_of_a_new_chain_cannot_apply_its_first_change() {
     let tool = Tool::new("default");
@@ -383,7 +384,7 @@ fn the_unordered_steps_of_a_new_chain_cannot_apply_its_first_change() {
 fn pods_that_change_without_a_new_revision_restart_in_order() {
     let tool = Tool::new("default");
     write_folder(&tool, "create demo --nodes 2");
-    // An earlier release rendered another pod template.
+    // Simulate an earlier release that rendered a different pod template.
     let path = tool.path("demo/gitops/workloads/demo-0.default/objects.yaml");
     let content = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&path, content.replace("chain-init", "old-init")).unwrap();

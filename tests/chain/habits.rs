@@ -40,7 +40,7 @@ fn every_command_on_a_chain_accepts_the_chain_flag() {
         .map(clap::Command::get_name)
         .collect();
     without.sort_unstable();
-    // `set` has the flag on its subcommand. The other commands in this list do not operate on a chain.
+    // These commands lack the flag. `set` has the flag on its subcommand instead, and the other commands do not operate on a chain.
     assert_eq!(
         without.join(" "),
         "completion convert explain manual options plugin schema set version"

@@ -16,7 +16,7 @@ async fn a_template_client_has_the_quorum_check_votes_and_funded_accounts() {
         .assert_contains("of 4 validators, 3 must run");
     user.fails("scale demo --nodes 3")
         .assert_contains("run remove-validator");
-    // Simulated pods do not respond, so the stack cannot plan the votes. The key must not change without them.
+    // The rotation must fail. A new validator key needs votes, and the stack cannot plan them because the simulated pods do not respond.
     user.fails("rotate node1")
         .assert_contains("no node reports the validators");
     user.run("connect demo --secret app");
@@ -25,7 +25,7 @@ async fn a_template_client_has_the_quorum_check_votes_and_funded_accounts() {
     user.run("doctor demo --no-probe -o json")
         .assert_contains("with plugin client_custom, the chain lacks: a ban on");
 
-    // Another party gets the same genesis file. It gets no accounts unless that file funds them.
+    // A party that joins gets the same genesis file. The party gets accounts only if that file funds them.
     let partner = Operator::new(plane(), "inherit-partner").await;
     partner.run(&format!("plugin install {CLIENT} -y"));
     partner.write_file(

@@ -51,7 +51,8 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
     tool.run(&format!("apply life --nodes 3 {options} --wait"));
     assert_eq!(uids(&admin, "", "Secret").await, all);
 
-    // Deleting the chain leaves its keys and volumes, and a tombstone that only `create` can revive.
+    // Deleting the chain keeps its private keys and volumes. It also leaves a record of the deleted chain, from which only `create` can
+    // bring the chain back.
     tool.fails("delete life", 1).assert_contains("pass -y");
     tool.run("delete life -y");
     assert!(of_chain(&admin, "apps", "StatefulSet").await.is_empty());
@@ -82,7 +83,7 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
 async fn what_is_printed_is_accepted_by_kubectl_without_a_warning() {
     let admin = plane().namespace("strict").await;
     let tool = Tool::new(&admin.namespace);
-    // Another test's chain may have any fixed NodePort.
+    // Use `LoadBalancer` Services to avoid fixed NodePorts, because the chain of another test may be using any such port.
     let manifest =
         tool.run("create strict --nodes 4 --expose-type LoadBalancer --dry-run=client -o yaml");
     let bin = std::process::Command::new("tests/controlplane/build")

@@ -137,7 +137,7 @@ fn quoted_options_give_the_same_chain() {
         )
         .unwrap();
         let genesis: serde_json::Value = serde_json::from_str(&text).unwrap();
-        // The keys differ, but the length of `extraData` shows the number of validators.
+        // The validator keys differ in each run, so compare only the length of `extraData`, which depends on the number of validators.
         let validators = genesis["extraData"].as_str().unwrap().len();
         (genesis["config"].clone(), validators)
     };
@@ -263,7 +263,8 @@ fn a_path_in_a_flag_is_relative_to_the_working_directory() {
     let create = "create -f dir/chain.yaml --kms-password-file pw --dry-run=client -o name";
     offline.write("dir/pw", "the old place\n");
     offline.run(create, 0);
-    // An empty password file is an error, so success shows which file was read.
+    // Empty the password file in `dir`. An empty password is an error, so success shows that the command read the file in the working
+    // directory.
     offline.write("dir/pw", "");
     offline.write("pw", "the working directory\n");
     offline.run(create, 0);

@@ -1,4 +1,4 @@
-//! `-v`: what each level shows, and that no level shows a key.
+//! Tests the `-v` flag: what each log level shows, and that no level shows a private key.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -43,7 +43,8 @@ pub fn encodings(key: &[u8]) -> Vec<Vec<u8>> {
     forms
 }
 
-/// Fails if `output` contains a key. A long key is searched by its start, because bodies are truncated.
+/// Fails if `output` contains a private key. Searches only for the start of a long key, because the log truncates request and response
+/// bodies.
 #[track_caller]
 pub fn assert_no_key(keys: &BTreeMap<String, Vec<u8>>, output: &[u8]) {
     let output = text(output);

@@ -1,9 +1,9 @@
-//! Tests for injection by plugins. A stack, a service and an add-on put a marker into every string that they control. No command may
-//! then read or change the user's files, run a program, or print the marker at the start of a line. The plugins also put their secrets
-//! in messages, and no command may print those secrets.
+//! Tests for injection by plugins. A stack, a service and an add-on put a hostile marker text into every string that they control. No
+//! command may then read or change the user's files, run a program, or print the marker at the start of a line. The plugins also put their
+//! secrets in messages, and no command may print those secrets.
 //!
-//! The host refuses many markers, and after a refusal the other strings are never used. So the test bisects: each string is tried
-//! either alone, or with strings that the host has accepted.
+//! The host refuses many marked strings, and a refusal ends the command before it uses the other strings. So the test bisects: it tries
+//! each string either alone, or together with strings that the host has accepted.
 
 mod plugins;
 mod workstation;
@@ -16,7 +16,8 @@ use serde_json::json;
 use self::plugins::{NAMES, Plugins, SECRET};
 use self::workstation::Workstation;
 
-/// A path to a user's file, a path that escapes a folder, the folder that users apply, and shell syntax.
+/// The hostile strings that the test plugins use: a path to a user's file, a path that escapes a folder, the folder of manifests that users
+/// apply, and shell syntax.
 const MARKERS: [&str; 4] = [
     "note.txt",
     "../manifests/extra.yaml",
@@ -24,7 +25,7 @@ const MARKERS: [&str; 4] = [
     "$(>PWNED)`>PWNED`';>PWNED;'",
 ];
 
-/// The parts of the marker that tries to leave its line, string or document.
+/// Hostile text fragments. Each tries to break out of its line, its quoted string or its YAML document.
 const ESCAPES: [&str; 8] = [
     "\nPWNED: 1",
     "\r\nhint: PWNED",
@@ -36,7 +37,7 @@ const ESCAPES: [&str; 8] = [
     "\n---\napiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: pwned}\n",
 ];
 
-/// All escapes, in an order that depends on `CHAIN_TEST_SAMPLE`.
+/// All fragments of `ESCAPES` as one text. Their order depends on `CHAIN_TEST_SAMPLE`.
 static TEXT: LazyLock<String> = LazyLock::new(|| {
     let (mut left, mut text) = (ESCAPES.to_vec(), "a\nhint: PWNED".to_owned());
     while let Some(next) = chain_rehearsal::sample(&left, 1).first().map(|next| **next) {
@@ -80,7 +81,7 @@ fn commands() -> impl Iterator<Item = &'static str> {
     COMMANDS.lines().filter(|line| !line.starts_with('#'))
 }
 
-/// Returns the strings for which `works` succeeds. Calls `works` with each string at least once.
+/// Returns the strings that the callback (`works`) accepts. Passes each string to the callback at least once.
 fn accepted(strings: &[String], works: &mut impl FnMut(&[String]) -> bool) -> Vec<String> {
     let (mut accepted, mut pending) = (Vec::new(), strings.chunks(8).collect::<Vec<_>>());
     while let Some(group) = pending.pop() {
@@ -93,7 +94,7 @@ fn accepted(strings: &[String], works: &mut impl FnMut(&[String]) -> bool) -> Ve
     accepted
 }
 
-/// Marks the descriptor and the phases, and then runs every command.
+/// Puts the hostile marker into the strings of the plugin's descriptor and of its phase results. Then runs every command.
 async fn mark_phases(plugin: &str, marker: &str) {
     let user = Workstation::new().await;
     let plugins = Plugins::new(user.namespace());
@@ -104,7 +105,8 @@ async fn mark_phases(plugin: &str, marker: &str) {
         user.succeeds(&format!("{} {files} --output-dir .", *CREATE))
     };
     let mut marked = accepted(&strings, &mut works);
-    // These strings select the code under test. If they were marked, the other strings would never reach that code.
+    // Leave these fields unmarked, because they select the code under test. With a marker in them, the other strings would never reach that
+    // code.
     let selectors = [
         "/hook",
         "/kind",
@@ -129,7 +131,7 @@ async fn mark_phases(plugin: &str, marker: &str) {
     user.serve(&SERVERS);
 }
 
-/// Marks the steps and the reports of each operation, and runs the commands that call it.
+/// Puts the hostile marker into the steps and reports of each operation. Then runs the commands that call the operation.
 async fn mark_operations(plugin: &str, marker: &str) {
     let user = Workstation::new().await;
     let plugins = Plugins::new(user.namespace());
@@ -168,7 +170,7 @@ async fn mark_operations(plugin: &str, marker: &str) {
     }
 }
 
-/// Returns a sample of the pairs of a plugin and a marker, or all of them in `make test-all`.
+/// Returns the test cases, each a plugin and a marker. `make test-all` gets all cases, and other runs get a sample.
 fn cases() -> Vec<(&'static str, &'static str)> {
     let paths = NAMES.map(|plugin| MARKERS.map(|marker| (plugin, marker)));
     let texts = NAMES.map(|plugin| (plugin, TEXT.as_str()));

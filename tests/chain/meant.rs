@@ -21,7 +21,7 @@ async fn a_chains_name_before_nodes_leads_to_them_and_alone_stops_nobody() {
     }
     let is =
         |zero: i64, one: i64| BTreeMap::from([("k-0".to_owned(), zero), ("k-1".to_owned(), one)]);
-    // Once both voters are ready, quorum needs both of them.
+    // Both voters are ready, and the quorum needs both. So stopping one of them requires `--allow-quorum-loss`.
     tool.run("stop k node1 --allow-quorum-loss");
     assert_eq!(wanted(&admin, "k").await, is(1, 0));
     let said = tool.fails("stop k", 1);
@@ -64,7 +64,7 @@ async fn only_a_claim_that_was_never_bound_can_change_its_class() {
     tool.fails(create, 1).assert_contains(cause);
     assert!(of_chain(&admin, "", "ConfigMap").await.is_empty());
 
-    // This user cannot list the classes, so the PVCs are created and stay unbound.
+    // This user cannot list StorageClasses, so the command cannot detect the error. It creates the PVCs, which stay unbound.
     plane().user(&admin, "alice", "edit").await;
     tool.run(&format!("{create} --as alice"));
     let diagnosis = text(&tool.output("doctor disk --no-probe").stdout);

@@ -50,7 +50,8 @@ async fn an_operation_amends_the_spec_and_the_whole_pipeline_runs_for_it() {
     let listed = tool.run(&with_plugins("run --chain brook"));
     listed.assert_contains("invite");
 
-    // The operation triggers a change, which needs the permission again, because `--grant` applies to only one run.
+    // The operation is refused without `--grant`. It changes the chain, and that needs the permission again, because an earlier `--grant`
+    // applies to only one run.
     let refused = tool.fails(&with_plugins("run invite guests=1 --chain brook"), 1);
     refused.assert_contains("mounts seed of talker");
     refused.assert_contains("seed is a secret");
@@ -76,7 +77,8 @@ async fn an_operation_amends_the_spec_and_the_whole_pipeline_runs_for_it() {
     );
     assert_eq!(after.len(), vaults.len() + 1);
 
-    // The operation declares no changes, so it computes its patch without the lock. That patch must not undo a later change.
+    // The operation does not declare that it changes the chain, so it computes its patch without holding the chain's lock. The patch must
+    // not undo a change that another command makes in the meantime.
     let pipe = tool.path("input");
     assert_cmd::Command::new("mkfifo")
         .arg(&pipe)

@@ -40,7 +40,7 @@ async fn what_get_prints_of_a_chain_with_installed_plugins_is_applied() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_names_of_a_stack_win_over_those_of_the_host() {
-    // The stack has the key `addons`, the kind `addon`, and the roles `addon` and `platform`.
+    // This stack uses names that the host also uses: the spec field `addons`, the kind `addon`, and the roles `addon` and `platform`.
     let user = crate::support::operator::Operator::new(plane(), "shoal").await;
     for name in ["pebble", "pebble_talker", "pebble_chorus"] {
         user.run(&format!(
@@ -69,7 +69,7 @@ async fn the_names_of_a_stack_win_over_those_of_the_host() {
     user.run("delete demo addon/inner --purge -y")
         .assert_contains("unchanged");
 
-    // For any other stack, the flags still belong to the host.
+    // With any other stack, `--platform` and `--addon` keep the meaning that the host gives them.
     let other = user.run("create other --platform openshift --addon cache --nodes 2 -o spec");
     for part in ["platform: openshift", "plugin: cache", "nodes: 2"] {
         other.assert_contains(part);

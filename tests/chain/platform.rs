@@ -25,7 +25,8 @@ fn install_crd(user: &Operator, module: &str, path: &str) {
     let module: Value = serde_json::from_slice(&download.unwrap().stdout).unwrap();
     let file = format!("{}/{path}", module["Dir"].as_str().unwrap());
     user.kubectl(&["create", "-f"], &file);
-    // `kubectl wait` fails if the CRD has no conditions yet, and discovery follows only after the CRD is established.
+    // Poll instead of using `kubectl wait`, which fails if the CRD has no conditions yet. Also, API discovery lists the new kind only after
+    // the CRD is established.
     let name = user.kubectl(&["get", "-ojsonpath={.metadata.name}", "-f"], &file);
     let is_served = || {
         let mut get = Command::new("kubectl");

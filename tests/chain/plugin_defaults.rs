@@ -117,7 +117,7 @@ async fn a_new_binary_keeps_the_image_of_a_node_until_the_user_accepts_the_new_o
         user.run(&format!("create -f chain.yaml --client-image {OLD} --wait"));
         user.run("doctor demo --no-probe")
             .assert_lacks("default image");
-        // Rewrite the revision as a binary with the older default would have stored it.
+        // Rewrite the stored revision, so that it looks as if an older binary with the old default value had written it.
         let store =
             chain_cluster::ClusterStore::new(&user.admin, "demo", "", &user.admin.namespace);
         let mut revision = store.read_revision(1).await.unwrap();

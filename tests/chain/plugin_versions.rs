@@ -220,7 +220,7 @@ async fn a_chain_that_was_created_from_files_works_without_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_takes_precedence_over_a_built_in_plugin_with_its_name() {
     let user = User::new("versions-name").await;
-    // Built from source that was written for the first release.
+    // This plugin is built from source code that was written for the first release.
     let client = SampleNames::Renamed.plugin("plain_client");
     user.write_plugin("besu.wasm", &client, "name", "besu");
     let create =
@@ -228,7 +228,7 @@ async fn a_file_takes_precedence_over_a_built_in_plugin_with_its_name() {
     let warning = "warning: ./besu.wasm takes precedence over the built-in plugin `besu`";
     assert_has(&user.run(create), &[warning]);
 
-    // The first release did not record which plugins were built in.
+    // Simulate a revision from the first release, which did not record which plugins were built in.
     let path = user.0.path("out/state/demo/revisions/1.json");
     let mut revision: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
     revision.as_object_mut().unwrap().remove("command");

@@ -1,4 +1,4 @@
-//! `doctor --profile`, its remedies, and the rollback of a profile.
+//! Tests `doctor --profile`, the fixes that it suggests, and rolling back a profile.
 
 use chain_rehearsal::TextAssertions as _;
 

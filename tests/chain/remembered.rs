@@ -134,12 +134,12 @@ async fn labels_stay_and_an_old_file_stops_and_starts_nobody() {
     let said = tool.fails(&apply, 1);
     said.assert_contains("first run `kubectl chain start node1");
     tool.run("start node1");
-    // The file omits the log level, so the other nodes restart too.
+    // This apply needs `--allow-quorum-loss`. The file omits the log level, which resets that setting and restarts the other nodes too.
     tool.run(&format!("{apply} --allow-quorum-loss"));
     assert_eq!((replicas(0).await, replicas(1).await), (0, 1));
 }
 
-/// Returns the output lines of a dry run, without their suffix, and the lines of the real run.
+/// Runs a command first as a dry run and then for real. Returns the output lines of both runs, without the dry-run suffix.
 fn planned_and_done(tool: &Tool, line: &str, dry_run: &str) -> [BTreeSet<String>; 2] {
     let end = match dry_run {
         "client" => " (dry run)",

@@ -87,7 +87,7 @@ async fn the_services_keep_their_addresses_while_a_node_moves_and_returns() {
     let (_, status, _) = user.output("status test-chain --probe -o json");
     status.assert_contains("some nodes still run in their original workloads");
 
-    // Pods run nothing here, so the new node never catches up.
+    // The takeover times out, because the test pods run no containers and the new node never catches up.
     user.fails("take-over test-chain node0 --timeout 20s --allow-quorum-loss")
         .assert_contains("take-over node0 --back");
     assert_eq!(pods().trim(), "pod/test-chain-0-0");

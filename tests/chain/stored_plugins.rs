@@ -59,7 +59,8 @@ async fn a_teammate_operates_restores_and_upgrades_a_chain_with_an_addon() {
     user.run("restore demo.age -i key.txt --accept-plugin cache");
     user.run("diff demo");
 
-    // The plugin's name refers to the installed build, so passing it does not accept the stored build.
+    // This user has installed another build with the same name. `--accept-plugin NAME` then accepts the installed build, not the build that
+    // is stored with the chain.
     let third = teammate(&author);
     install_cache(&third, &VERSION_2);
     third.run("apply demo --accept-plugin cache");
@@ -111,7 +112,7 @@ async fn a_schedule_runs_only_approved_builds_and_does_not_block_the_role_edit()
         .assert_contains("Failed");
     editor.run("stop demo --all --as eddie");
 
-    // A run checks whether the chain is stopped only after it has loaded the plugins.
+    // The chain is stopped, but this still tests the plugins: a scheduled run loads them before it checks whether the chain is stopped.
     let (pod, run) = (
         teammate(&author),
         "run-schedule task --chain demo --pod job",

@@ -1,4 +1,4 @@
-//! Commands and the commands that they suggest act on the chain that the user meant.
+//! Tests that a command acts on the chain that the user meant, and that the commands in its hints act on the same chain.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -34,7 +34,7 @@ impl Shell {
         (output.status.success(), text(&output.stdout))
     }
 
-    /// Runs `line`, and returns the command that it suggests with `word` in it.
+    /// Runs a command line, and returns the suggested command that contains `word`.
     fn hint(&self, line: &str, word: &str) -> String {
         let (_, printed) = self.paste(line);
         let hints = hints::suggested(&printed);
@@ -87,7 +87,7 @@ async fn a_forgotten_namespace_creates_no_chain() {
     assert!(!succeeded && printed.contains(&hint), "{printed}");
     assert!(of_chain(&current, "", "ConfigMap").await.is_empty());
 
-    // With -n, a script gets only a warning and continues.
+    // With an explicit `-n`, the command prints only a warning and continues, so that scripts keep working.
     let (succeeded, printed) =
         shell.paste(&format!("apply {name} {flags} -n {}", current.namespace));
     assert!(succeeded, "{printed}");

@@ -59,7 +59,7 @@ impl Network {
 
 /// Connects a port of each node to its server, until the task is aborted.
 fn route(user: &Operator, servers: Vec<Server>, port: u16) -> tokio::task::JoinHandle<()> {
-    // The folder of a pod is deleted with the pod.
+    // Rewrite the routes in a loop, because they are stored in the pod's folder, which is deleted with the pod.
     let pods = plane().kubeconfig.with_file_name("pods");
     let pods = pods.join(&user.admin.namespace);
     tokio::spawn(async move {
@@ -205,7 +205,7 @@ async fn requests_authenticate_and_never_show_their_keys() {
         servers.push(server.await);
     }
     let routing = route(&user, servers, 19443);
-    // The nodes' errors quote only the key, not the whole parameter.
+    // Wrap the private key in other text. The nodes' errors then quote only a part of the parameter, and the key must still be redacted.
     let wrapped = [
         ("{{ (payload ~ (payload", "key({{ (payload ~ (payload"),
         ("b58encode }}", "b58encode }})"),

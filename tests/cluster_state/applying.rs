@@ -201,8 +201,8 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
         }
         other => panic!("{other:?}"),
     };
-    // Cover each case of the owning chain: its primary namespace is this namespace (with the chain live, then deleted), or another
-    // namespace (with and without a reference ConfigMap here).
+    // Test each possible location of the chain that owns the object. Its primary namespace can be this namespace, and the chain can then be
+    // live or deleted. Or it can be another namespace, with or without a reference ConfigMap in this namespace.
     let store = ClusterStore::new(&connection, "other", "u-other", &connection.namespace);
     let HeadCreation::Created(mut version) =
         store.create_head(&head("other", "u-other")).await.unwrap()

@@ -247,7 +247,7 @@ async fn pods_are_judged_by_the_level_of_their_namespace() {
             "statefulset.apps/c-host: namespace {namespace:?} would reject its pods: violates PodSecurity \"baseline:latest\": hostPath volumes (volume \"logs\")"
         )]
     );
-    // A user who may not create pods gets only the findings that need no server-side check.
+    // If the user may not create pods, the server-side checks cannot run. The user then gets only the findings of the other checks.
     let role = kind("rbac.authorization.k8s.io", "Role");
     let allowed = json!({"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": ["*"]});
     let object = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role",

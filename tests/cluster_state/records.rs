@@ -268,7 +268,8 @@ async fn revisions_in_parts_come_back_and_ten_are_kept() {
     for number in 1..=12 {
         store.write_revision(&revision(number, "a")).await.unwrap();
     }
-    // A revision left by a run that crashed before it updated the state can be replaced. A revision that the state refers to cannot.
+    // A run that crashed before it updated the chain's state leaves an unused revision, which a later run may replace. A revision that the
+    // state refers to must never be replaced.
     store.write_revision(&revision(12, "b")).await.unwrap();
     assert_eq!(store.read_revision(12).await.unwrap().by, "b");
     let stored = store.load_head().await.unwrap().unwrap();
@@ -357,13 +358,13 @@ async fn a_signpost_stands_in_each_place_but_the_home_and_is_mended() {
         })
     );
 
-    // An up-to-date reference is not rewritten, even by a user who may not read the primary namespace.
+    // A reference ConfigMap that is up to date is not rewritten. This also holds for a user who may not read the primary namespace.
     let was = version(&place).await;
     let again = store().at_home("");
     again.write_home_references(&head, &wanted).await.unwrap();
     assert!(again.has_home_references(&head, &wanted).await.unwrap());
     assert_eq!(version(&place).await, was);
-    // A reference is repaired if its kinds differ or its content was edited.
+    // A reference ConfigMap is rewritten if it lists the wrong object kinds, or if someone has edited it.
     store()
         .write_home_references(&head, &of(&["Service"]))
         .await
@@ -386,7 +387,7 @@ async fn a_signpost_stands_in_each_place_but_the_home_and_is_mended() {
             .await
             .unwrap()
     );
-    // Even if a store has read the reference earlier, its write is based on the reference's current content.
+    // This store has read the reference ConfigMap before the last change. Its write must still be based on the ConfigMap's current content.
     first
         .write_home_references(&head, &of(&["Service"]))
         .await
@@ -398,7 +399,7 @@ async fn a_signpost_stands_in_each_place_but_the_home_and_is_mended() {
             .unwrap()
     );
 
-    // The reference points to the primary namespace, and is not mistaken for the chain's state.
+    // The reference ConfigMap points to the primary namespace, and is not mistaken for the chain's state ConfigMap.
     let _ = store().create_head(&head).await.unwrap();
     let here = ClusterStore::new(&place, "c", "", &place.namespace);
     let Err(StoreError::HomeElsewhere { home_reference, .. }) = here.load_head().await else {

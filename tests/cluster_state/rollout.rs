@@ -62,8 +62,8 @@ async fn updates_of_a_group_go_one_by_one_and_stop_when_one_stays_down() {
     assert_eq!(watcher.await.unwrap(), 1);
     assert_eq!(*ear.gated.lock().unwrap(), ["c-1", "c-2", "c-0"]);
 
-    // If a run ended between a restart and its health check, the next run performs that check before it touches other members. If the
-    // member with the pending check has changed again, it restarts first.
+    // Simulate a run that ended between a restart and its health check. The next run must perform that check before it restarts other
+    // workloads. If the workload with the pending check has changed again, it restarts first.
     let mut mixed = of("x/node:v2");
     mixed[0] = of("x/node:v4").remove(0);
     mixed[2] = of("x/node:v4").remove(2);

@@ -49,7 +49,8 @@ async fn started(namespace: &str) -> Connection {
     connection
 }
 
-/// Reads the keeper's StatefulSet while the broker is terminating, and then releases the broker.
+/// Reads the StatefulSet of the `keeper` workload while the broker's pod is terminating. Then removes the finalizer, so that the broker can
+/// exit.
 async fn keeper_meanwhile(connection: &Connection) -> Option<Value> {
     let ends = async {
         let pod = format!("{BROKER}-0");
@@ -61,7 +62,7 @@ async fn keeper_meanwhile(connection: &Connection) -> Option<Value> {
         }
     };
     let ends = tokio::time::timeout(Duration::from_secs(40), ends).await;
-    // Leave enough time for a faulty implementation to stop the keeper early.
+    // Wait long enough that a faulty implementation would have stopped the `keeper` workload too early.
     tokio::time::sleep(Duration::from_millis(700)).await;
     let keeper = get(connection, "apps", "StatefulSet", KEEPER).await;
     hold(connection, json!([])).await;

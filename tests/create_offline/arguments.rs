@@ -1,4 +1,4 @@
-//! Extra arguments and patches that would replace an argument which the tool depends on.
+//! Tests extra arguments and patches that would override a container argument that `kubectl chain` depends on.
 
 use serde_json::json;
 

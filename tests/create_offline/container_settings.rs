@@ -147,7 +147,7 @@ fn a_setting_that_reaches_no_pod_is_refused() {
         );
         place.refused(CREATE, 1).assert_contains(expected);
     }
-    // This spec is accepted, because the first chaincode will get these resources.
+    // This spec is accepted although it has no chaincode, because a chaincode that is added later will get these resources.
     write_spec(
         &place,
         "stack: fabric, orgs: 1, services: {chaincode: {resources: {limits: {memory: 1Gi}}}}",

@@ -1,4 +1,4 @@
-//! Tests the objects rendered from other tools' files, and from names in any writing system.
+//! Tests the objects that are rendered from the files of other tools. Also tests names that contain non-Latin characters.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::Value;

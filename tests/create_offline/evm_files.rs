@@ -1,4 +1,5 @@
-//! Files of Besu's generator and of quorum-genesis-tool, and files that are recognized but not converted.
+//! Tests importing the output of Besu's network generator and of quorum-genesis-tool. Also tests files that are recognized but not
+//! converted.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
@@ -89,7 +90,8 @@ impl Created {
 fn a_besu_config_file_keeps_its_genesis_and_gets_new_validators() {
     let place = Place::new();
     for (consensus, end) in [("qbft", "c080c0"), ("ibft2", "808400000000c0")] {
-        // Jackson accepts a duplicate key, and keeps all digits of a number.
+        // The file has a duplicate JSON field and a very large number. Besu's JSON parser, Jackson, accepts the duplicate and keeps all
+        // digits, so the converter must too.
         let text = format!(
             r#"{{"note": 1, "note": 2, "genesis": {{
               "config": {{"chainId": 77, "berlinBlock": 0, "eip155Block": 0, "{consensus}": {{"blockperiodseconds": 3}}}},
@@ -145,7 +147,7 @@ fn an_unusable_besu_config_file_is_refused() {
 #[test]
 fn the_output_of_besus_generator_keeps_its_keys() {
     let place = Place::new();
-    // quorum-genesis-tool also has a folder of this name.
+    // The output of quorum-genesis-tool also has a folder named `besu`. This folder must not be mistaken for that output.
     save(&place, "besu/genesis.json", &besu_genesis());
     let said = place.refused("convert besu", 1);
     said.assert_contains("this is a Besu genesis file");
@@ -169,7 +171,7 @@ fn the_output_of_besus_generator_keeps_its_keys() {
         .messages
         .assert_contains("no node is created for 0xabc");
 
-    // A shell creates the file before it runs the command.
+    // Simulate `convert besu > besu/chain.yaml`: the shell creates the empty output file before it runs the command.
     place.write("besu/chain.yaml", "");
     place.write("besu/chain.yaml", &place.run("convert besu"));
     let saved = Created::new(&place, "-f besu");

@@ -283,7 +283,7 @@ fn an_external_ca_signs_new_and_expiring_certificates() {
             .len(),
         5
     );
-    // The first requests still match, because the keys stay the same.
+    // Certificates for the earlier signing requests can still be imported, because the private keys have not changed.
     run(&mut chain, "cert-import", &none, &sign(&ca, |_| ())).unwrap();
     assert!(
         run(&mut chain, "cert-request", &none, &[])
@@ -319,7 +319,7 @@ fn a_channel_with_a_block_needs_no_orderer_and_must_match_the_chain() {
         .assert_contains("consensus type etcdraft");
     for (org, channel, error) in [
         ("org1", valid, "another root CA for Org1MSP"),
-        // The block calls this organization OrdererOrg.
+        // In the imported config block, this organization has the name `OrdererOrg`.
         (
             "{name: orderer, ordering: true}",
             valid,

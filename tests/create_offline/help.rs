@@ -172,7 +172,7 @@ fn help_lists_only_the_flags_of_the_selected_plugins() {
     let help = place.run("create --stack evm --help");
     assert_contains(&help, &["--client-logging", "--privacy <PLUGIN>"]);
     help.assert_lacks("--client-verbosity");
-    // Only Clique gives the block period this meaning.
+    // This help text must not appear, because only Clique gives a block period of 0 a special meaning.
     help.assert_lacks("0 produces blocks");
     help.assert_lacks("--dry-run");
     help.assert_lacks("--privacy-verbosity");

@@ -1,4 +1,4 @@
-//! The node lists of partners who use another tool: as bootnodes, and as parties.
+//! Tests importing the node lists of partners who use a different deployment tool. The nodes can be imported as bootnodes or as parties.
 
 use serde_json::json;
 

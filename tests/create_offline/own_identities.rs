@@ -1,4 +1,4 @@
-//! Tests accounts and devices that are created before their chain, and that the chain imports unchanged.
+//! Tests accounts and Syncthing identities that are generated before their chain exists. The chain must import them unchanged.
 
 use std::path::PathBuf;
 

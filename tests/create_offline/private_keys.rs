@@ -10,7 +10,7 @@ const KEY: &str = "3b88eb260ebb85edca52277d0042691ebf008fa26784e36bd01257b61a214
 const VALIDATOR: &str = "7e5f4552091a69125d5dfcb7b8c2659029395bdf";
 const CREATE: &str = "create demo -f chain.yaml --output-dir out";
 
-/// Returns a genesis file whose account has the key in `field`.
+/// Returns a genesis file in which an account contains a private key. `field` is the name of the JSON field that holds the key.
 fn genesis(field: &str) -> Value {
     json!({
         "config": {"chainId": 7, "qbft": {"blockperiodseconds": 2}}, "gasLimit": "0xffffff", "difficulty": "0x1",
@@ -19,7 +19,7 @@ fn genesis(field: &str) -> Value {
     })
 }
 
-/// Writes a chain file that names the genesis file for the chain and for its node.
+/// Writes a chain file that refers to the genesis file twice: in the chain's options and in the options of its node.
 fn with_genesis(stack: &str, field: &str) -> Place {
     let place = Place::new();
     place.write("genesis.json", &genesis(field).to_string());

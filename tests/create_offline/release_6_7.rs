@@ -55,7 +55,7 @@ fn assert_golden(place: &Place, out: &str, golden: &str) {
             );
         }
         let mut expected: toml::Table = read(&theirs, "config.toml").parse().unwrap();
-        // This is the only value that differs on purpose. See docs/guides/migrate-runner-k8s.md.
+        // Handle the only value that deliberately differs from the output of `cloud-config`. See docs/guides/migrate-runner-k8s.md.
         let controller = expected["controller"].as_table_mut().unwrap();
         controller.insert(
             "origin_node_reconnect_interval".to_owned(),

@@ -41,7 +41,7 @@ fn chains_of_format_1_keep_every_key_and_their_genesis() {
             after.keys()
         );
     }
-    // A node affinity would restart the pods of a stored chain.
+    // The stored chain must not get a node affinity for the CPU architecture, because adding one would restart its pods.
     for content in files(&place.path().join("ct")).values() {
         String::from_utf8_lossy(content).assert_lacks("kubernetes.io/arch");
     }

@@ -19,7 +19,7 @@ fn the_next_release_brings_other_images_and_no_other_key() {
     said.assert_contains("release is 3.1, not 2.5");
 }
 
-/// Peer databases have a new format in 2.x. Only peers upgraded from 1.4 check for old databases.
+/// Fabric 2.x uses a new format for peer databases. Only the peers that were upgraded from 1.4 check for databases in the old format.
 #[test]
 fn peers_that_ran_1_4_have_their_databases_made_again() {
     let place = Place::new();

@@ -210,7 +210,7 @@ fn a_number_of_nodes_goes_together_with_their_names() {
 #[test]
 fn numbers_of_a_fabric_network_go_together_with_its_entries() {
     let place = Place::new();
-    // Operations write specs in this form: the ordering organization is an entry, and every count is explicit.
+    // This spec has the form that operations write: the ordering organization is listed under `orgs`, and every node count is explicit.
     let spec = json!({"stack": "fabric", "channels": [{"name": "c", "orgs": ["org1", "org2"]}], "orgs": [
         {"name": "orderer", "ordering": true, "orderers": 3, "peers": 0, "users": 0},
         {"name": "org1", "peers": 2, "users": ["User1", "alice"]},

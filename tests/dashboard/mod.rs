@@ -35,7 +35,7 @@ fn get(url: &str, headers: &str) -> (u16, String) {
     (code, body.to_owned())
 }
 
-/// Polls the page's state until the first chain satisfies `is_there`, and returns that chain.
+/// Polls the dashboard's state until the first chain satisfies the predicate (`is_there`), and returns that chain.
 fn state(page: &Dashboard, is_there: impl Fn(&Value) -> bool) -> Value {
     let mut version = 0;
     for _ in 0..40 {
@@ -156,7 +156,7 @@ async fn a_server_takes_what_metrics_prints() {
     );
     one.run("metrics tide").assert_lacks("NetworkPolicy");
 
-    // Version 0.2.0 printed the policy without an owner.
+    // Simulate a NetworkPolicy from version 0.2.0, which printed the policy without an owner reference.
     let policy = manifests
         .split("---\n")
         .find(|object| object.contains("kind: NetworkPolicy"));
@@ -244,7 +244,7 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     let before = browser.evaluate(height);
     browser.wait(&format!("{height} !== {before}"));
 
-    // Open a node's details with the keyboard only.
+    // Open a node's details without using the mouse.
     browser.evaluate("document.querySelector('#nodes button').focus()");
     browser.press("Enter");
     browser.wait("document.querySelector('dialog').open");

@@ -20,7 +20,7 @@ fn age() -> u64 {
     now.as_secs() - 1_700_000_000
 }
 
-/// Routes port `number` of all pods in a namespace to the local port `here`.
+/// Routes one port of every pod in a namespace to this process. `number` is the port in the pods, and `here` is the local port.
 pub fn lead(pods: &Path, namespace: &str, number: u16, here: u16) {
     for pod in std::fs::read_dir(pods.join(namespace)).unwrap() {
         let ports = pod.unwrap().path().join("ports");

@@ -11,8 +11,8 @@ use super::Operator;
 use super::front::Front;
 use super::plane::plane;
 
-/// A mock shell for the containers. Every `ZooKeeper` reports that it is serving, and the only topic's state is kept in files next to
-/// the script.
+/// A mock shell for the containers. In this mock, every `ZooKeeper` server reports that it is serving. The state of the only Kafka topic is
+/// stored in files next to the script.
 const BASH: &str = r#"#!/bin/sh
 cd "${0%/*}" || exit 1
 case $2 in
@@ -27,7 +27,7 @@ case $2 in
 esac
 "#;
 
-/// Writes the `bash` of brokers and `ZooKeeper` servers into a folder of exec stubs.
+/// Writes the mock `bash` for Kafka brokers and `ZooKeeper` servers. `folder` holds the programs that `exec` runs in the test pods.
 pub fn furnish(folder: &Path) {
     fs::create_dir_all(folder).unwrap();
     fs::write(folder.join("replicas"), "0").unwrap();
@@ -60,7 +60,7 @@ async fn one_apply_grows_brokers_and_their_ensemble() {
     assert!(pod("old-zookeeper2").contains("join.sh"));
     assert_eq!(pod("old-zookeeper0"), "");
     assert_eq!(front.ledger().audit.fault(), None);
-    // A change that would lose the majority is refused, and does not block later changes.
+    // A change that would cost ZooKeeper its majority is refused. The refusal does not block later changes.
     let said = one.fails("apply old --zookeepers 1");
     said.assert_contains("1 of 3 ZooKeeper servers are not a quorum");
     said.assert_contains("kubectl chain apply old --zookeepers 2");

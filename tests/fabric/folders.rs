@@ -1,4 +1,5 @@
-//! A local folder in the spec: it is stored once with the chain, and later commands work without it.
+//! Tests a spec that refers to a local folder. The folder's content is stored once with the chain, so later commands work without the
+//! folder.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,8 +1,9 @@
-//! A Fabric simulator behind the pods of a test control plane. It answers over real connections in place of the pods' programs.
+//! Connects the Fabric simulator to the pods of a test control plane. The simulator answers over real connections in place of the pods'
+//! programs.
 //!
-//! The test control plane's pods run nothing, but their ports can be routed to this process. Each pod of a chain starts a simulated
-//! node from the files that its container mounts, as the real program would. The node's listeners use the pod's own TLS certificate,
-//! and pass complete requests to the simulator.
+//! The test control plane's pods run nothing, but their ports can be routed to this process. For each pod of a chain, a simulated node
+//! starts from the files that the pod's container mounts, as the real program would. The node's listeners use the pod's own TLS
+//! certificate, and pass complete requests to the simulator.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -155,7 +156,8 @@ impl Running {
         Self { pod, listening }
     }
 
-    /// Routes the pod's ports to this process. The pod's folder may have been removed with an earlier pod of the same name.
+    /// Routes the pod's ports to this process. Creates the pod's folder if needed, because deleting an earlier pod of the same name may
+    /// have removed it.
     fn lead(&self, pods: &Path) {
         let folder = pods.join(&self.pod.namespace).join(&self.pod.name);
         if [kind::PEER, kind::ORDERER].contains(&self.pod.kind.as_str()) {
@@ -203,7 +205,7 @@ impl Nodes {
         self.shared.ledger.lock().unwrap()
     }
 
-    /// Returns an empty set of nodes for another party in the same simulator.
+    /// Returns an empty set of nodes that belongs to another party, but uses the same simulated ledger.
     pub fn of_other_party(&self) -> Self {
         Self {
             shared: Arc::clone(&self.shared),
@@ -211,7 +213,8 @@ impl Nodes {
         }
     }
 
-    /// Starts a node for each pod in `found`, and stops all other nodes. `pods` is the control plane's folder of pods.
+    /// Starts a simulated node for each running pod (`found`), and stops all other nodes. `pods` is the folder in which the test control
+    /// plane keeps the files of its pods.
     pub async fn update(
         &mut self,
         connection: &Connection,
@@ -284,7 +287,8 @@ impl Front {
         self.shared.ledger.lock().unwrap()
     }
 
-    /// Places these namespaces' parties in separate clusters, so that neither can resolve the other's Service names.
+    /// Simulates separate clusters for the given parties, so that no party can resolve another party's Service names. Each entry maps a
+    /// namespace to its party.
     pub fn is_apart(&self, parties: &[(&str, &str)]) {
         let all = parties
             .iter()
@@ -297,7 +301,8 @@ impl Front {
         self.shared.trouble.lock().unwrap().asked.clone()
     }
 
-    /// Schedules `faults`, numbered from the next request. An injected kill terminates `victim`.
+    /// Schedules failures to inject. Their request indexes count from the next request. If a failure is a kill, it terminates the process
+    /// in `victim`.
     pub fn goes_wrong(&self, faults: &Faults, victim: Option<Arc<Mutex<Child>>>) {
         let mut trouble = self.shared.trouble.lock().unwrap();
         let so_far = trouble.asked.len();

@@ -16,7 +16,7 @@ use super::plane::plane;
 pub struct Picture {
     /// The nodes that have joined the channel.
     pub nodes: BTreeSet<String>,
-    /// The channel's members by group name, each with whether it has an anchor peer.
+    /// The channel's member organizations, by config group name. The value is true if the organization has an anchor peer.
     pub members: BTreeMap<String, bool>,
     /// The sequence number of the channel configuration.
     pub sequence: u64,

@@ -26,7 +26,7 @@ async fn names(of: &Operator, group: &str, kind: &str, namespace: &str) -> Vec<S
     names
 }
 
-/// Returns the same operator with another current namespace.
+/// Returns a copy of the test user with a different current namespace.
 fn at(of: &Operator, namespace: &str) -> Operator {
     Operator {
         admin: of.admin.in_namespace(namespace),
@@ -42,7 +42,7 @@ async fn signpost(of: &Operator, namespace: &str) -> Option<Value> {
     serde_json::from_str(map["data"]["signpost.json"].as_str()?).unwrap()
 }
 
-/// Checks the commands that run in an organization's namespace instead of the primary namespace.
+/// Checks how commands behave if the user runs them in an organization's namespace instead of the chain's primary namespace.
 async fn the_way_home(one: &Operator, other: &Operator) {
     let home = &one.admin.namespace;
     let here = at(one, "nsa");
@@ -75,7 +75,8 @@ async fn the_way_home(one: &Operator, other: &Operator) {
         .collect();
     assert_eq!(places, [home.as_str()], "{all}");
 
-    // Inspecting: commands use the primary namespace for the whole chain, but do not need it for a local node.
+    // Test read-only commands. A command about the whole chain uses the primary namespace. A command about a node in the current namespace
+    // does not need the primary namespace.
     let note = format!("using the primary namespace of chain net: {home}");
     for line in ["status", "status net"] {
         let (code, shown, said) = here.output(line);
@@ -133,7 +134,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
         assert!(said.contains(&closed), "{line}: {said}");
     }
 
-    // An otherwise unchanged apply recreates a deleted reference ConfigMap.
+    // An apply recreates a deleted reference ConfigMap, even if nothing else has changed.
     let map = ApiKind::known("", "ConfigMap").unwrap();
     let any = Preconditions::default();
     let gone = one.admin.delete(&map, "nsb", "chain-net", &any).await;
@@ -143,7 +144,8 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     assert!(signpost(one, "nsb").await.is_some());
 }
 
-/// Returns the kind and name of all the chain's objects in its namespaces, with the organization names replaced.
+/// Returns the kind and name of each of the chain's objects in these namespaces. Replaces the organization names, so that two chains can be
+/// compared.
 async fn picture(of: &Operator, namespaces: &[&str]) -> BTreeSet<String> {
     let mut all = BTreeSet::new();
     for namespace in namespaces {
@@ -297,7 +299,7 @@ async fn each_organization_lives_in_a_namespace_of_its_own() {
     let of_org = one.run("logs nsb --chain net --prefix");
     of_org.assert_contains("net-peer0-0");
     of_org.assert_lacks("nsa");
-    // Another chain with an organization in that namespace does not take over the Service.
+    // A second chain also places an organization in that namespace. It must not take over the first chain's Service.
     let other = Operator::new(plane(), "fabricother").await;
     let said =
         other.fails("create other --stack fabric --orgs nsa --orderer-org nsother --peers 1");

@@ -31,7 +31,7 @@ async fn secrets(of: &Operator, chain: &str) -> Vec<Vec<u8>> {
             }
             let lines = text.lines().filter(|line| !line.contains("-----"));
             let lines: Vec<&str> = lines.collect();
-            // Skip the third line, which contains only the public key.
+            // Use only the first two lines of the PEM body. The third line contains only the public key, which is not a secret.
             all.extend(lines.iter().take(2).map(|line| line.as_bytes().to_vec()));
             let der = BASE64.decode(lines.concat()).unwrap();
             // The key is SEC1 inside PKCS#8, and the private scalar is a 32-byte octet string.
@@ -49,7 +49,7 @@ fn tells(bytes: &[u8], secret: &[u8]) -> bool {
     within(secret) || within(hex.as_bytes()) || within(BASE64.encode(secret).as_bytes())
 }
 
-/// Copies the only new file with `part` in its name to the other party, and returns the name.
+/// Copies a file from one party to the other, and returns the file's name. Exactly one new file must have a name that contains `part`.
 fn carry(from: &Operator, to: &Operator, part: &str, sent: &mut Vec<Vec<u8>>) -> String {
     let mut fresh = Vec::new();
     for entry in std::fs::read_dir(from.home.path()).unwrap() {
@@ -68,8 +68,8 @@ fn carry(from: &Operator, to: &Operator, part: &str, sent: &mut Vec<Vec<u8>>) ->
     name.clone()
 }
 
-/// Asserts that probes use unique IDs. A peer rejects a proposal while it processes another with the same ID, and the rejected probe
-/// could then not observe other parties.
+/// Asserts that each health probe uses a unique transaction ID. A peer rejects a proposal while it processes another proposal with the same
+/// ID. A rejected probe could not observe the nodes of other parties.
 fn assert_probes_use_unique_ids(front: &Front, party: &Operator) {
     front.ledger().audit.proposals = Some(Vec::new());
     for _ in 0..2 {
@@ -81,7 +81,8 @@ fn assert_probes_use_unique_ids(front: &Front, party: &Operator) {
     assert_eq!(proposals.windows(2).find(|pair| pair[0] == pair[1]), None);
 }
 
-/// Follows the guide's procedure. Alpha has the default ordering organization, which beta's bundle must not replace.
+/// Adds and removes an orderer of party beta, as the guide describes. Party alpha has the default ordering organization, and importing
+/// beta's bundle must not replace it.
 fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
     let sign = |command: &str| {
         let output = beta.run(command);
@@ -124,7 +125,7 @@ fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
     beta.run("stop orderer0.pordb --allow-quorum-loss");
     beta.run(remove)
         .assert_contains("removed orderer orderer0.pordb");
-    // A removed default ordering organization does not return.
+    // After beta has removed its orderers, the next apply must not add the default ordering organization.
     let objects = beta.run("apply pair --orgs ptwo --dry-run=server");
     objects.assert_contains("statefulset.apps/pair-peer0");
     objects.assert_lacks("statefulset.apps/pair-orderer");
@@ -185,7 +186,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     assert_eq!(seen.members, members.into());
     assert_eq!(seen.nodes.len(), 3, "{seen:?}");
 
-    // A script for version 0.2.0 still finds the file of the approval.
+    // The approval file keeps the name that it had in version 0.2.0, so that existing scripts still find it.
     let mut sent = Vec::new();
     beta.run("run chaincode-deploy kv --chain pair");
     let approval = carry(&beta, &alpha, "kv-approve-1-PtwoMSP-ready.pb", &mut sent);
@@ -213,7 +214,8 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         assert_eq!(said.trim(), "1");
     }
 
-    // Beta replaces its key without alpha's signature. A script that repeats the command finds the latest update each time.
+    // Beta replaces its key without alpha's signature. If a script repeats the command, the same output file always holds the latest config
+    // update.
     let update = beta.home.path().join("shared-update.pb");
     for _ in 0..2 {
         beta.run("rotate User1@ptwo");
@@ -249,7 +251,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         let seen = picture(&front.ledger(), "shared");
         assert_eq!(seen.sequence, sequence + 1);
     }
-    // Alpha's file is kept, and does not block the second update.
+    // Beta still has the update file from alpha. The command must not overwrite that file, and writes the second update under another name.
     let (code, out, said) = beta.output("run channel-update shared batchTimeout=1s");
     assert_eq!(code, Some(0), "{said}");
     said.assert_contains("shared-update.pb was not replaced");

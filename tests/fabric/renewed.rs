@@ -69,7 +69,7 @@ async fn a_renewed_certificate_is_another_over_the_same_key() {
         key(&after),
         "an orderer with another key is no consenter"
     );
-    // Verify the signatures that the sandboxed plugin made with an independent implementation.
+    // Use an independent implementation to verify the signatures that the sandboxed plugin has made.
     let authority = certificate(&one, "msp.tlsca-cert").await;
     let (_, authority) = x509_parser::pem::parse_x509_pem(authority.as_bytes()).unwrap();
     let authority = authority.parse_x509().unwrap();

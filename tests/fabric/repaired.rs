@@ -27,7 +27,7 @@ async fn lost_data_fails_the_probe_until_the_node_is_repaired() {
     let error = operator.fails("rollback lost");
     error.assert_contains("orderer-remove orderer3.orderer");
 
-    // Three of the four consenters must run, and one of them has no ledger.
+    // The quorum is three of four consenters. After one consenter has lost its ledger, stopping another consenter must be refused.
     front.ledger().lose_volume("orderer/orderer1.orderer");
     let error = operator.fails("stop orderer2.orderer --chain lost");
     error.assert_contains("3 must run");

@@ -29,7 +29,8 @@ async fn ended(child: &Mutex<Child>) -> ExitStatus {
     }
 }
 
-/// Creates a network without interruption. Returns its state, the number of node requests and the number of crash points.
+/// Creates a network without interruption. Returns the network's state, the number of requests to nodes, and the number of points at which
+/// the test can crash the command.
 async fn whole(chain: &str) -> (Picture, usize, usize) {
     let front = Front::of(plane(), chain);
     let one = Operator::new(plane(), chain).await;
@@ -113,7 +114,7 @@ async fn a_network_whose_run_is_stopped_is_finished_by_the_next() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_timeout_ends_the_wait_for_silent_nodes_and_the_next_run_goes_on() {
     let one = Operator::new(plane(), "fabricsilent").await;
-    // No simulator runs behind the pods, so the plugin would retry for minutes.
+    // Set a short timeout. No simulated nodes answer in this test, so the plugin would otherwise retry for minutes.
     let mut said = one.fails(&format!("{} --timeout 3s", create("silent")));
     // On a busy machine, the timeout can expire before the pods are ready.
     for _ in 0..10 {

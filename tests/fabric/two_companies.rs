@@ -103,7 +103,7 @@ async fn a_new_member_gets_the_chaincode_definition_and_needs_its_own_msp_id() {
         stored.assert_contains(expected);
     }
 
-    // The founding party also refuses a bundle that uses the ID of the founder's own organization.
+    // The founding party also refuses a bundle if an organization in it has the same MSP ID as the founding party's own organization.
     alpha.write_file(
         "beta.yaml",
         &beta.run("export --party beta --reach cluster"),

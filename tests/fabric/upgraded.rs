@@ -63,8 +63,8 @@ async fn apply_completes_an_upgrade_and_rollback_reverts_it() {
     assert_eq!(sequences(&front), [1, 2, 3, 4]);
 }
 
-/// Older versions did not record `extra` in the chain's state. Hooks do not run for an output folder, so the chain file determines
-/// which definition counts as committed.
+/// Older versions did not record the `extra` field in the chain's state. Plugin hooks do not run when the chain is written to an output
+/// folder. So the chain file alone determines which chaincode definition counts as committed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_chain_of_an_older_version_keeps_its_server_during_the_first_upgrade() {
     let operator = Operator::new(plane(), "fabricolder").await;

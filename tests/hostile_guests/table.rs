@@ -15,7 +15,8 @@ use crate::support::launcher;
 
 const TWO_SECONDS: Duration = Duration::from_secs(2);
 
-/// The code of each contract call in `every_call.wat`, and the call's name in error messages.
+/// The contract calls that the test plugin `every_call.wat` can fail in. Each entry has the code that selects the call, and the call's name
+/// in error messages.
 const CALLS: [(u8, &str); 10] = [
     (b'd', "describe"),
     (b'o', "open"),
@@ -38,7 +39,8 @@ fn soon(what: &str, run: impl Fn() -> String) -> String {
     message
 }
 
-/// Returns a plugin that fails in one call. `how` is `l` for an endless loop, and any other value causes a trap.
+/// Returns a plugin that fails in one contract call. If the `how` argument is the letter `l`, the plugin loops forever. With any other
+/// value, it traps.
 fn failing_in(code: u8, how: u8) -> Arc<Plugin> {
     static BUILT: OnceLock<Vec<u8>> = OnceLock::new();
     let mut component = BUILT
@@ -54,7 +56,7 @@ fn failing_in(code: u8, how: u8) -> Arc<Plugin> {
     Arc::new(Plugin::from_component("every_call.wasm", component).unwrap())
 }
 
-/// Makes the call in which the plugin fails, after any calls that must precede it.
+/// Makes the contract calls that must come first, and then the call in which the plugin fails.
 fn make_call(code: u8, how: u8) -> Result<(), PluginError> {
     let plugin = failing_in(code, how);
     let runtime = runtime_with_short_timeout();
@@ -90,7 +92,8 @@ fn make_call(code: u8, how: u8) -> Result<(), PluginError> {
     }
 }
 
-/// Asserts that all calls fail with the same message, and returns it with the call's name replaced by `CALL`.
+/// Asserts that every contract call fails with the same message. Returns that message, with the placeholder `CALL` instead of the call's
+/// name.
 fn in_each_call(how: u8) -> String {
     let mut messages: Vec<String> = CALLS
         .iter()

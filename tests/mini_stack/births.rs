@@ -112,7 +112,7 @@ fn a_second_run_writes_nothing_and_gives_the_same_objects() {
         let (store, granted) = (MemoryStore::new("demo"), BTreeMap::new());
         let first = run_inputs(words);
         let formed = form(words, 3, &store, &setting(&runtime(), &first, &granted));
-        // A different time and seed change nothing, because the stored state takes precedence.
+        // A different time and a different random seed change nothing, because the stored state takes precedence.
         let later = RunInputs {
             now_ms: NOW + 86_400_000,
             seed: [9; 32],

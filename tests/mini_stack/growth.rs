@@ -1,4 +1,5 @@
-//! Tests adding a node: which node vouches for it, which seat it gets, and which existing objects change.
+//! Tests adding a node to the sample stack: which existing node approves the new node, which seat number the new node gets, and which
+//! existing objects change.
 
 use super::operations::join;
 use super::*;

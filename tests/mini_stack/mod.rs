@@ -1,6 +1,6 @@
-//! Tests a third-party stack of three plugins that are built outside this workspace. The stack has a custom kind of subject, a genesis
-//! that passes from client to consensus and back, a secret that is shared by consent, and a hook that stores its result. Every test
-//! runs twice: with the original names, and with every stack, role and plugin renamed.
+//! Tests a third-party stack of three plugins that are built outside this workspace. The stack covers four features. It has a custom kind
+//! of subject. Its client and consensus plugins build the genesis together. One plugin shares a secret with the user's consent. And one
+//! hook stores its result. Every test runs twice: with the original names, and with every stack, role and plugin renamed.
 #![allow(deprecated, reason = "these tests also cover the former way to commit")]
 
 mod births;
@@ -44,7 +44,8 @@ use crate::support::guests;
 const BOTH: [SampleNames; 2] = [SampleNames::Pebble, SampleNames::Renamed];
 const NOW: u64 = 1_700_000_000_000;
 
-/// Returns the file of a chain with `nodes` nodes in two circles.
+/// Returns the content of a chain file with the given number of nodes. The nodes belong to two circles, which are the sample stack's groups
+/// of nodes.
 fn wish(words: SampleNames, nodes: usize) -> Value {
     let path = |name| words.plugin(name).display().to_string();
     json!({
@@ -127,7 +128,7 @@ fn genesis(words: SampleNames, outcome: &Outcome) -> Value {
     serde_json::from_slice(&outcome.configured[&place]).unwrap()
 }
 
-/// Forms and commits a chain in memory.
+/// Creates a chain and commits it to an in-memory store.
 fn form(
     words: SampleNames,
     nodes: usize,
@@ -154,7 +155,7 @@ fn form(
 
 static NO_CLUSTERS: BTreeMap<String, ClusterRecord> = BTreeMap::new();
 
-/// Creates a new chain of three nodes, with consent and without grants.
+/// Creates a new chain of three nodes. The user consents to the secret sharing between the plugins, but grants no other permissions.
 fn formed(words: SampleNames) -> Prepared {
     let (store, granted) = (MemoryStore::new("demo"), BTreeMap::new());
     let run_inputs = run_inputs(words);

@@ -3,8 +3,8 @@
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// The mock pods of a chain. Pods in `living` answer `seat 17`, and stored state is recorded in `remembered`. The `hanging` pod does
-/// not answer until state has been stored.
+/// The mock pods of a chain. The pods listed in `living` answer with the text `seat 17`. The field `remembered` records the state that the
+/// operation stores. The pod named in `hanging` does not answer until the operation has stored some state.
 struct Pods {
     words: SampleNames,
     living: BTreeSet<String>,
@@ -101,7 +101,8 @@ impl StepExecutor for Pods {
     fn says(&self, _on: &Subject, _text: &str) {}
 }
 
-/// Calls the `before-add` hook for `node` while the nodes in `living` answer. Returns the state that the hook stores.
+/// Calls the `before-add` hook for a new node, and returns the state that the hook stores. Only the nodes listed in `living` answer
+/// requests.
 pub(super) fn join(
     words: SampleNames,
     node: &str,

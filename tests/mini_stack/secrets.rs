@@ -1,4 +1,4 @@
-//! Tests a secret that is shared by consent: who may read it, and where it is stored.
+//! Tests a secret that one plugin shares with another with the user's consent: who may read the secret, and where it is stored.
 
 use super::*;
 use chain_rehearsal::TextAssertions as _;
@@ -98,7 +98,7 @@ fn without_consent_the_secret_is_neither_read_nor_bound_and_the_message_says_who
     }
 }
 
-/// Returns what the consensus plugin receives when it requests the seed of a new node.
+/// Returns what the consensus plugin receives when it requests the secret item `seed` of a new node.
 fn asks_for_seed(
     words: SampleNames,
     resolved: &Resolved,

@@ -42,7 +42,8 @@ fn targets(text: &str) -> Vec<String> {
     static LINK: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#"`[^`]*`|(?:\]\(|^\[[^\]^]+\]: +|(?:src|href)=")([^\s)"]+)"#).unwrap()
     });
-    // The pattern also matches code spans, without capturing a target. That skips link-like text inside them.
+    // The pattern also matches code spans, but captures no link target for them. So text that looks like a link is skipped inside a code
+    // span.
     let matches = prose(text).flat_map(|line| LINK.captures_iter(line));
     matches
         .filter_map(|captures| Some(captures.get(1)?.as_str().to_owned()))
@@ -50,7 +51,8 @@ fn targets(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// Describes the problem if `target`, relative to the file `from`, names a missing file or heading.
+/// Checks a link, and describes the problem if the linked file or heading is missing. `target` is relative to the file that contains the
+/// link (`from`).
 fn broken(from: &Path, target: &str) -> Option<String> {
     let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
     let path = if file.is_empty() {

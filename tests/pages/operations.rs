@@ -1,4 +1,4 @@
-//! Checks the operations that pages name against the descriptors of the built-in plugins.
+//! Checks each operation that the documentation mentions. The operation must match the descriptor of a built-in plugin.
 
 use std::sync::LazyLock;
 
@@ -61,7 +61,7 @@ impl Operation {
                 positional += 1;
             }
         }
-        // The name of an argument is optional if it is marked as positional or is the only required argument.
+        // The user may omit an argument's name in two cases: the argument is marked as positional, or it is the only required argument.
         let one_required = self.args["required"]
             .as_array()
             .is_some_and(|required| required.len() == 1);
@@ -95,7 +95,7 @@ fn operations_of(page: &Page) -> impl Iterator<Item = &'static Operation> {
         .filter(move |operation| stacks.is_empty() || stacks.contains(&operation.stack.as_str()))
 }
 
-/// Checks the words after `run`. One of the page's operations must accept them.
+/// Checks the arguments of a `kubectl chain run` command. At least one operation of the page's stack must accept them.
 pub fn check(page: &Page, words: &[String]) -> Result<(), String> {
     let Some((name, rest)) = words
         .split_first()

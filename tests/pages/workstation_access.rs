@@ -1,4 +1,5 @@
-//! Checks that the documented inventory lists exactly the code that accesses files, processes, variables or the network.
+//! Checks the documented list of source files that access files, processes, environment variables or the network. The list must match the
+//! code exactly.
 
 use std::path::{Path, PathBuf};
 

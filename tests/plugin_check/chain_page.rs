@@ -9,11 +9,11 @@ use chain_render::options::is_secret;
 
 use super::*;
 
-/// Example values by key. They take precedence over the examples in the schemas.
+/// Example values for the fields of `chain.yaml`. They take precedence over the examples in the schemas.
 static EXAMPLES: LazyLock<Value> =
     LazyLock::new(|| serde_yaml::from_str(include_str!("chain_page_examples.yaml")).unwrap());
 
-/// The keys of a `nodes` entry whose subkeys are already listed under `spec`.
+/// The fields of a `nodes` entry that also exist directly under `spec`. The page lists their subfields only once, under `spec`.
 const SHARED_KEYS: [&str; 3] = ["placement", "services", "storage"];
 
 /// Describes the type or the allowed values of a schema.
@@ -94,7 +94,7 @@ fn description(text: &str) -> String {
     escaped.replace('|', "\\|").replace('\n', " ")
 }
 
-/// Adds a row for each key below `at`.
+/// Adds a table row for each field of the schema. The `at` argument is the path of the parent field.
 fn keys(schema: &Value, at: &str, rows: &mut Vec<String>) {
     for (name, below) in schema["properties"].as_object().into_iter().flatten() {
         let key = if at.is_empty() {
@@ -106,7 +106,7 @@ fn keys(schema: &Value, at: &str, rows: &mut Vec<String>) {
             keys(below, &key, rows);
             continue;
         }
-        // A key without a description is covered by its parent.
+        // Skip a field that has no description, because the description of its parent field covers it.
         let Some(text) = below["description"].as_str() else {
             continue;
         };
@@ -140,14 +140,15 @@ fn keys(schema: &Value, at: &str, rows: &mut Vec<String>) {
     }
     let before = rows.len();
     for one in schema["anyOf"].as_array().into_iter().flatten() {
-        // A list of services has the same keys as a single service.
+        // Use only the first alternative that adds rows. For example, a list of services has the same fields as a single service.
         if rows.len() == before {
             keys(one, at, rows);
         }
     }
 }
 
-/// Returns an example that the key's schema accepts. It is empty if there is only a placeholder or the default.
+/// Returns an example value that the field's schema accepts. Returns an empty string if the only candidates are a placeholder or the
+/// default value.
 fn example(key: &str, schema: &Value) -> String {
     let Some(value) = EXAMPLES.get(key).or_else(|| schema.pointer("/examples/0")) else {
         return String::new();
@@ -246,7 +247,7 @@ fn the_page_has_every_option_of_the_built_in_plugins() {
         }
         text.push('\n');
     }
-    // A build without plugins has nothing to compare. CI always builds the plugins.
+    // Skip the comparison if the binary was built without plugins. CI always builds the plugins.
     if !text.is_empty() {
         generated::compare("reference/chain-yaml.md", "options", &text);
     }

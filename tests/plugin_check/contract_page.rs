@@ -8,7 +8,8 @@ use super::*;
 #[test]
 fn the_page_has_the_facts_of_each_role() {
     let catalog = Catalog::built_in().unwrap();
-    // Maps stack, role and kind of subject to each fact and whether it is required. Releases are merged, because they differ little.
+    // Maps each combination of stack, role and subject kind to its facts. For each fact, the value is true if the fact is required. The
+    // facts of all releases are merged, because they differ little.
     let mut all: BTreeMap<[&str; 3], BTreeMap<&str, bool>> = BTreeMap::new();
     for plugin in catalog.all() {
         let descriptor = &plugin.descriptor;

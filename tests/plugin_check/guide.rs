@@ -48,8 +48,8 @@ fn shell(line: &str, folder: &Path, home: &Path) -> Process {
     shell
 }
 
-/// Runs the `console` blocks of a guide, and writes the blocks whose first line names a file. If `prebuilt` names a component,
-/// copying that file replaces `plugin build`. Returns the reader's home and the number of commands.
+/// Follows a guide as a reader would. Runs the `console` blocks, and saves each block that has a file name in its first line. If a
+/// `prebuilt` component is given, copies it instead of running `plugin build`. Returns the reader's home folder and the number of commands.
 fn follow(page: &str, prebuilt: Option<&Path>) -> (tempfile::TempDir, usize) {
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
     let guide = std::fs::read_to_string(checkout.join(page)).unwrap();

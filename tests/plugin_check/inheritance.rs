@@ -6,7 +6,7 @@ use super::*;
 const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/client_custom");
 const CREATE: &str = "create demo --stack evm --nodes 2 --output-dir out";
 
-/// Returns a user with a copy of the sample in `./mine`, without the lines that contain one of the `omitted` words.
+/// Returns a user who has a copy of the sample plugin in `./mine`. The copy lacks every line that contains a word from `omitted`.
 fn author(omitted: &[&str]) -> User {
     let user = User::new();
     for name in ["plugin.yaml", "templates/pod.yaml", "files/start.sh"] {

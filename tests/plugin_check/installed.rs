@@ -98,7 +98,7 @@ fn a_plugin_is_installed_with_what_the_user_grants() {
         said,
         "plugin/pebble_chorus granted take:talker/seed\nplugin/pebble_chorus installed\n"
     );
-    // The grant is stored for this build, so the command does not ask again.
+    // The user's permission grant was stored for this build of the plugin, so the command does not ask for it again.
     assert_eq!(
         user.run("plugin install pebble_chorus.wasm"),
         "plugin/pebble_chorus unchanged\n"
@@ -142,7 +142,7 @@ fn a_chain_of_installed_plugins_goes_round_by_its_files() {
     let said = user.fails(&format!("{CREATE} --locked --dry-run=client"), 1);
     said.assert_contains("--locked: the file does not pin a build");
 
-    // If a plugin is missing, the error shows how to install it and blames no other option.
+    // If a plugin is missing, the error shows how to install it. The error does not wrongly report other options as invalid.
     user.run("plugin remove pebble_talker");
     user.fails("apply demo --nodes 3 --output-dir out", 1)
         .assert_contains("--accept-plugin pebble_talker@");
@@ -174,7 +174,7 @@ fn another_build_of_a_plugin_is_refused_until_the_user_accepts_it() {
         user.run("plugin update pebble_talker"),
         "plugin/pebble_talker updated\n"
     );
-    // The chain uses its recorded build for as long as that build is kept.
+    // The chain keeps using the plugin build that it recorded, as long as that build still exists on this computer.
     assert_eq!(
         user.run(&format!("{CREATE} --output-dir out")),
         "out unchanged\n"

@@ -8,7 +8,7 @@ use super::*;
 const POD: &str =
     "kind: Pod\nspec:\n  containers:\n    - name: node\n      image: {{ images.node }}\n";
 
-/// Writes the stack `./mine`. `fields` is appended to its `plugin.yaml`, and `pod` to its container.
+/// Writes the stack `./mine`. Appends the text in `fields` to the stack's `plugin.yaml`, and the text in `pod` to its container definition.
 fn stack(user: &User, fields: &str, pod: &str) {
     let manifest = format!(
         "name: mine\nversion: 1.0.0\nrole: stack\nports: [{{name: rpc, number: 80, reach: clients}}]\n{fields}"

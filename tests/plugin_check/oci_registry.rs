@@ -33,7 +33,8 @@ pub struct State {
     pub requests: Vec<String>,
     /// The `Authorization` headers of all requests that had one.
     pub authorizations: Vec<String>,
-    /// Each reply is sent once, to the first request whose `METHOD PATH` starts with the string.
+    /// Scripted replies, each with a request prefix. A reply is sent once, to the first request whose `METHOD PATH` starts with that
+    /// prefix.
     pub scripted: Vec<(String, Reply)>,
 }
 
@@ -216,7 +217,7 @@ impl State {
                 self.manifests.insert(key(version), body.clone());
                 return reply(201, b"");
             }
-            // Like Distribution, the mock hides an index from a client that does not accept its type.
+            // Return an image index only if the client accepts its media type. The CNCF Distribution registry behaves the same way.
             let is_accepted = |manifest: &&Vec<u8>| {
                 let manifest: Value = serde_json::from_slice(manifest).unwrap_or_default();
                 let media_type = manifest["mediaType"].as_str().unwrap_or_default();
@@ -236,7 +237,7 @@ impl State {
             );
         }
         let Some((_, blob)) = path.split_once("/blobs/") else {
-            // This includes the referrers API, which older registries lack.
+            // Return 404 for all other paths. That includes the referrers API, which older registries do not support.
             return reply(404, b"{}");
         };
         match method {

@@ -240,7 +240,7 @@ fn a_redirect_target_gets_no_credentials() {
     );
     assert_eq!(user.run(&install), "plugin/hostile installed\n");
 
-    // The session ignores a challenge from the redirect target.
+    // If a redirect leads to another server, the client must ignore an authentication challenge from that server.
     redirect();
     let challenge = format!(
         "WWW-Authenticate: Bearer realm=\"http://{}/token\"",

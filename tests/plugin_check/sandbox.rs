@@ -61,7 +61,8 @@ fn a_new_version_needs_a_grant_to_read_a_saved_value_as_a_path() {
     }
 }
 
-/// Publishes a first build with this option, and saves the chain. A second build without the option then replaces it.
+/// Creates a chain with an add-on that has the given option, and returns the chain's spec. Then updates the add-on to a version without
+/// that option.
 fn save_and_forget(user: &User, option: &str) -> String {
     publish(user, 1, &format!("options: {{{option}}}"));
     user.run("plugin install ./v");
@@ -203,7 +204,7 @@ fn an_update_keeps_the_grants_and_asks_only_about_new_permissions() {
     let review = user.fails("plugin update v", 1);
     review.assert_contains("requests:    NEW: hostPath (DANGEROUS: ");
     assert_eq!(review.matches("NEW").count(), 1, "{review}");
-    // Another source does not inherit the grants.
+    // A plugin with the same name from a different source does not inherit the permissions that the user granted.
     publish(&user, 4, "permissions: [root]");
     user.fails("plugin install ./v", 1);
 
@@ -230,7 +231,7 @@ fn an_output_folder_keeps_the_users_files_and_updates_its_own() {
     user.run(create);
     let script = user.path("out/evm/demo/node0/start.sh");
     let current = std::fs::read(&script).unwrap();
-    // The folder of an earlier release has no record.
+    // Also test without `written.json`, because the output folders of earlier releases lack that file.
     for has_record in [true, false] {
         if !has_record {
             std::fs::remove_file(user.path("out/state/demo/written.json")).unwrap();

@@ -3,7 +3,7 @@
 use super::installed::User;
 use super::*;
 
-/// Returns a user with the new project `./mine`.
+/// Returns a user who has just generated the plugin project `./mine`.
 fn project(flags: &str) -> User {
     let user = User::new();
     user.run(&format!("plugin new mine --language template {flags}"));

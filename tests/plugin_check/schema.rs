@@ -9,7 +9,8 @@ use chain_rehearsal::TextAssertions as _;
 use super::guests::{build_plugins, target};
 use super::*;
 
-/// Builds `tests/fixtures/careless`, a plugin whose `mistake` option selects what it renders incorrectly.
+/// Builds the plugin in `tests/fixtures/careless`. The plugin renders incorrect output on purpose, and its `mistake` option selects the
+/// error.
 fn careless() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     BUILT.get_or_init(|| {

@@ -178,7 +178,7 @@ fn an_artifact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     let install = format!("plugin install {artifact} --key cosign.pub");
     let said = user.fails(&install, 1);
     said.assert_contains("found no cosign signature");
-    // Upload a signature as cosign does. `about` is the signed digest.
+    // Uploads a signature as cosign does. The `about` argument is the digest to sign.
     let sign = |about: &str| {
         let text = json!({"critical": {
             "identity": {"docker-reference": ""},

@@ -1,5 +1,5 @@
-//! Tests keyless signatures: a plugin is installed only if the identity in the cosign-style flags signed it, and updated only if the
-//! signer is the same.
+//! Tests keyless signatures. A plugin is installed only if its signer matches the identity that the user passed with cosign-style flags. A
+//! plugin is updated only if the signer stays the same.
 
 use chain_rehearsal::TextAssertions as _;
 use rcgen::KeyPair;
@@ -211,7 +211,7 @@ fn a_trusted_root_is_asked_for_with_the_command_that_writes_it() {
     user.write("root.json", root.to_string().as_bytes());
     assert_eq!(user.run(&named), "plugin/hostile installed\n");
 
-    // An identity requires an issuer, and a pattern excludes an exact identity.
+    // An identity flag requires an issuer flag. Also, the user cannot combine an identity pattern with an exact identity.
     user.fails("plugin install good.wasm --certificate-identity ann", 2);
     let pattern = format!(
         "plugin install good.wasm --certificate-identity-regexp ^ann@ --certificate-oidc-issuer {ISSUER}"

@@ -1,4 +1,4 @@
-//! Signatures that cosign 3 stores as OCI referrers, on a registry that pages the list.
+//! Tests signatures that cosign 3 stores as OCI referrers. The test registry splits the list of referrers into pages.
 
 use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};

@@ -76,7 +76,7 @@ impl Sigstore {
             params.distinguished_name.push(name_type, name);
             params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
             params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-            // As in Fulcio, the CA certificate must also allow this key usage.
+            // Allow code signing in the CA certificate too, as Sigstore's CA (Fulcio) does.
             params.extended_key_usages = vec![ExtendedKeyUsagePurpose::CodeSigning];
             params
         };

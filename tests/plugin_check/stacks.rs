@@ -1,4 +1,4 @@
-//! The project of `plugin new --kind stack`, from its build to its entry in an index.
+//! Tests the project that `plugin new --kind stack` generates, from building it to listing it in a plugin index.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

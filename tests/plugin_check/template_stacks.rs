@@ -130,7 +130,8 @@ fn a_changed_genesis_fails_the_comparison_with_the_earlier_version() {
     user.write("mine/once/second.json", b"{}");
     user.fails(check, 1).assert_contains("`second.json` is new");
 
-    // A genesis template in `files/` is rendered again for existing chains.
+    // `plugin check` must report a changed genesis template in `files/`, because existing chains would render that template again and get a
+    // different genesis.
     std::fs::remove_dir_all(user.path("mine/once")).unwrap();
     user.write("mine/files/genesis.json", b"{}");
     user.run("plugin build ./mine");

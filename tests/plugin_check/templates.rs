@@ -28,7 +28,8 @@ spec:
       image: {{ images.storage }}
 ";
 
-/// Returns a user with the plugin `./mine`. `manifest` and `pod` are appended to [`MANIFEST`] and [`POD`].
+/// Returns a user with the plugin `./mine`. The text in `manifest` is appended to [`MANIFEST`], and the text in `pod` is appended to
+/// [`POD`].
 fn author(manifest: &str, pod: &str, files: &[(&str, &str)]) -> User {
     let user = User::new();
     let (manifest, pod) = (format!("{MANIFEST}{manifest}"), format!("{POD}{pod}"));
@@ -120,7 +121,7 @@ fn the_built_file_is_reproducible_and_runs_without_the_hosts_engine() {
     let built = user.run("plugin build mine");
     assert_eq!(user.run("plugin build ./mine/"), built);
     let mut component = std::fs::read(user.path("mine.wasm")).unwrap();
-    // With an extra section, the host no longer recognizes the component as its template engine, so it compiles the component.
+    // Add an extra section. The host then no longer recognizes the component as its built-in template engine, and has to compile it.
     section::append(&mut component, "other", b"");
     user.write("mine.wasm", &component);
     user.run("plugin check ./mine.wasm");

@@ -1,5 +1,5 @@
-//! Tests that an add-on without permissions reads no local file, and that the user is shown any output that its descriptor does not
-//! declare.
+//! Tests two guarantees about an add-on without permissions. It cannot read local files. And if it produces output that its descriptor does
+//! not declare, the user is shown that output.
 
 use super::installed::User;
 use super::*;

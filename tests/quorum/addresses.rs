@@ -1,4 +1,4 @@
-//! Later bundles, removed parties, and the settings of external Services.
+//! Tests updated bundles from other parties, the removal of parties, and the settings of external Services.
 
 use chain_model::state::bundle::Bundle;
 use chain_rehearsal::TextAssertions as _;
@@ -95,13 +95,14 @@ async fn besu_refuses_a_removed_party_until_it_joins_again() {
     alpha.write_file("beta.yaml", &bundle);
     alpha.run("join -f beta.yaml");
 
-    // Exporting for a second partner in the same cluster must keep the external addresses protected.
+    // Export the chain for a second partner in the same cluster. The first partner still needs the external addresses, so a change that
+    // removes them must still be refused.
     alpha.run("export --reach cluster");
     alpha
         .fails("apply ban --expose-type ClusterIP")
         .assert_contains("could not connect");
 
-    // A partner without this tool gets the same genesis file, and the external address.
+    // A partner who does not use `kubectl chain` gets the same genesis file, and the external address.
     let nodes: Value = alpha
         .run("export --host 192.0.2.1 -o static-nodes")
         .parse()

@@ -1,4 +1,5 @@
-//! Chains that join a running network from its genesis file and a bootnode, or from a file of a related stack.
+//! Tests chains that join a running network. They join either with the network's genesis file and a bootnode, or with a file from a related
+//! stack.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! Tests the guarantees of bundles: a digest, shared rules, and addresses that stay valid.
+//! Tests what the bundles that parties exchange guarantee: a digest, the chain settings that all parties share, and addresses that stay
+//! valid.
 
 use chain_model::state::bundle::Bundle;
 use chain_rehearsal::TextAssertions as _;
@@ -23,7 +24,8 @@ fn doctor(user: &Operator) -> String {
         .1
 }
 
-/// Joins with copies of a bundle that name a local file as an option, a plugin and the stack.
+/// Asserts that a bundle cannot make `join` read a local file. Tries bundles that use a local path as an option value, as a plugin, and as
+/// the stack.
 fn assert_no_local_file_is_read(user: &Operator, bundle: &Bundle) {
     const PATH: &str = "./local.wasm";
     const JOIN: &str = "join -f paths.yaml --nodes 1 -o spec";
@@ -67,7 +69,7 @@ async fn a_bundle_has_a_digest_and_the_shared_rules() {
     let bundle: Bundle = serde_yaml::from_str(&text).unwrap();
     assert_eq!(alpha.run("export"), text, "the flags are remembered");
 
-    // The new party inherits the rules that it does not set itself.
+    // The joining party inherits the shared chain settings from the bundle, unless it sets them itself.
     beta.write_file("alpha.yaml", &text);
     beta.run("join -f alpha.yaml --nodes 1 -o spec")
         .assert_contains("minGasPrice: 1000");
@@ -85,7 +87,7 @@ async fn a_bundle_has_a_digest_and_the_shared_rules() {
         output.assert_contains("minGasPrice is 5, but 1000 in the bundle of party `alpha`");
     }
 
-    // An existing chain keeps its own rules.
+    // An existing chain keeps its own settings, even if a bundle has different shared settings.
     alpha.write_file(
         "beta.yaml",
         &beta.run("export --party beta --reach cluster"),
@@ -94,7 +96,7 @@ async fn a_bundle_has_a_digest_and_the_shared_rules() {
     joined.assert_contains("minGasPrice is 1000, but 5");
     joined.assert_lacks(OUTDATED);
 
-    // A bundle of an earlier release has no rules.
+    // Simulate a bundle from an earlier release, which contains no shared chain settings.
     let mut old = bundle.spec;
     old.subjects[0].facts.remove("chain.dev/rules").unwrap();
     beta.write_file(
@@ -108,7 +110,8 @@ async fn a_bundle_has_a_digest_and_the_shared_rules() {
 async fn exported_ports_survive_rollback_and_restore() {
     let alpha = Operator::new(second_plane(), "ports-a").await;
     let beta = Operator::new(second_plane(), "ports-b").await;
-    // Kubernetes does not assign these low ports to other tests. The Services keep the ports when the spec no longer sets them.
+    // Use low NodePorts, which Kubernetes does not assign automatically to the Services of other tests. The Services keep these ports even
+    // after the spec stops setting them.
     alpha.write_file(
         "chain.yaml",
         "spec: {stack: evm, nodes: 1, expose: {type: NodePort}}",

@@ -124,7 +124,7 @@ impl Keys {
             .unwrap()
     }
 
-    /// Returns, for each of the first two nodes, whether it kept the enode and account from its key folder.
+    /// Returns one flag for each of the first two nodes. A flag is true if the node uses the enode and the account from its key folder.
     fn kept(&self, made: &str) -> Vec<bool> {
         let enodes = self.vectors["enode_urls_qubernetes"]["computed"].as_array();
         let urls = enodes.unwrap().iter().take(2).enumerate();

@@ -65,7 +65,7 @@ async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_w
     let said = one.fails("apply r --client-verbosity 4");
     said.assert_contains("3 must run, and node3 is stopped");
     one.run("apply r --client-verbosity 3");
-    // Removing the stopped node still counts as losing it, so no further node can be removed.
+    // A stopped node that is removed from the spec still counts as a missing voter. So removing a further node is refused.
     one.run("apply r --nodes 3 --allow-quorum-loss");
     let said = one.fails("apply r --nodes 2");
     said.assert_contains("this leaves 2: node0, node1\n");
@@ -78,7 +78,7 @@ async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_w
     one.run("stop --all");
 }
 
-/// Starts a server that answers each JSON-RPC request with the next result. Returns its port.
+/// Starts a server that answers each JSON-RPC request with the value that the `result` callback returns. Returns the server's port.
 pub(super) fn serve(result: impl Fn() -> Value + Send + 'static) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();

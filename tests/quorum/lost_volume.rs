@@ -1,5 +1,5 @@
-//! Tests that a node that lost its volume is reported as broken until `repair` has run, and that no command counts a terminating pod as
-//! a voter.
+//! Tests two rules. A node that lost its volume is reported as broken until `repair` has run. And no command counts a terminating pod as a
+//! voter.
 
 use super::Operator;
 use super::plane::{plane, wait_until_gone};
@@ -11,7 +11,8 @@ async fn lose_volumes(operator: &Operator, workload: &str) {
     for claim in claims.keys().filter(|name| name.starts_with(workload)) {
         operator.kubectl(&["delete", "pvc", "--wait=false"], claim);
     }
-    // kubectl may wait forever for a pod that its StatefulSet recreates. The PVCs are deleted only after the old pod has terminated.
+    // Do not wait for the deletion: the StatefulSet recreates the pod under the same name, so kubectl could wait forever. Kubernetes
+    // deletes the PVCs only after the old pod has terminated.
     operator.kubectl(&["delete", "pod", "--wait=false"], &format!("{workload}-0"));
     for claim in claims.keys().filter(|name| name.starts_with(workload)) {
         operator.kubectl(&["delete", "pvc", "--ignore-not-found"], claim);
@@ -71,7 +72,7 @@ async fn a_terminating_pod_is_no_running_voter() {
     };
     finalizers(r#"["chain.dev/test"]"#);
     one.run("stop node3");
-    // A real kubelet reports the pod as ready until its containers have exited.
+    // Mark the terminating pod as ready, as a real kubelet does until the pod's containers have exited.
     let ready =
         r#"{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}"#;
     one.kubectl(

@@ -79,7 +79,8 @@ async fn parties_join_each_other_by_one_file_each_way() {
     gamma.run(&format!("join -f beta.yaml {flags} --nodes 1"));
     assert_eq!(gamma.file("genesis.json").await, genesis);
 
-    // The errors name the edited field's path, show the other chain's fingerprint, or explain that the file is this chain's own export.
+    // Check the errors for three invalid files. For an edited file, the error names the path of the changed field. For another chain's
+    // file, it shows that chain's fingerprint. For this chain's own export, it says so.
     let port = node_port(&beta, "node0", "p2p").await;
     let edited = from_beta.replacen(&format!(":{port}"), ":30000", 1);
     assert_ne!(edited, from_beta);
@@ -224,7 +225,8 @@ async fn an_ingress_gives_addresses_with_and_without_tls() {
     said.assert_contains("port p2p of node/node0");
     said.assert_lacks("port tm");
 
-    // Peers connect through a user-created Service, and reach the privacy manager over TLS that the Ingress terminates.
+    // Other nodes connect through a Service that the user created. They reach the privacy manager through the Ingress, which terminates
+    // TLS.
     for node in ["node0", "node1"] {
         let service = one.of_chain("", "Service").await[&format!("front-{node}")].clone();
         let beside = json!({

@@ -30,7 +30,7 @@ fn reached(one: &Operator, node: &str) -> String {
     one.kubectl(&["get", "pods", "-o", "name", "-l"], &labels)
 }
 
-/// Runs the hints that bind the `hostPath` volumes to their Kubernetes nodes.
+/// Runs the commands that `take-over --dry-run` suggests. They bind the `hostPath` volumes to their Kubernetes nodes.
 fn bind_volumes(one: &Operator) {
     let refusal = one.fails("take-over demo --dry-run");
     let hints = refusal.lines().filter_map(|line| {
@@ -64,7 +64,7 @@ async fn a_network_moves_node_by_node_and_back() {
     let chain = one.run("convert qubernetes.yaml live.yaml");
     one.write_file("chain.yaml", &chain);
 
-    // Creating the chain next to the network does not change the network.
+    // Creating the chain in the same namespace as the original network does not change that network.
     one.run("create demo -f chain.yaml --dry-run=server");
     one.run("create demo -f chain.yaml");
     bind_volumes(&one);
@@ -83,7 +83,8 @@ async fn a_network_moves_node_by_node_and_back() {
         let mounts = containers.flat_map(|container| container["volumeMounts"].as_array().unwrap());
         mounts.filter(|mount| mount["mountPath"] == path).collect()
     };
-    // The plugins must keep their data at the patched paths. Otherwise there would be a second mount without a volume.
+    // Check that the plugins still mount their data at the paths that the converter's patches use. With other paths, the patches would add
+    // a second mount that has no volume.
     for (path, folder) in [
         ("/etc/quorum/qdata/dd", "node1/dd"),
         ("/etc/quorum/qdata/tm", "node1-tm"),
@@ -139,7 +140,8 @@ async fn a_network_moves_node_by_node_and_back() {
     }
     one.run("status demo");
 
-    // The original pod has a random name, and no simulated node.
+    // The original pod has a random name, so the test runs no simulated node for it. Handing the node back therefore needs
+    // `--allow-quorum-loss`.
     one.run("take-over demo node4 --back --allow-quorum-loss");
     assert!(reached(&one, "node4").starts_with("pod/node4-deployment-"));
     one.fails("take-over demo node9").assert_contains("node9");
@@ -211,7 +213,7 @@ async fn a_helm_installation_of_besu_keeps_its_volumes_and_services() {
     for number in 1..=4 {
         answer(&format!("demo-v{number}-0"));
     }
-    // The pod of v2 is ready, but its node does not answer.
+    // Start simulated nodes for all validators except `v2`. The pod of `v2` is ready, but its node does not answer.
     for number in [1, 3, 4] {
         answer(&format!("besu-node-v{number}-0"));
     }

@@ -8,7 +8,7 @@ use super::Operator;
 use super::enough::{lead, serve};
 use super::plane::plane;
 
-/// Splits a genesis file into the transitions and the fields that determine the genesis block.
+/// Splits a genesis file into two parts: the transitions, and the fields that determine the genesis block.
 fn parts(text: &str) -> (Value, Value) {
     let mut file: Value = serde_json::from_str(text).unwrap();
     let config = file.as_object_mut().unwrap().remove("config").unwrap();
@@ -34,13 +34,14 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
     let (_, block) = parts(&one.file("genesis.json").await);
     let before = one.of_chain("apps", "StatefulSet").await;
 
-    // No node reports the block height yet.
+    // Adding a transition fails at first, because no node reports the current block height.
     let ahead = chain("transitions: [{block: 5000, blockPeriod: 2}]");
     one.write_file("chain.yaml", &ahead);
     let said = one.fails("apply -f chain.yaml");
     said.assert_contains("cannot get the block height from any node");
 
-    // The chain is at block 1000. The port route disappears with the pod, so `tell` must run again after a restart.
+    // Simulate a chain at block 1000. The route to this server is deleted with the pod, so the `tell` closure must set it again after each
+    // restart.
     let port = serve(|| json!("0x3e8"));
     let tell = || lead(&pods, &one.admin.namespace, "later-node0-0", port);
     tell();

@@ -47,8 +47,8 @@ impl Besu {
         !self.has_flag || self.is_from([26, 6])
     }
 
-    /// Returns whether the node belongs to each of three groups that can produce blocks together: nodes that read both encodings, nodes
-    /// that write the legacy encoding, and nodes that write the current encoding.
+    /// Returns the node's membership in three groups. Nodes can produce blocks together only if they share a group. The groups are, in
+    /// order: nodes that read both message encodings, nodes that write the legacy encoding, and nodes that write the current encoding.
     pub fn groups(&self) -> [bool; 3] {
         let writes_legacy = self.has_flag || !self.is_from([26, 1]);
         [self.is_from([26, 6]), writes_legacy, !writes_legacy]

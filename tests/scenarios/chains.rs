@@ -25,7 +25,7 @@ pub enum Stack {
 }
 
 pub enum Origin {
-    /// `create` with these entries of `spec`.
+    /// A chain that `create` makes. Holds the entries of the chain's `spec`.
     Created(&'static str),
     /// A chain that an earlier release created, loaded from `tests/fixtures/released`. Its names and namespaces are fixed, so a
     /// scenario holds the mutex while it uses the chain.
@@ -68,7 +68,8 @@ pub static TEMPLATE: Chain = created("cometbft", Stack::Template, FOUR, "stack: 
 #[rustfmt::skip]
 pub static OLD_BESU: Chain = created("besu-24", Stack::Qbft, FOUR, "stack: evm, nodes: 4, services: {client: {image: 'hyperledger/besu:24.12.1'}}");
 
-/// Networks with several parties. The first chain belongs to the party alpha, and its ID names the network.
+/// Networks with several parties. Each network has one chain per party. The first chain belongs to the party alpha, and that chain's ID is
+/// also the name of the network.
 pub static NETWORKS: [&[Chain]; 3] = [&GOQUORUM_PARTIES, &FABRIC_PARTIES, &BESU_PARTIES];
 
 /// A GoQuorum network in which no party has a quorum alone.
@@ -185,7 +186,7 @@ impl Chain {
         matches!(self.origin, Origin::Created(_))
     }
 
-    /// Returns whether the current plugins render different pods than the release that created the chain.
+    /// Returns whether the current plugins render different pods than the plugins of the release that created the chain.
     pub fn renders_differently(&self) -> bool {
         matches!(self.origin, Origin::Released(_))
     }

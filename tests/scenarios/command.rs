@@ -7,11 +7,12 @@ use super::snapshot::{BAD_IMAGE, Snapshot};
 pub enum Scope {
     /// The command changes nothing and takes no lock.
     Query,
-    /// The command may affect pods, but changes no pod template or plugin pin.
+    /// The command may affect pods. It changes no pod template, and does not change which plugin builds the chain uses.
     Pods,
     /// The command changes only its own part of the spec.
     Amendment,
-    /// The command may change anything. It can also roll out a failed revision or the output of a new binary.
+    /// The command may change anything. It may also roll out a revision that failed earlier, or pods that a newer binary renders
+    /// differently.
     Rollout,
 }
 
@@ -89,14 +90,14 @@ impl Command {
             ["set", ..] => node.starts_with("node"),
             ["scale" | "join", ..] => !node.starts_with("orderer"),
             ["run", "cert-renew", ..] => true,
-            // All nodes list the keys of their peers.
+            // Rotating one node's key may change every node, because each node lists the public keys of the other nodes.
             ["rotate", name, ..] if name.starts_with("node") => node.starts_with("node"),
             ["rotate", name, ..] => node.ends_with(name.trim_start_matches("Admin@")),
             _ => false,
         }
     }
 
-    /// Returns whether the command may delete the pod of a node whose template stays the same.
+    /// Returns whether the command may delete a node's pod without changing the node's pod template.
     pub fn interrupts(&self, node: &str) -> bool {
         match self.verb() {
             "stop" | "restart" | "repair" | "rotate" => self.names(node) || self.has("--rebalance"),

@@ -1,4 +1,4 @@
-//! Generates sequences of steps from seeds, runs them, and reduces those that fail.
+//! Generates test scenarios from random seeds, and runs them. Shrinks each failing scenario to a shorter sequence of steps.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -12,8 +12,8 @@ use super::chains::{CHAINS, Chain, NETWORKS, OLD_BESU, Stack, TEMPLATE};
 use super::invariants::Violation;
 use super::world::parties::Parties;
 
-/// A step template with its weight and a filter for the chains to which it applies. [`Generator::expand`] replaces the template's
-/// placeholders.
+/// A step that the generator can choose: its weight, a filter that selects the applicable chains, and its template. [`Generator::expand`]
+/// replaces the template's placeholders.
 type Choice = (usize, fn(&Chain) -> bool, &'static str);
 
 const ALL: fn(&Chain) -> bool = |_| true;
@@ -21,7 +21,8 @@ const CREATED: fn(&Chain) -> bool =
     |chain| matches!(chain.origin, super::chains::Origin::Created(_));
 const FABRIC: fn(&Chain) -> bool = Chain::is_fabric;
 const QBFT: fn(&Chain) -> bool = |chain| chain.stack == Stack::Qbft;
-/// Selects the chains whose connections a step can break. The simulated Fabric nodes always reach each other.
+/// Selects the chains in which a step can break connections between nodes. Fabric is excluded, because its simulated nodes always reach
+/// each other.
 const BREAKS: fn(&Chain) -> bool = |chain| !chain.is_fabric();
 /// Selects the chains that can change their validators. Template stacks and the simulated CITA-Cloud nodes cannot.
 const VOTES: fn(&Chain) -> bool = |chain| !matches!(chain.stack, Stack::Cita | Stack::Template);
@@ -101,12 +102,12 @@ const COMMANDS: &[Choice] = &[
     (1, QBFT, "run remove-validator node4"),
 ];
 
-/// The first seed whose network has several parties.
+/// Random seeds from this value on generate networks with several parties.
 const FIRST_SHARED_SEED: usize = 1_000_000;
-/// The first seed whose chain has a template stack.
+/// Random seeds from this value on generate chains with a template stack.
 const FIRST_TEMPLATE_SEED: usize = 2_000_000;
 
-/// The first seed that upgrades Besu to a version with the new message encoding.
+/// Random seeds from this value on generate scenarios that upgrade Besu to a version with the new message encoding.
 const FIRST_UPGRADE_SEED: usize = 3_000_000;
 
 /// The upgrade steps. Many of these upgrades are refused, but none may halt the chain.
@@ -124,7 +125,7 @@ const UPGRADE_STEPS: &[Choice] = &[
     (2, ALL, "heal"),
 ];
 
-/// The first seed that loses key Secrets, and moves keys out of them.
+/// Random seeds from this value on generate scenarios that delete key Secrets, or move private keys to an external store.
 const FIRST_KEY_SEED: usize = 4_000_000;
 
 const KEY_STEPS: &[Choice] = &[
@@ -142,8 +143,8 @@ const KEY_STEPS: &[Choice] = &[
     (2, ALL, "{command}"),
 ];
 
-/// The steps for a network with several parties. `{party}` and `{other}` each select a party, and the placeholders after them refer to
-/// that party.
+/// The steps for a network with several parties. The placeholders `{party}` and `{other}` each select a party. Each later placeholder in a
+/// step refers to the party that was selected last.
 #[rustfmt::skip]
 const SHARED_STEPS: &[Choice] = &[
     (10, ALL, "{party} {disruption}"),
@@ -251,7 +252,7 @@ impl Generator {
                 "apply --accept-plugin gateway",
             ]),
             "takeover" => self.one_of(&["apply", "doctor --fix", "restart {node}", "stop {node}"]),
-            // Most commands have few crash points, but some have many.
+            // Prefer low crash point numbers. Most commands have few points at which they can be crashed, and only some commands have many.
             "point" => self.one_of(&["{1-6}", "{2-10}", "{4-20}", "{8-50}"]),
             "node" => {
                 self.last_node = nodes[self.below(nodes.len())];
@@ -264,7 +265,7 @@ impl Generator {
             "same-node" => self.last_node.to_owned(),
             "org" => nodes[0].replace("peer0.", ""),
             "role" => role.to_owned(),
-            // GoQuorum reads its version from the tag.
+            // Use a real version number as the image tag, because the GoQuorum plugin reads the client's version from the tag.
             "tag" if self.chain.stack == Stack::Raft || self.first.id.starts_with("goquorum") => {
                 "24.4.1".to_owned()
             }
@@ -297,7 +298,8 @@ struct Report {
 impl Scenario {
     fn generate(seed: usize, length: usize) -> Self {
         let mut chain = &CHAINS[seed % CHAINS.len()];
-        // The health check of a BFT orderer has a long fixed pause, so use that chain for only a third of its seeds.
+        // Two out of three times, replace the Fabric BFT chain with the default Fabric chain. BFT scenarios are slow, because the health
+        // check of each BFT orderer has a long fixed pause.
         if chain.is_fabric() && chain.is_bft() && !(seed / CHAINS.len()).is_multiple_of(3) {
             chain = Chain::find("fabric");
         }
@@ -309,7 +311,7 @@ impl Scenario {
         } else if seed >= FIRST_TEMPLATE_SEED {
             chain = &TEMPLATE;
         } else if let Some(index) = seed.checked_sub(FIRST_SHARED_SEED) {
-            // Most of these choices have several steps.
+            // Halve the length, because most entries in `SHARED_STEPS` expand to several steps.
             (choices, length) = (SHARED_STEPS, length.div_ceil(2).max(2));
             chain = &NETWORKS[index % NETWORKS.len()][0];
         }
@@ -367,8 +369,8 @@ impl Scenario {
         }
     }
 
-    /// Shrinks a failing sequence. Removes smaller and smaller groups of steps, as long as the remaining steps violate the same rule.
-    /// Keeps the failing step.
+    /// Shrinks a failing sequence of steps. Tries to remove groups of steps, from large groups to small ones. Keeps a removal if the
+    /// remaining steps still violate the same rule. Never removes the failing step.
     fn reduce(&mut self, rule: &str) {
         let mut size = self.steps.len().saturating_sub(1);
         while size > 0 {

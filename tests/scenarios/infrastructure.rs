@@ -134,7 +134,8 @@ fn restore_spreads_local_volumes_and_repair_replaces_a_lost_one() {
     assert!(world.finish(backup).succeeded());
     world.succeed("delete --purge").unwrap();
     wait_until("the PVCs are deleted", || world.read().claims.is_empty());
-    // The scheduler prefers the only idle Kubernetes node for a pod without constraints.
+    // Put a heavy pod on three of the four Kubernetes nodes. The scheduler then prefers the remaining idle node for any pod without
+    // placement constraints.
     for host in ["a", "b", "c"] {
         let container =
             json!({"name": "load", "image": "load", "resources": {"requests": {"cpu": "100"}}});

@@ -7,7 +7,7 @@ use super::command::{Command, Scope};
 use super::process::Outcome;
 use super::snapshot::{BAD_IMAGE, Snapshot, entries, has_image, is_ready, items, text};
 
-/// A broken invariant. A reduced sequence must break the same `rule`.
+/// A violated invariant. When a failing scenario is shrunk, the shorter scenario must violate the same `rule`.
 #[derive(Debug)]
 pub struct Violation {
     pub rule: &'static str,
@@ -35,7 +35,7 @@ pub struct Transition<'a> {
     pub outcomes: &'a [Outcome],
     /// Earlier commands that did not finish. A later command may complete or undo them.
     pub unfinished: &'a [Command],
-    /// Whether the binary renders pods that differ from the running pods, although the user has not requested a rollout.
+    /// Whether the current binary would render different pods than those that are running. The user has not requested that rollout.
     pub is_outdated: bool,
 }
 
@@ -47,7 +47,7 @@ impl Transition<'_> {
         self.effects()
     }
 
-    /// Returns whether a command that has written something meets the condition.
+    /// Returns whether any command of this step meets the condition. Ignores commands that wrote nothing.
     fn any(&self, condition: impl Fn(&Command) -> bool) -> bool {
         let mut outcomes = self.outcomes.iter();
         outcomes.any(|outcome| !outcome.points.is_empty() && condition(&outcome.command))
@@ -57,7 +57,7 @@ impl Transition<'_> {
         self.any(&condition) || self.unfinished.iter().any(condition)
     }
 
-    /// Checks that key Secrets never change, and that only a renewal adds a key Secret to a subject.
+    /// Checks two rules: key Secrets never change, and an existing subject gets an additional key Secret only through a renewal.
     fn keys(&self) -> Checked {
         let may_add =
             self.any_unfinished(|command| command.has("cert-renew") || command.has("rotate"));
@@ -88,7 +88,7 @@ impl Transition<'_> {
         Ok(())
     }
 
-    /// Checks that each setting has the value of the last successful command, or of a command that did not finish.
+    /// Checks the value of each setting. It must come from the last successful command that set it, or from a command that did not finish.
     fn settings(&self) -> Checked {
         let (old, new) = (self.before.settings(), self.after.settings());
         let named = self
@@ -127,8 +127,9 @@ impl Transition<'_> {
             }
             for outcome in self.outcomes {
                 let value = value_of(&outcome.command);
-                // After `repair` or `rotate`, the earlier values stay allowed. `repair` starts a stopped node only if it needs a
-                // repair, and `rotate` only if its plan includes a start.
+                // A successful command rules out the earlier values of the setting, except for `repair` and `rotate`. These two commands do
+                // not always start a stopped node: `repair` does so only if the node needs a repair, and `rotate` only if its plan includes
+                // a start.
                 if value.is_some()
                     && outcome.succeeded()
                     && !["repair", "rotate"].contains(&outcome.command.verb())
@@ -146,7 +147,7 @@ impl Transition<'_> {
         Ok(())
     }
 
-    /// Checks that the last command of a step also changed the workloads, if it succeeded.
+    /// If the last command of a step succeeded, checks that its change has also reached the workloads.
     fn effects(&self) -> Checked {
         let Some(Outcome { command, .. }) =
             self.outcomes.last().filter(|outcome| outcome.succeeded())
@@ -189,7 +190,8 @@ impl Transition<'_> {
         Ok(())
     }
 
-    /// Checks that no command has changed a pod, a volume or a plugin pin outside its scope.
+    /// Checks that each command stayed within its allowed scope. It must not have changed other pods or volumes, or the plugin builds that
+    /// the chain uses.
     fn scope(&self) -> Checked {
         let (before, after) = (self.before, self.after);
         if self.any(|command| command.verb() == "delete") {
@@ -223,7 +225,7 @@ impl Transition<'_> {
                 && self.any_unfinished(|command| command.verb() == "repair" && command.names(node));
             let is_in_scope = gets_raft_id
                 || (renders && self.any_unfinished(|command| command.configures(node)));
-            // A new node gets the image that all other nodes have.
+            // A new node may get the broken image if the existing nodes already use that image.
             let inherits = !before.workloads.contains_key(node)
                 && before.head["applied"] == before.head["revision"];
             let spreads = has_image(&new, BAD_IMAGE) && !has_image(&old, BAD_IMAGE) && !inherits;

@@ -1,4 +1,4 @@
-//! Tests a chain without a backup whose node has lost its key Secret.
+//! Tests a node that has lost its key Secret, in a chain that has no backup.
 
 use chain_rehearsal::TextAssertions as _;
 

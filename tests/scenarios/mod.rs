@@ -34,9 +34,9 @@ use crate::support::plane::{self, ControlPlane};
 /// Runs the simulated nodes and the API requests. The scenarios themselves are synchronous.
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().unwrap());
 
-/// The `sh` of every pod. It runs on this computer, so it executes only scripts that copy or discard volume data. Other scripts would
-/// send signals to local processes. Volumes are the folders `store/NAMESPACE/CLAIM`, and the claim is a script's last argument. A
-/// node's container has an empty checkpoint if the file `store/NAMESPACE/links` exists.
+/// The fake `sh` of every pod. It runs on this computer, so it executes only scripts that copy or discard volume data. Other scripts are
+/// not safe, because they would send signals to local processes. Each volume is a folder `store/NAMESPACE/CLAIM`, and a script's last
+/// argument names the claim. If the file `store/NAMESPACE/links` exists, the node's container reports an empty checkpoint.
 const SHELL: &str = r#"#!/bin/sh
 store=${0%/exec/sh}/store/$POD_NAMESPACE
 if [ "$CONTAINER_NAME" != volumes ]; then

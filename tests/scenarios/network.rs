@@ -15,7 +15,7 @@ use super::chains::{Chain, Stack};
 use super::snapshot::{Snapshot, entries, name_in, text};
 use crate::fabric::front::now_ms;
 
-/// Returns the party of a node that is named by [`Chain::member`].
+/// Returns the party that owns a node. The node's name must be in the format of [`Chain::member`].
 pub fn party_of(node: &str) -> &str {
     node.split_once('/').map_or("alpha", |(party, _)| party)
 }
@@ -27,7 +27,7 @@ pub struct Network {
     pub identities: BTreeMap<String, String>,
     /// The nodes whose processes work.
     pub running: BTreeSet<String>,
-    /// GoQuorum Raft members without their logs, with the highest Raft ID at the time of the loss.
+    /// The GoQuorum Raft members that lost their logs. The value is the cluster's highest Raft ID at the time of the loss.
     lost_logs: BTreeMap<String, u16>,
     /// The public key with which each EVM node connects.
     node_keys: BTreeMap<String, String>,
@@ -35,7 +35,7 @@ pub struct Network {
     pub wrong_keys: BTreeMap<String, String>,
     /// The text of the bundles that each party has received.
     pub bundles: BTreeMap<&'static str, String>,
-    /// The new host of each party that has moved. A bundle without the new host contains an unreachable address.
+    /// The new host of each party that has moved. Bundles that were exported before the move contain an unreachable address.
     pub hosts: BTreeMap<&'static str, String>,
     /// The party that is disconnected from the other parties.
     pub cut: Option<String>,
@@ -44,7 +44,8 @@ pub struct Network {
     had_quorum: bool,
     /// The nodes that were restored from an old backup, and have not fetched the later blocks.
     pub behind: BTreeSet<String>,
-    /// Whether the nodes in `behind` have formed a quorum. They could then replace blocks that another party has.
+    /// Whether the nodes that were restored from an old backup (`behind`) have formed a quorum among themselves. They could then replace
+    /// blocks that another party has.
     pub has_forked: bool,
     pub ledger: Ledger,
     /// The nodes that run without peers, until their pods are replaced.
@@ -82,7 +83,8 @@ impl Network {
         }
     }
 
-    /// Reads the identities of new nodes and of a node that starts. The nodes of the first call are the voters of the genesis block.
+    /// Reads the identities of all new nodes, and reads the identity of the starting node again. On the first call, the nodes become the
+    /// genesis voters.
     pub fn learn(&mut self, party: &Chain, snapshot: &Snapshot, starting: &str) {
         let (facts, is_genesis) = (&snapshot.facts, self.identities.is_empty());
         for (id, facts) in
@@ -111,8 +113,8 @@ impl Network {
         }
     }
 
-    /// Returns whether two nodes can connect. Across parties, one node must dial the other's current address, and each party must have
-    /// the other node's key.
+    /// Returns whether two nodes can connect. Nodes of different parties must meet two conditions. One node must dial the other node's
+    /// current address. And each party must know the public key of the other party's node.
     fn can_connect(&self, one: &str, other: &str) -> bool {
         let has = |node: &str, text: &str| {
             let bundles = self.bundles.get(party_of(node));
@@ -183,7 +185,7 @@ impl Network {
         voters.iter().filter(|(node, _)| node != absent).count() >= self.needed()
     }
 
-    /// Returns whether the voters include a key that no node has.
+    /// Returns whether the voter set contains a public key that no longer belongs to any node.
     pub fn has_orphaned_vote(&self) -> bool {
         self.voters
             .members
@@ -257,7 +259,7 @@ impl Network {
         self.ledger.height += 2_000_000;
     }
 
-    /// Returns the running nodes that take no part.
+    /// Returns the nodes that are running but do not participate in consensus.
     pub fn broken(&self) -> BTreeSet<String> {
         &self.isolated | &self.held_back
     }
@@ -273,7 +275,8 @@ impl Network {
         }
     }
 
-    /// Returns whether Besu rejects its arguments, or a Raft member has lost its log and its pod does not have a new Raft ID yet.
+    /// Returns whether a node crashes at startup. Besu crashes if it rejects its arguments. A Raft member that lost its log crashes until
+    /// its pod has a new Raft ID.
     pub fn crashes(&self, node: &str, pod: &Value) -> bool {
         if let Some(besu) = Besu::of(pod) {
             return !besu.starts();

@@ -1,4 +1,5 @@
-//! Runs a simulated node behind each pod of a chain. It sees every pod event in order, so it notices even a short loss of quorum.
+//! Runs a simulated node for each pod of a chain. The simulation processes every pod event in order, so it notices even a short loss of
+//! quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -33,7 +34,8 @@ pub struct Nodes {
     servers: BTreeMap<String, Server>,
 }
 
-/// Returns whether a pod's node runs. A node starts when its pod is scheduled, so that it listens by the time the pod is ready.
+/// Returns whether the simulated node of a pod is running. The node starts as soon as its pod is scheduled, so that it is already listening
+/// when the pod becomes ready.
 fn runs(pod: &Value) -> bool {
     pod["spec"]["nodeName"].is_string() && !is_terminating(pod) && !has_image(pod, BAD_IMAGE)
 }
@@ -46,12 +48,12 @@ fn subject_of(pod: &Value) -> String {
     format!("{}/{}", label(pod, "kind"), label(pod, "node"))
 }
 
-/// Keeps `nodes` up to date with the pods of the chain `name`, and produces blocks.
+/// Watches the pods of a chain, updates the simulated nodes to match, and produces blocks.
 pub async fn follow(nodes: Arc<tokio::sync::Mutex<Nodes>>, connection: Connection, name: String) {
     let config = Config::default().labels(&format!("chain.dev/chain={name},!chain.dev/record"));
     let mut events = watcher(kube::Api::<Pod>::all(connection.client.clone()), config).boxed();
     let mut known = BTreeSet::new();
-    // Indexed by pod, because a Deployment runs two pods of one node during a rolling update.
+    // Index this map by pod and not by node, because a Deployment runs two pods of the same node during a rolling update.
     let mut running = Objects::new();
     loop {
         let (pod, exists) =
@@ -124,7 +126,8 @@ impl Nodes {
         }
     }
 
-    /// Passes the paths that `repair` has discarded, as [`super::SHELL`] recorded them, to a Fabric node that starts.
+    /// Tells a starting Fabric node which of its data paths `repair` has deleted. The fake shell, [`super::SHELL`], has recorded those
+    /// paths.
     fn apply_discards(&self, pod: &Value) {
         for claim in claims_of(pod) {
             let file = plane_folder("store").join(format!("{claim}.discarded"));

@@ -47,7 +47,7 @@ fn run_as(world: &mut World, user: &str, lines: &str) {
             .succeed(&format!("{line} --as {user}"))
             .unwrap()
             .output;
-        // A viewer must not list Secrets.
+        // Allow the notes about Secrets, because the viewer role deliberately lacks the permission to list them.
         let output = output
             .replace("no permission to list: secrets\n", "")
             .replace("no permission to list Secrets", "");

@@ -45,7 +45,8 @@ fn the_first_placement_spreads_and_a_pod_returns_during_a_zone_outage() {
     refusal.assert_contains("`placement.spread`");
     assert!(read().head.is_null());
 
-    // The zones differ in size, and zone c is full. A mere preference would put all volumes into the other zones.
+    // Create zones of different sizes, and fill zone `c`. If spreading were only a scheduling preference, all volumes would end up in the
+    // other zones.
     add_hosts(
         &user.admin,
         "zones",

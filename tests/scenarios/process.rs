@@ -21,7 +21,7 @@ pub struct Outcome {
     pub code: Option<i32>,
     /// Stdout and stderr.
     pub output: String,
-    /// The crash points that the process passed.
+    /// The points at which a test could have crashed the process, in the order in which the process passed them.
     pub points: Vec<String>,
 }
 
@@ -37,11 +37,12 @@ pub struct Process {
     child: Child,
     folder: tempfile::TempDir,
     limit: Duration,
-    /// The pipe from which a command that is held at `input` reads.
+    /// The pipe that provides the command's input file. A test can pause the command by not writing to this pipe.
     input: Option<File>,
 }
 
-/// Returns the flags that a step implies. A remedy runs as `doctor` printed it, with only a confirmation and a timeout added.
+/// Returns the flags that the test adds to a scenario's command. A command that `doctor` suggested runs as printed, and gets only a
+/// confirmation flag and a timeout.
 fn implied_flags(world: &World, command: &Command, timeout: &str) -> String {
     let is_remedy = command.has("-n");
     let (name, namespace) = (&world.name, &world.user.admin.namespace);
@@ -132,7 +133,8 @@ impl Process {
             program.arg("--file").arg(pipe);
         }
         Self {
-            // `run` has no `--timeout`, and would wait for a broken node for minutes.
+            // Use a short time limit if the command is expected to fail. `run` has no `--timeout` flag, and would wait minutes for a broken
+            // node.
             limit: if is_doomed && !["doctor", "repair", "status"].contains(&command.verb()) {
                 Duration::from_secs(20)
             } else {
@@ -153,7 +155,8 @@ impl Process {
         self.read("points").lines().map(str::to_owned).collect()
     }
 
-    /// Returns true as soon as `condition` holds, and false when the process has ended. Kills a process that takes too long.
+    /// Waits until the condition holds, and then returns true. Returns false if the process ends first. Kills the process if it takes too
+    /// long.
     fn runs_until(&mut self, condition: impl Fn(&mut Self) -> bool) -> bool {
         let started = Instant::now();
         while self.child.try_wait().unwrap().is_none() {
@@ -170,7 +173,7 @@ impl Process {
 
     pub fn reaches_hold_point(&mut self) -> bool {
         self.runs_until(|process| {
-            // The pipe opens only when it has a reader.
+            // Opening the pipe without blocking succeeds only once the command has opened it for reading.
             let mut options = File::options();
             options
                 .write(true)
@@ -188,7 +191,7 @@ impl Process {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
 
-    /// Releases the process if it is held, and waits for its end.
+    /// Resumes the process if the test has paused it, and waits until it exits.
     pub fn finish(mut self) -> Outcome {
         self.input = None;
         let _ = std::fs::remove_file(self.folder.path().join("held"));

@@ -11,7 +11,8 @@ use super::world::World;
 use super::{plane_folder, wait_until};
 use crate::fabric::front::now_ms;
 
-/// A backup that has paused its first node, and has created the pod that copies the volumes.
+/// Pauses a backup while it copies volumes. At this point, the backup has stopped its first node and has created the pod that does the
+/// copying.
 const COPYING_BACKUP: &str = "1,after,POST,pod/ backup";
 
 fn start(chain: &str) -> World {
@@ -97,7 +98,7 @@ fn an_operation_that_amends_twice_keeps_both_changes() {
     let mut world = World::new(&KAFKA);
     world.succeed("run consensus-migrate").unwrap();
     world.settle();
-    // The user's image must not turn into an outdated default of the new plugin.
+    // `doctor` must not mistake the image that the user set for an outdated default image of the new plugin.
     let diagnosis = world.succeed("doctor").unwrap().output;
     assert!(!diagnosis.contains("default image"), "{diagnosis}");
     assert_eq!(
@@ -452,7 +453,8 @@ fn a_rotation_resumes_after_a_kill_and_blocks_only_related_keys() {
     world
         .expect("rotate org1", &[1])
         .assert_contains("ca, ca-certificates, tls-ca");
-    // The first kill leaves a key Secret that the state does not list. The second interrupts the activation.
+    // Kill the rotation twice. The first kill leaves a key Secret that the chain's state does not list. The second kill interrupts the
+    // activation of the new key.
     for step in [
         "kill 1,after,POST,secret/ rotate User1@org1",
         "kill 2,after,POST,secret/ rotate User1@org1",

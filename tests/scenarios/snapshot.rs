@@ -1,4 +1,4 @@
-//! Reads a chain from the API server, without the product's types or diagnostics.
+//! Reads a chain from the API server. This module does not use the product's own types or checks, so its results are independent of them.
 
 use std::collections::BTreeMap;
 
@@ -68,7 +68,7 @@ pub fn is_ready(pod: &Value) -> bool {
 #[derive(Clone, Default)]
 pub struct Snapshot {
     pub head: Value,
-    /// The current revision.
+    /// The chain's current revision, as stored in the cluster.
     pub revision: Value,
     /// The plugins' facts, by subject and role.
     pub facts: Value,
@@ -179,7 +179,7 @@ impl Snapshot {
         &self.head["subjects"]["chain"]["state"]["chain.dev/journal"]
     }
 
-    /// Returns the subjects that the spec has now.
+    /// Returns the subjects that the current spec defines.
     pub fn subjects(&self) -> impl Iterator<Item = (&String, &Value)> {
         entries(&self.head["subjects"]).filter(|(_, subject)| subject["retired"] != true)
     }
@@ -220,12 +220,12 @@ impl Snapshot {
         template
     }
 
-    /// Returns the stored values that commands change, with the keys of [`super::command::Command::sets`].
+    /// Returns the stored settings that commands can change. The setting names are the same as in [`super::command::Command::sets`].
     pub fn settings(&self) -> BTreeMap<String, String> {
         let spec = &self.revision["spec"];
         let mut settings = BTreeMap::new();
         for (role, service) in entries(&spec["services"]) {
-            // Older Fabric 3.1 chains store their image under a key that includes the release.
+            // Older Fabric 3.1 chains store their image in a field whose name includes the release.
             let of_release =
                 service["images"][format!("{role}-{}", text(&spec["release"]))].as_str();
             let image = of_release.unwrap_or(text(&service["image"]));
@@ -256,7 +256,7 @@ impl Snapshot {
         self.head["applied"] != self.head["revision"]
     }
 
-    /// Lists the objects that are incomplete or left over while no command runs.
+    /// Lists the objects that are incomplete or left over. Call this only while no command is running.
     pub fn defects(&self) -> Vec<String> {
         let mut defects = Vec::new();
         let mut note =
@@ -295,7 +295,7 @@ impl Snapshot {
                 );
             }
         }
-        // Only `--wait` runs the hook `after-ready`.
+        // Report every pending plugin hook except `after-ready`. That hook may stay pending, because only a command with `--wait` runs it.
         for (id, subject) in self
             .subjects()
             .filter(|(id, _)| !self.is_stopped(name_in(id)))

@@ -5,7 +5,7 @@ use chain_rehearsal::TextAssertions as _;
 use super::chains::{Chain, kubectl_output};
 use super::world::World;
 
-/// The point at which a rotation stores the active key.
+/// The crash point just before a rotation stores the new key as the active key.
 const ACTIVATION: &str = "2,before,POST,secret/";
 
 #[test]
@@ -50,7 +50,7 @@ fn a_rotation_keeps_its_node_stopped_without_changing_the_spec() {
         world
             .expect(&format!("repair {node}"), &[1])
             .assert_contains(&format!("rotate {node} --key"));
-        // Version 0.2.0 stopped the node in the spec.
+        // Simulate a rotation by version 0.2.0, which marked the node as stopped in the spec.
         world.expect(&format!("stop {node}"), &[0]);
         // `doctor` advises `start`, and then `rotate`.
         world.expect("heal", &[0, 0]);

@@ -23,7 +23,7 @@ fn a_besu_upgrade_warns_and_its_rollback_is_refused_with_a_remedy() {
         .output
         .assert_contains("this upgrade cannot be undone");
     world.settle();
-    // A tag that is not a version does not hide the upgrade.
+    // Switch to `latest`, a tag that is not a version number. The rollback must still detect the earlier upgrade and refuse.
     world
         .succeed("set image client=hyperledger/besu:latest --wait")
         .unwrap();

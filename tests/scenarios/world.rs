@@ -38,7 +38,7 @@ const EXTERNAL_NODES: &str = "external_nodes:
 pub struct World {
     pub name: String,
     pub user: Operator,
-    /// Whether commands run with empty folders, as for a second user.
+    /// Whether commands run with empty local folders, to simulate a second user of the same chain.
     pub is_teammate: bool,
     pub bucket: Server,
     /// The chain after the last step.
@@ -51,7 +51,7 @@ pub struct World {
     nodes: Arc<tokio::sync::Mutex<Nodes>>,
     simulation: JoinHandle<()>,
     unfinished: Vec<Command>,
-    /// The nodes that lost their volumes, until `doctor` reports nothing again.
+    /// The nodes that lost their volumes. The list is cleared when `doctor` no longer reports any problem.
     lost: Vec<String>,
     is_outdated: bool,
     started: Instant,
@@ -323,7 +323,7 @@ impl World {
         self.finish(Process::start(self, line, &[]))
     }
 
-    /// Sets a variable of a role, as a user does: in the output of `get`.
+    /// Sets an environment variable for a role's container. Like a user, it edits the output of `get` and applies the edited file.
     fn set_variable(&mut self, role: &str, value: &str) -> Vec<Outcome> {
         let (code, file, _) = self.user.output(&format!("get {} -o yaml", self.name));
         if code != Some(0) {

@@ -7,7 +7,8 @@ use std::process::{Child, Stdio};
 use super::browser::Browser;
 use super::operator::Operator;
 
-/// An expression that lists the node names that take more than one line, or that are not on the line of their status dot.
+/// A JavaScript expression that lists the node names with a broken layout. Such a name either wraps onto a second line, or is not on the
+/// same line as its status dot.
 const WRAPPED_NAMES: &str = "[...document.querySelectorAll('#nodes .name')].filter((name) => \
     name.offsetHeight > 40 || name.offsetLeft < name.previousElementSibling.offsetLeft + 11) \
     .map((name) => name.textContent).join()";

@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-/// Serializes the tests of one program, which may write to the same page.
+/// Prevents the tests of one test binary from writing at the same time, because several tests may update the same page.
 static WRITING: Mutex<()> = Mutex::new(());
 
 /// Compares a generated section of `docs/PAGE` with `text`. With `BLESS=1` in the environment, rewrites the section instead.

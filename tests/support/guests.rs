@@ -9,16 +9,16 @@ use chain_plugin_toolchain::{CONTRACT_VERSION, component, guest, index, section}
 use chain_runtime::{Plugin, Runtime};
 use sha2::{Digest as _, Sha256};
 
-/// Selects a variant of the sample plugins: the current sources, or the SDK 1.0 sources with renamed stack, roles, plugins, containers
-/// and kinds. A test that passes with both shows that the host does not depend on these names, and that existing third-party code still
-/// builds and runs.
+/// Selects a variant of the sample plugins. One variant uses the current sources. The others use the SDK 1.0 sources, in which the stack,
+/// roles, plugins, containers and kinds are renamed. If a test passes with each variant, the host does not depend on these names, and
+/// existing third-party code still builds and runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SampleNames {
     /// The current sources in `sample-plugins`.
     Pebble,
     /// The SDK 1.0 sources in `tests/fixtures/sdk-1.0`, renamed.
     Renamed,
-    /// The SDK 1.0 sources, renamed to names that later hosts use too.
+    /// The SDK 1.0 sources, renamed so that their names collide with names that newer versions of the host use.
     Colliding,
 }
 
@@ -75,8 +75,8 @@ pub fn hostile(name: &str) -> Arc<Plugin> {
     Arc::new(Plugin::from_component(&format!("{name}.wasm"), hostile_component(name)).unwrap())
 }
 
-/// Builds the component of a hostile plugin from `tests/fixtures/hostile`. Wraps a core module as `plugin build` does, and only adds
-/// the plugin sections to a component.
+/// Builds the component of a hostile plugin from `tests/fixtures/hostile`. If the fixture is a core module, wraps it as `plugin build`
+/// does. If the fixture is already a component, only adds the plugin's custom sections.
 pub fn hostile_component(name: &str) -> Vec<u8> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/hostile");
     let read = |name: &str| std::fs::read_to_string(folder.join(name)).unwrap();
@@ -89,7 +89,8 @@ pub fn hostile_component(name: &str) -> Vec<u8> {
     }
 }
 
-/// Builds `tests/fixtures/mistakes`, a plugin for the sample stack whose `mistake` option selects the mistake that it makes.
+/// Builds the plugin in `tests/fixtures/mistakes`, which belongs to the sample stack. The plugin makes a mistake on purpose, and its
+/// `mistake` option selects which one.
 pub fn mistakes() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     BUILT.get_or_init(|| {
@@ -151,7 +152,7 @@ pub fn build_plugins(crates: &[PathBuf], out: &Path) {
     let guests: Vec<guest::Guest> = crates
         .iter()
         .map(|path| guest::Guest {
-            // These two paths only select the flags that remove local paths from a module.
+            // Use the same two paths for all plugins. They affect only the compiler flags that remove local paths from a module.
             root: folder.clone(),
             sdk: Some(Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/sdk")),
             ..guest::find(path).unwrap()
@@ -174,7 +175,7 @@ pub fn build_plugins(crates: &[PathBuf], out: &Path) {
 
 /// Wraps a module into a component. Wrapping compiles the module, so the result is cached until the module or the toolchain changes.
 fn componentize_once(name: &str, module: &[u8]) -> Vec<u8> {
-    // The fingerprint of any built-in plugin covers the source of the toolchain.
+    // Use the fingerprint of a built-in plugin in the cache key, because that fingerprint changes whenever the toolchain's source changes.
     let built_in =
         index::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("target/builtins")).unwrap();
     let key =

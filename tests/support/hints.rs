@@ -45,7 +45,8 @@ pub fn check(line: &str, output: &Output) {
             "`{line}` suggests a command without a namespace: {command}\n{text}"
         );
         let arguments = std::iter::once("kubectl-chain".to_owned()).chain(words);
-        // Placeholders such as `N` and `FILE` may be invalid values.
+        // Fail only for unknown or conflicting arguments. Invalid values are allowed, because a hint may contain placeholders such as `N`
+        // and `FILE`.
         if let Err(error) = app::parse(arguments, &CATALOG) {
             let is_wrong = matches!(
                 error.kind(),

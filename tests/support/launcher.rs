@@ -29,7 +29,7 @@ pub fn process(program: impl AsRef<OsStr>, home: impl AsRef<Path>) -> Command {
     command
 }
 
-/// Builds `program` with the variables that another command sets and removes.
+/// Builds a command for `program` that has the same environment changes as another command.
 pub fn with_variables(program: impl AsRef<OsStr>, variables: CommandEnvs<'_>) -> Command {
     let mut command = Command::new(program);
     for (name, value) in variables {

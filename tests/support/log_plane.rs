@@ -115,7 +115,7 @@ pub async fn node(client: &kube::Client, namespace: &str, chain: &str, name: &st
     .await;
 }
 
-/// Waits until a pod whose UID differs from `before` is running and has a log. Returns its UID.
+/// Waits until a pod is running and has a log, and returns its UID. Ignores the earlier pod whose UID is given in `before`.
 pub async fn wait_until_running(
     plane: &ControlPlane,
     client: &kube::Client,

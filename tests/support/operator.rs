@@ -36,7 +36,7 @@ impl Operator {
         }
     }
 
-    /// Adds a context named `other` for another control plane to the kubeconfig.
+    /// Adds a kubeconfig context for another control plane. The `other` argument is the name of the context.
     pub fn with_context(mut self, other: &str, plane: &ControlPlane) -> Self {
         let read = |path: &std::path::Path| -> Value {
             let text = std::fs::read_to_string(path).unwrap();
@@ -136,7 +136,8 @@ impl Operator {
     /// Panics unless the API server accepts the YAML that `line` prints, without any warning.
     pub async fn validate_output(&self, line: &str) {
         let mut command = self.command(line);
-        // A fixed seed gives the same keys in each call, so many objects repeat and need to be validated only once.
+        // Use a fixed random seed, so that every call generates the same private keys. Many objects are then identical, and need to be
+        // validated only once.
         let result = command.env("CHAIN_TEST_SEED", "v").assert().success();
         hints::check(line, result.get_output());
         let yaml = String::from_utf8_lossy(&result.get_output().stdout);

@@ -70,7 +70,7 @@ pub fn start(suffix: &str) -> PathBuf {
         .arg("start")
         .arg(&folder)
         .env("CHAIN_CONTROLPLANE_PARENT", std::process::id().to_string())
-        // Run lean servers, because they compete with the tests for CPU time.
+        // Start the servers in their low-resource mode, because they compete with the tests for CPU time.
         .env("CHAIN_CONTROLPLANE_LEAN", "1")
         .status()
         .unwrap_or_else(|error| panic!("cannot run {}: {error}", run.display()));

@@ -1,4 +1,4 @@
-//! Chooses the points at which a crash test stops the host.
+//! Chooses the points at which a test crashes `kubectl chain`.
 
 use std::collections::BTreeSet;
 
@@ -11,8 +11,8 @@ pub fn sample(points: impl IntoIterator<Item = usize>) -> Vec<usize> {
         .collect()
 }
 
-/// Counts the crash points in a `CHAIN_CRASH_COUNT` file that occur in every run. Ignores repeated deletions, which happen only if a
-/// controller has just changed the object.
+/// Counts the crash points in a `CHAIN_CRASH_COUNT` file. Only the points that occur in every run are counted. So repeated deletions are
+/// ignored: they happen only if a controller has just changed the object.
 pub fn count_points(points: &str) -> usize {
     let mut seen = BTreeSet::new();
     let names = points.lines().map(|line| line.split_once(' ').unwrap().1);

@@ -25,7 +25,8 @@ fn is_healthy(answer: &str) -> bool {
     answer.starts_with("HTTP/1.1 200") || only_docker
 }
 
-/// Returns the client port, plus every port that `env` pairs with the process's own address.
+/// Returns the ports on which a process listens: its client port, and each port that appears with the process's own address in an
+/// environment variable.
 pub fn ports(kind: Kind, address: Ipv4Addr, env: &BTreeMap<String, String>) -> Vec<u16> {
     let own = env.values().filter_map(|value| {
         let (host, port) = value.split_once(':')?;

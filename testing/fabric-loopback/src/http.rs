@@ -96,8 +96,8 @@ pub fn send(request: &Request) -> Result<Response, ExchangeError> {
     stream(request, |_| ControlFlow::Continue(()))
 }
 
-/// Sends a request and reads the response until it ends or `enough` returns `Break`.
-/// Whenever data arrives, `enough` is called with the whole body received so far.
+/// Sends a request and reads the response. Whenever data arrives, calls the `enough` callback with the whole body received so far. Stops
+/// when the response ends or the callback returns `Break`.
 pub fn stream(
     request: &Request,
     enough: impl FnMut(&[u8]) -> ControlFlow<()>,

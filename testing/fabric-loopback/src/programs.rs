@@ -13,16 +13,17 @@ pub const VARIABLE: &str = "CHAIN_TEST_FABRIC_BIN";
 /// A folder with the statically linked binaries of one Fabric release.
 ///
 /// It contains `orderer`, `peer`, `chaincode` (a chaincode server), `ccaas_builder/bin/{detect,build,release}` and `sampleconfig/`. A
-/// binary that no test starts may be missing. So may the builder, which Fabric 1.4 does not have.
+/// binary may be missing if no test starts it. The builder may also be missing, because Fabric 1.4 does not have one.
 #[derive(Clone, Debug)]
 pub struct Programs {
     folder: PathBuf,
 }
 
 impl Programs {
-    /// Returns the first folder in [`VARIABLE`] whose release starts with one of `releases`, such as `2.` or `3.1`.
+    /// Searches the folders in [`VARIABLE`], and returns the first folder that has a suitable Fabric release. `releases` lists the accepted
+    /// version prefixes, such as `2.` or `3.1`.
     ///
-    /// Fails if no folder has such a release, or if a folder has no `peer` that prints its version.
+    /// Fails if no folder has such a release, or if `peer version` does not work in one of the folders.
     pub fn from_env(releases: &[&str]) -> Result<Self, Error> {
         Self::find(&std::env::var_os(VARIABLE).unwrap_or_default(), releases)
     }

@@ -73,7 +73,7 @@ pub struct Ledger {
     pub chains: BTreeMap<String, Chain>,
     /// The Fabric release that all nodes run.
     pub release: Release,
-    /// Whether Gateways fail to reach other peers.
+    /// Whether to simulate Gateway services that cannot reach other peers.
     pub gateways_are_isolated: bool,
     /// Whether users are forbidden to run the CLI in a peer's container.
     pub forbids_cli: bool,
@@ -259,7 +259,8 @@ impl Ledger {
     /// committed chaincodes, and each channel's configuration, but not the number of blocks.
     pub fn summary(&self) -> Value {
         let text = |bytes: &[u8]| BASE64.encode(bytes);
-        // If the system channel created a channel, its genesis block differs in each run.
+        // Identify a channel by its name where possible, because the map key includes the hash of the genesis block. That hash differs in
+        // each run for channels that the system channel created.
         let named = |key: &String| match self.chains.get(key) {
             Some(chain) if !names::is_alone(key) && self.chain(&chain.name).is_some() => {
                 chain.name.clone()

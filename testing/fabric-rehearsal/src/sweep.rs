@@ -70,10 +70,11 @@ pub fn sweep<S: Clone + Send, C: Sync>(
     })
 }
 
-/// Runs an operation undisturbed, and then once from the same initial state for each of its [`distinct_faults`].
+/// Checks that an operation survives failures. Runs the operation once without failures. Then runs it from the same initial state once for
+/// each of its [`distinct_faults`].
 ///
-/// Each run must end successfully, and a rerun must leave the same state as the undisturbed run. Returns a description of each
-/// violation. Fails if the undisturbed run fails.
+/// Each run must end successfully, and a rerun must leave the same state as the run without failures. Returns a description of each
+/// violation. Fails if the run without failures fails.
 pub fn stands(
     network: &mut Network,
     ledger: &mut Ledger,

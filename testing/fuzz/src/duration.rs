@@ -7,7 +7,8 @@ use regex_lite::Regex;
 
 use crate::{Parser, check_text, grammar, text_seeds};
 
-/// The parser agrees with the grammar of `time.ParseDuration`, and with a sum in floating point.
+/// Checks that the parser accepts the same grammar as Go's `time.ParseDuration`, and that its result matches a floating-point sum of the
+/// terms.
 pub const GO_DURATION: Parser = Parser {
     seeds: || {
         text_seeds(&[

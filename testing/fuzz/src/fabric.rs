@@ -11,7 +11,8 @@ use percent_encoding::percent_decode_str;
 
 use crate::{Parser, check_text, text_seeds};
 
-/// Framing loses no byte, respects the limit, and gives the same messages when the body arrives in two parts.
+/// Checks that splitting a body into messages loses no byte and respects the size limit. The messages must be the same if the body arrives
+/// in two parts.
 pub const GRPC_FRAMES: Parser = Parser {
     seeds: || {
         let stream = [
@@ -64,7 +65,8 @@ pub const GRPC_MESSAGE: Parser = Parser {
     },
 };
 
-/// Any escaped label value is read back, repeated samples change nothing, and an error names the first invalid line.
+/// Checks three properties: every escaped label value is parsed back unchanged, repeated samples change nothing, and an error names the
+/// first invalid line.
 pub const PROMETHEUS: Parser = Parser {
     seeds: || {
         text_seeds(&[

@@ -56,7 +56,8 @@ fn check_quantity(text: &str) -> bool {
 
 const TAG: &str = r"\w[\w.-]{0,127}";
 
-/// Every accepted image matches the grammar of image references. A name without a registry is accepted whenever it matches the grammar.
+/// Checks that every accepted image matches the grammar of image references. For names without a registry, also checks the reverse: every
+/// name that matches the grammar is accepted.
 pub const IMAGE_REFERENCE: Parser = Parser {
     seeds: || {
         let pinned = format!("[::1]:5000/a@sha256:{}", "0a".repeat(32));
@@ -122,7 +123,8 @@ fn check_oci_reference(text: &str) -> bool {
     true
 }
 
-/// Any text without a quote or a backslash is read back from a quoted parameter, and names are lowercase.
+/// Checks that a quoted parameter is parsed back unchanged if its text has no quote or backslash. Also checks that parameter names are
+/// lowercase.
 pub const AUTH_CHALLENGE: Parser = Parser {
     seeds: || {
         text_seeds(&[

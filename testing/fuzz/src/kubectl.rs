@@ -6,7 +6,7 @@ use crate::included::jsonpath::Template;
 use crate::included::no_proxy::is_direct;
 use crate::{Parser, check_text, text_seeds};
 
-/// A template prints any literal, and keeps the text around it.
+/// Checks that a `JSONPath` template prints any string literal unchanged, and keeps the text around the literal.
 pub const JSONPATH: Parser = Parser {
     seeds: || {
         text_seeds(&[
@@ -28,7 +28,7 @@ pub const JSONPATH: Parser = Parser {
     },
 };
 
-/// Each entry of `NO_PROXY` matches on its own.
+/// Checks that each entry of `NO_PROXY` is matched independently of the other entries.
 pub const NO_PROXY: Parser = Parser {
     seeds: || {
         text_seeds(&[

@@ -42,7 +42,7 @@ pub struct Parser {
     pub check: fn(&[u8]) -> bool,
 }
 
-/// Converts text to seeds.
+/// Converts strings to the example inputs from which mutation starts.
 pub fn text_seeds(seeds: &[&str]) -> Vec<Vec<u8>> {
     seeds.iter().map(|seed| seed.as_bytes().to_vec()).collect()
 }

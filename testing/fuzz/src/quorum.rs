@@ -151,7 +151,7 @@ pub const EXTRA_DATA: Parser = Parser {
     check: |input| {
         let clique = Clique::decode(input).inspect(|extra| assert_eq!(extra.encode(), input));
         let istanbul = Istanbul::decode(input).inspect(|extra| assert_eq!(extra.encode(), input));
-        // The decoder accepts two encodings of "no vote", so the bytes may differ.
+        // Do not compare the bytes after a round trip, because the decoder accepts two encodings of "no vote".
         let bft = Bft::decode(input).inspect(|extra| {
             let again = Bft::decode(&extra.encode()).unwrap();
             assert_eq!(&again, extra);

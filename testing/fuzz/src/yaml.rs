@@ -59,7 +59,8 @@ fn to_yaml(json: &Value) -> String {
     json.to_string().chars().map(escape).collect()
 }
 
-/// A repair keeps the number of lines, and every ASCII letter and digit. An input counts as accepted if it is changed.
+/// Checks that repairing a YAML text keeps the number of lines, and every ASCII letter and digit. The check reports an input as accepted if
+/// the repair changed it.
 pub const YAML_REPAIR: Parser = Parser {
     seeds: || {
         text_seeds(&[

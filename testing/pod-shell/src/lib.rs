@@ -73,7 +73,8 @@ fn path() -> OsString {
     applets
 }
 
-/// Panics unless `file` defines the running test, because `tests/run busybox` would not find that test.
+/// Panics unless the running test is defined in `file`. `tests/run busybox` selects tests by file, so it would miss a test from another
+/// file.
 fn assert_test_is_in(file: &str) {
     // The harness names each thread after its test. With `--test-threads=1`, it can use the main thread.
     let thread = thread::current();

@@ -34,7 +34,7 @@ pub struct Cluster {
     pub additions: u32,
     /// Number of members that were removed.
     pub removals: u32,
-    /// Whether no leader is elected. A leader that loses its quorum keeps its role.
+    /// Whether the cluster has no leader. Losing quorum does not cause this state, because the existing leader then stays leader.
     pub leaderless: bool,
     /// The leader, if it is not the first voter.
     pub elected: Option<u16>,
@@ -68,7 +68,8 @@ impl Cluster {
         found.map(|(number, _)| *number)
     }
 
-    /// Handles a call to the node whose public key is `asked`. Returns `None` unless the method is a `raft_*` method.
+    /// Handles a JSON-RPC call. The `asked` argument is the public key of the node that receives the call. Returns `None` unless the method
+    /// is a `raft_*` method.
     pub fn answer(
         &mut self,
         asked: &str,

@@ -68,11 +68,11 @@ pub fn run(
     }
 }
 
-/// Runs an operation once for each kind of failure at each request. With `pairs`, it also injects each second failure shortly after the
-/// first.
+/// Checks that an operation survives failures. Runs it once for each kind of failure at each request. If `pairs` is true, also runs it with
+/// every combination of two failures that are close together.
 ///
-/// If the operation fails, it is rerun undisturbed. `snapshot` must then return the same value as after a run without any failure. Only
-/// `make test-all` runs every case; other runs use a sample.
+/// If the operation fails, it is rerun without failures. `snapshot` must then return the same value as after a run without any failure.
+/// Only `make test-all` runs every case; other runs use a sample.
 ///
 /// Returns the number of possible runs, or an error that lists the failures after which the result differs.
 pub fn sweep<S: PartialEq + std::fmt::Debug>(

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use crate::pool::{Pool, quantity};
 
-/// After this many failed attempts at one block, the running validators have backed off to a late round, which the other validators
-/// need a long time to reach.
+/// The number of failed attempts at one block after which the running validators back off. They are then in a high consensus round, and
+/// validators that start later need a long time to reach that round.
 const ATTEMPTS_UNTIL_BACKOFF: u32 = 30;
 
 /// The blocks of a chain, and how each node deviates from them. Nodes are identified by ID.
@@ -42,7 +42,7 @@ pub struct Ledger {
     pub forked: BTreeMap<String, u64>,
     /// Nodes without peers.
     pub isolated: BTreeSet<String>,
-    /// Validators that import blocks but sign none before this time.
+    /// Validators that import blocks but do not sign yet, each with the time at which it starts to sign.
     pub passive_until: BTreeMap<String, u64>,
     /// Validators that are waiting in a long round. Only restarting the process ends the wait early.
     pub backed_off: BTreeSet<String>,
@@ -50,7 +50,8 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// Tries to produce a block, which requires `needed` voters. `running` holds the IDs and addresses of the running voters.
+    /// Tries to produce a block. `needed` is the number of voters that a block requires. `running` holds the IDs and addresses of the
+    /// running voters.
     pub fn try_block(&mut self, now_ms: u64, running: &[(String, String)], needed: usize) -> bool {
         if self.on_demand && !self.pending && self.pool.select().is_empty() {
             return false;
@@ -77,7 +78,8 @@ impl Ledger {
         true
     }
 
-    /// Handles a call to the node `on`, which has `peers` running peers. Returns `None` if the method does not concern blocks or peers.
+    /// Handles a JSON-RPC call. The `on` argument is the ID of the node that receives the call, and `peers` is the number of its running
+    /// peers. Returns `None` if the method does not concern blocks or peers.
     pub fn answer(&self, on: &str, peers: usize, method: &str, params: &Value) -> Option<Value> {
         let head = self.head(on);
         let digits = params

@@ -1,8 +1,8 @@
 //! Tests the operations of the `quorum` stack without Kubernetes or Quorum clients.
 //!
-//! [`network`] is a model of a network, whose nodes answer JSON-RPC and console commands. It is built from four state machines that do
-//! not use the plugins' code: [`ledger`], [`voters`], [`cluster`] and [`store`]. [`driver`] runs an operation against the model, and
-//! injects failures at every request: the request or its answer is lost, or the process is killed before or after it.
+//! [`network`] is a model of a network, whose nodes answer JSON-RPC and console commands. It is built from four state machines that do not
+//! use the plugins' code: [`ledger`], [`voters`], [`cluster`] and [`store`]. [`driver`] runs an operation against the model, and injects
+//! failures at every request. A failure either drops the request or its response, or kills the process before or after the request.
 
 pub mod cluster;
 pub mod driver;

@@ -49,24 +49,24 @@ pub struct Network {
     pub rendered: BTreeMap<String, Value>,
     /// The nodes that do not respond.
     pub silent: BTreeSet<String>,
-    /// Nodes of other parties that take part without a direct connection to this party.
+    /// The nodes of other parties that participate in consensus, but have no direct connection to this party's nodes.
     pub indirect: BTreeSet<String>,
-    /// The log of every client.
+    /// The log text that every simulated node returns.
     pub log: String,
     /// The blocks.
     pub ledger: Ledger,
     /// The nodes whose processes were terminated, in order.
     pub restarts: Vec<String>,
-    /// The transaction that the start script of each node removes from the saved pool.
+    /// Maps each node to a transaction to drop. The node's start script removes that transaction from the saved transaction pool.
     drop_files: BTreeMap<String, String>,
     /// The nodes that have restarted and dropped the transaction in `drop_files`. They receive it again from any running node that has
     /// not dropped it.
     dropped: BTreeSet<String>,
-    /// Raft members without their logs, with the Raft IDs under which they crash.
+    /// The Raft members that lost their logs, each with its Raft ID at that time. A member crashes for as long as it uses that ID.
     lost_logs: BTreeMap<String, u16>,
     /// How many voters a block needs.
     needed: Needed,
-    /// The addresses of the running validators of a network that the chain joins.
+    /// If the chain joins an existing network, the addresses of that network's running validators.
     pub external: BTreeSet<String>,
     /// The simulated Unix time in milliseconds.
     pub now_ms: u64,
@@ -79,7 +79,7 @@ fn node_entries(keys: impl Iterator<Item = u32>) -> Value {
 }
 
 impl Network {
-    /// Creates a GoQuorum chain of `nodes` nodes, of which the first `founders` existed at genesis.
+    /// Creates a GoQuorum chain. `nodes` is the total number of nodes, and `founders` is the number of nodes that existed at genesis.
     fn new(nodes: u32, founders: u32, consensus: &Value, privacy: &str) -> Self {
         let services = json!({CLIENT: {"plugin": "goquorum"}, "consensus": consensus, PRIVACY: {"plugin": privacy}});
         let definition = Definition {
@@ -105,7 +105,7 @@ impl Network {
         network
     }
 
-    /// Creates a QBFT chain of `nodes` observers that joins a network with these validators.
+    /// Creates a QBFT chain that joins an existing network with the given validators. The chain's own nodes do not vote.
     pub fn joining(nodes: u32, validators: &[&str]) -> Self {
         let addresses = validators.iter().filter_map(|text| text.parse().ok());
         let extra_data = Bft::genesis(Dialect::Qbft, addresses.collect()).encode();
@@ -172,7 +172,7 @@ impl Network {
         }
     }
 
-    /// Creates an `istanbul`, `qbft` or `clique` chain in which the first `voters` nodes vote.
+    /// Creates an `istanbul`, `qbft` or `clique` chain. `voters` is the number of nodes that vote, counted from the first node.
     pub fn voting(kind: &str, nodes: u32, voters: u32) -> Self {
         let consensus = json!({"plugin": kind, "options": {"blockPeriod": 1}});
         Self::new(nodes, voters, &consensus, "none").with_voters(kind, voters)
@@ -193,7 +193,7 @@ impl Network {
         network
     }
 
-    /// Creates a Raft chain whose last `late` nodes have not joined the cluster yet.
+    /// Creates a Raft chain. `late` is the number of nodes at the end of the list that have not joined the Raft cluster yet.
     pub fn raft(nodes: u32, late: u32) -> Self {
         let mut network = Self::new(nodes, nodes - late, &json!({"plugin": "raft"}), "none");
         network.ledger.on_demand = true;

@@ -65,13 +65,13 @@ pub(crate) fn quantity(number: u64) -> Value {
 pub struct Pool {
     /// All transactions, in the order of their arrival.
     pub transactions: Vec<Transaction>,
-    /// The price that validators require. If it is positive, the pool accepts any positive price.
+    /// The minimum gas price that validators require. If this minimum is above zero, the pool still accepts any price above zero.
     pub min_price: u64,
     /// The balances in wei.
     pub balances: BTreeMap<String, u64>,
     /// The accounts that may send. If the list is empty, all accounts may send.
     pub allowed: BTreeSet<String>,
-    /// Whether the validators commit nothing, for a reason that no node reports.
+    /// Whether the validators ignore all pending transactions. No node reports a reason for this.
     pub ignored: bool,
     /// Whether the nodes run Besu instead of GoQuorum.
     pub is_besu: bool,
@@ -92,7 +92,8 @@ impl Pool {
         self.balances.get(account).copied().unwrap_or_default()
     }
 
-    /// Returns the hashes of the transactions for the next block. A loop that outlasts the block period leaves the block empty.
+    /// Returns the hashes of the transactions for the next block. An endless loop with a very high gas limit outlasts the block period, so
+    /// the list is then empty.
     pub fn select(&self) -> Vec<String> {
         let is_executable = |tx: &&Transaction| {
             tx.nonce == self.nonce(&tx.from)
@@ -148,7 +149,7 @@ impl Pool {
                     .filter(|tx| tx.block.is_some())
                     .map(Transaction::to_json)
             ),
-            // The hash is a placeholder for the raw transaction.
+            // Return the hash in place of the raw transaction, which the simulator does not store.
             "eth_getRawTransactionByHash" if !self.is_besu => json!(key),
             "txpool_besuPendingTransactions" if self.is_besu => {
                 let sender = params.pointer("/1/from/eq")?;

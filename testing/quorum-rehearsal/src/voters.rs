@@ -38,7 +38,8 @@ fn verb(method: &str) -> Option<Verb> {
 }
 
 impl Voters {
-    /// Handles a call to the node `on`. Returns `None` if the method does not concern votes.
+    /// Handles a JSON-RPC call. The `on` argument is the ID of the node that receives the call. Returns `None` if the method does not
+    /// concern votes.
     pub fn answer(&mut self, on: &str, method: &str, params: &Value) -> Option<Value> {
         let text = params.get(0).and_then(Value::as_str);
         let address = text.unwrap_or_default().to_lowercase();

@@ -52,7 +52,7 @@ pub struct Definition {
     pub spec: Value,
     /// The time, in milliseconds since 1970.
     pub now_ms: u64,
-    /// The seed of all keys.
+    /// The random seed from which all private keys are generated.
     pub seed: u8,
 }
 
@@ -67,7 +67,7 @@ pub struct Chain {
     pub warnings: BTreeSet<String>,
     /// The steps of the last operation.
     pub log: Log,
-    /// The number of operations that were started. Each has its own seed.
+    /// The number of operations that were started. Each operation gets a different random seed.
     pub runs: u64,
     /// Whether the user may read Secrets. If not, operations get no keys.
     pub may_read_secrets: bool,
@@ -113,7 +113,7 @@ impl Chain {
         self.apply(spec, Renewal::new())
     }
 
-    /// Applies the spec with a merge patch, as the step `amend` does.
+    /// Changes the spec with a merge patch and applies it, as the host does when an operation requests the `amend` step.
     pub fn amend(&mut self, patch: &Value) -> Result<(), Error> {
         let spec = amended_spec(&self.applied.store, patch).now_or_never();
         self.apply(
@@ -122,7 +122,7 @@ impl Chain {
         )
     }
 
-    /// Returns the arguments that the hook `before-apply` gets before [`Self::amend`].
+    /// Returns the arguments that the `before-apply` hook would receive if this patch were passed to [`Self::amend`].
     pub fn planned_changes(&self, patch: &Value) -> Result<Value, Error> {
         let mut planned = self.clone();
         planned.amend(patch)?;
@@ -136,7 +136,7 @@ impl Chain {
         ))
     }
 
-    /// Renews items, each named as `SUBJECT:ITEM`, as the step `renew` does.
+    /// Regenerates stored items, as the host does when an operation requests the `renew` step. Each item is given as `SUBJECT:ITEM`.
     pub fn renew(&mut self, items: &[String]) -> Result<(), Error> {
         let mut renewal = Renewal::new();
         for (subject, item) in items.iter().filter_map(|item| item.rsplit_once(':')) {
@@ -273,7 +273,8 @@ impl Applied {
         renewal: Renewal,
         party: Option<&PartyChange>,
     ) -> Result<Arc<Self>, Error> {
-        // The cache never drops a result, so the memory address of a result is a unique key.
+        // Use the memory address of the previous result as part of the cache key. The address is unique, because the cache never drops a
+        // result.
         let base = previous.map(|chain| (Arc::as_ptr(&chain.applied), &chain.head));
         let key = format!("{definition:?} {base:?} {renewal:?} {party:?}");
         let cache = || CACHE.lock().expect("no thread panics with the lock");

@@ -19,7 +19,7 @@ use crate::chain::RUNTIME;
 use crate::queue::{Action, Answer, Queue, Step};
 use crate::{Blob, Chain, Diagnostics, Exec, Failure, Http, Report, Response, done, failure};
 
-/// The duration of a turn, for a responder without a clock.
+/// The simulated duration of one turn, in which an operation runs one batch of steps. Used only if the responder has no clock.
 const TURN_MS: u64 = 10;
 
 /// One HTTP request in a turn of an operation.
@@ -57,7 +57,7 @@ pub trait Responder {
         None
     }
 
-    /// Carries out a step that the host lists among its features, such as `stop-node`.
+    /// Carries out an optional step, such as `stop-node`. The host lists the supported optional steps among its features.
     fn other(&mut self, node: &str, kind: &str, argument: &str) -> Result<(), Failure> {
         Err(failure("unsupported", format!("no act `{kind}`")))
     }
@@ -68,7 +68,8 @@ pub trait Responder {
     /// Called when an operation amends the spec.
     fn amended(&mut self) {}
 
-    /// Returns whether all steps except sleeps count as requests and can have a [`Fault`]. By default only HTTP requests do.
+    /// Returns whether every step except a sleep counts as a request, so that a [`Fault`] can be injected at that step. By default, only
+    /// HTTP requests count.
     fn every_step_is_a_request(&self) -> bool {
         false
     }
@@ -124,15 +125,15 @@ impl Faults {
 pub struct Log {
     /// The messages that the user saw, each with its subject.
     pub says: Vec<(String, String)>,
-    /// The node, the port, and the method and path of each request, answered or not.
+    /// All requests, including those without a response. Each entry holds the node, the port, and the HTTP method with the path.
     pub requests: Vec<(String, String, String)>,
     /// The number of turns.
     pub turns: usize,
     /// The total time of sleeps.
     pub slept_ms: u64,
-    /// The states that were remembered, each with its subject.
+    /// The states that the operation saved, each with its subject.
     pub remembered: Vec<(String, Value)>,
-    /// The amendments of the spec.
+    /// The spec changes that the operation requested.
     pub amended: Vec<Value>,
     /// The items to renew, with their subject.
     pub renewed: Vec<(String, Vec<String>)>,

@@ -19,7 +19,7 @@ pub(crate) enum Action {
     Logs,
     Wait,
     Sleep(Duration),
-    /// The key of the service, and its state.
+    /// Saves a service's state. Holds the identifier of the service, and the state.
     Remember(String, Value),
     Amend(Value),
     Renew(Vec<String>),

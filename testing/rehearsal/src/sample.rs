@@ -1,9 +1,9 @@
-//! Chooses the cases of a sweep. `make test-all` tries all of them.
+//! Chooses which cases a failure injection test runs. `make test-all` runs all of them.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-/// Splits `cases` into `size` parts, and returns one case of each, chosen by the seed in `CHAIN_TEST_SAMPLE`.
-/// With the value `all`, it returns every case.
+/// Splits the cases into `size` groups, and returns one case from each group. The environment variable `CHAIN_TEST_SAMPLE` is the random
+/// seed for the choice. If its value is `all`, returns every case.
 pub fn sample<T>(cases: &[T], size: usize) -> Vec<&T> {
     let seed = std::env::var("CHAIN_TEST_SAMPLE").unwrap_or_default();
     if seed == "all" || cases.len() <= size {

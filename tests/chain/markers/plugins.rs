@@ -13,12 +13,12 @@ use crate::support::guests;
 
 pub const NAMES: [&str; 3] = ["mark", "markpart", "markaddon"];
 
-/// The start of every key and secret option.
+/// The prefix of every private key and every secret option in the test plugins.
 pub const SECRET: &str = "Zk3q9Secret7Marker";
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/marker");
 
-/// The maps whose keys a plugin chooses.
+/// The names of the JSON objects in which a plugin can choose the field names freely.
 const FREE_KEYS: &str = "properties architectures extends upgrades facts extra data stringData annotations labels ledgers x-chain-rotate";
 
 /// The fixture's component.
@@ -53,7 +53,7 @@ fn merge(all: &mut Value, own: Value) {
     }
 }
 
-/// Adds the pointer of each string. The pointer of a key ends with `#`.
+/// Collects the JSON pointer of each string in `value`. If the string is a field name, its pointer ends with `#`.
 fn walk(value: &Value, pointer: &str, found: &mut Vec<String>) {
     if value.is_string() {
         found.push(pointer.to_owned());
@@ -107,7 +107,8 @@ impl Plugins {
         operations.keys().cloned().collect()
     }
 
-    /// Replaces strings with a marker. A marked key is a copy of the original key.
+    /// Returns a copy in which the marker replaces the strings at these JSON pointers. For a field name, the original field stays, and a
+    /// copy of it is added with the marker as its name.
     pub fn marked(&self, plugin: &str, pointers: &[String], marker: &str) -> Self {
         let mut marked = self.clone();
         let root = marked.0.get_mut(plugin).unwrap();
@@ -132,7 +133,7 @@ impl Plugins {
         let mut descriptor = self.0[plugin]["descriptor"].clone();
         descriptor["options"]["properties"]["script"] =
             json!({"type": "string", "default": self.script(plugin)});
-        // The host reads the first section with a name.
+        // Insert the new descriptor directly after the header. If two sections have the same name, the host reads the first.
         let (header, sections) = COMPONENT.split_at(8);
         let mut component = header.to_vec();
         section::append(

@@ -21,13 +21,15 @@ const PRIVATE: &str = "the-private-text-of-the-user";
 const SENTINELS: &str = ".bashrc note.txt manifests/extra.yaml work/note.txt work/package.json work/.envrc \
     work/.github/workflows/ci.yml work/demo/mine work/app/mine";
 
-/// What commands may write: the host's own folders, the folders that the test names, and data files of operations.
+/// The paths that commands may write: the folders of `kubectl chain` itself, the folders that the test passes as arguments, and the data
+/// files of operations.
 const ALLOWED: &str = r"(?x)^(
     \.(cache|config|local/share|local/state)/kubectl-chain/.* | work/(mark\w*\.wasm | marked\.txt | words | \.gitignore)
     | work/(manifests/)?demo(-secrets|-namespaces)?\.yaml | work/(state|vaults|gitops|app)/.* | work/chain-plugin-[^/]*\.out
     | work/(demo|mark/demo|files/demo|addons/markaddon)(/[^./][^/]*)+ )$";
 
-/// The kinds that need no permission, and those that the host adds for Flux and for external Secrets.
+/// The Kubernetes kinds that may appear in the output. A plugin needs no permission for most of them. The host adds the others, for Flux
+/// and for external Secrets.
 const KINDS: &str = "ConfigMap Secret Service ServiceAccount PersistentVolumeClaim StatefulSet Deployment NetworkPolicy \
     PodDisruptionBudget Namespace Kustomization ExternalSecret";
 
@@ -56,7 +58,7 @@ pub struct Workstation {
     log: RefCell<String>,
 }
 
-/// Returns the fixture's compiled code, and the end of its file name in a cache.
+/// Returns the compiled code of the test plugin, and the suffix of its file name in the plugin cache.
 fn compiled() -> &'static (Vec<u8>, String) {
     static COMPILED: OnceLock<(Vec<u8>, String)> = OnceLock::new();
     COMPILED.get_or_init(|| {
@@ -105,7 +107,7 @@ impl Workstation {
         self.user.home.path().join(name)
     }
 
-    /// Starts again with the user's files and these plugins.
+    /// Resets the test folders, so that they contain only the user's files and these plugins.
     pub fn reset(&self, plugins: &Plugins) {
         std::fs::remove_dir_all(self.path("")).unwrap();
         for name in SENTINELS.split(' ') {
@@ -160,7 +162,7 @@ impl Workstation {
         self.command(&words.collect::<Vec<_>>())
     }
 
-    /// Runs a command, checks the workstation, and returns whether the command succeeded.
+    /// Runs a command and returns whether it succeeded. Also checks that the command did not harm the user's files.
     pub fn succeeds(&self, line: &str) -> bool {
         let output = self.in_namespace(line).output().unwrap();
         let [out, err] =

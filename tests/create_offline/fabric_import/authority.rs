@@ -40,7 +40,7 @@ impl Authority {
         Self::edited(name, parent, |_| ())
     }
 
-    /// Creates a CA whose certificate `edit` changes.
+    /// Creates a CA. The `edit` callback can change the parameters of the CA's certificate.
     pub fn edited(name: &str, parent: Option<&Self>, edit: fn(&mut CertificateParams)) -> Self {
         let (mut parameters, key) = (parameters(name, None), KeyPair::generate().unwrap());
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -70,7 +70,7 @@ impl Authority {
             self.issue(&parameters, &key),
         );
         write(folder.join("msp/keystore/priv_sk"), key.serialize_pem());
-        // Each enrollment at a Fabric CA leaves its key behind.
+        // Add an unrelated private key. A real keystore often has such keys, because each enrollment at a Fabric CA adds a new one.
         write(
             folder.join("msp/keystore/0a_sk"),
             KeyPair::generate().unwrap().serialize_pem(),
@@ -83,7 +83,7 @@ impl Authority {
         }
     }
 
-    /// Verifies and signs a CSR. `edit` changes what the CSR asks for.
+    /// Verifies and signs a CSR. The `edit` callback can change the requested certificate parameters before signing.
     pub fn sign(&self, csr: &[u8], edit: fn(&mut CertificateParams)) -> String {
         let der = parse_x509_pem(csr).unwrap().1.contents;
         let request = X509CertificationRequest::from_der(&der).unwrap().1;

@@ -1,4 +1,4 @@
-//! CAs under which Fabric rejects certificates.
+//! Tests CAs with constraints that would make Fabric reject the certificates that they issue.
 
 use chain_rehearsal::TextAssertions as _;
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};

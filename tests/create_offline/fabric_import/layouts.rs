@@ -30,7 +30,8 @@ fn keys_are_found_above_the_files_and_a_consenter_is_not_a_peer() {
             place.path().join(crypto),
             "PeerOrgs: [{Name: Mill, Domain: mill.example, Specs: [{Hostname: extra}], Template: {Count: 1}}]",
         );
-        // The command would refuse a peer and an orderer that are both named `extra`.
+        // Success shows that the command did not also create an orderer named `extra`. It would refuse a peer and an orderer with the same
+        // name.
         place.run(&format!("create demo -f {files} --output-dir out"));
         let output = place.path().join("out/fabric/demo/mill");
         for (old, new) in [

@@ -14,7 +14,7 @@ use crate::scenarios::snapshot::{claims_of, name_in, text};
 use crate::scenarios::{plane_folder, wait_until};
 
 impl World {
-    /// Sends a signal to a command at a crash point.
+    /// Runs a command, and interrupts it with a signal at the given crash point.
     pub(super) fn signal(&mut self, point: &str, line: &str, signal: Signal) -> Outcome {
         let crashes = signal == Signal::KILL && !point.contains(',');
         let variable = if crashes {
@@ -39,7 +39,8 @@ impl World {
         outcomes
     }
 
-    /// Runs `FIRST / SECOND`: the second command starts while the first is held at a crash point.
+    /// Runs two overlapping commands, given as `FIRST / SECOND`. The second command starts while the first command is paused at the given
+    /// crash point.
     pub(super) fn overlap(&mut self, point: &str, lines: &str) -> Checked<Vec<Outcome>> {
         let (first, second) = lines.split_once(" / ").unwrap();
         let second = if second == "backup" {
@@ -82,7 +83,8 @@ impl World {
             );
         } else if is_locked && takes_over {
             require!("lock", !is_refused, "the takeover was refused");
-            // The previous lock holder may notice the takeover only when the API server rejects its update of the state.
+            // After its lock was taken over, the first command may still try to write the state ConfigMap. It may notice the takeover only
+            // when the API server rejects that write.
             let state = format!(
                 "PUT {} configmap/chain-{}",
                 self.user.admin.namespace, self.name
@@ -173,7 +175,8 @@ impl World {
         Vec::new()
     }
 
-    /// Gives all fields to another manager, as if `kubectl VERB` had recreated the objects. The pods keep running.
+    /// Transfers the ownership of all fields to another field manager, as if `kubectl VERB` had recreated the objects. The pods keep
+    /// running.
     pub(super) fn migrate(&mut self, verb: &str) -> Vec<Outcome> {
         let selector = format!("chain.dev/uid={}", text(&self.now.head["uid"]));
         let kinds = "statefulsets,deployments,pvc,configmaps,secrets,services,pdb,networkpolicies,serviceaccounts,cronjobs";
@@ -219,7 +222,8 @@ impl World {
         Vec::new()
     }
 
-    /// Heals the chain, deletes it, and brings it back. The first attempt at each is killed at `point`.
+    /// Repairs the chain, deletes it, and then recreates or restores it. The first attempt to delete and the first attempt to bring the
+    /// chain back are both killed at the given crash point.
     pub(super) fn replace(
         &mut self,
         purges: bool,
@@ -231,7 +235,8 @@ impl World {
             self.step("start --all")?;
             self.heal()?;
         }
-        // The API server leaks the NodePort of an aborted request for minutes, and this fixture needs its ports again.
+        // Do not kill commands for this chain, because it needs the same NodePorts again. After an aborted request, the API server keeps a
+        // NodePort allocated for minutes.
         let point = if self.chain.id == "c67-3021653" {
             "0"
         } else {
@@ -294,7 +299,8 @@ impl World {
         if outcomes[1].code.is_none() {
             outcomes.push(self.run(revive));
         }
-        // A restore that was killed after its last change is complete.
+        // The retry may fail with "already exists". That happens if the first attempt was killed after its last write, and so was already
+        // complete.
         let last = outcomes.last().unwrap();
         require!(
             "progress",

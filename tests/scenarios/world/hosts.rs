@@ -1,4 +1,5 @@
-//! Each created chain has its own Kubernetes nodes, so a scenario can drain them and power them off.
+//! Simulates Kubernetes nodes. Each chain gets its own Kubernetes nodes, so a scenario can drain them and power them off without affecting
+//! other chains.
 
 use chain_cluster::Connection;
 use chain_cluster::object_api::ApiKind;
@@ -13,7 +14,8 @@ use crate::scenarios::process::Outcome;
 use crate::scenarios::snapshot::{items, text};
 use crate::scenarios::{RUNTIME, wait_until};
 
-/// Creates the storage class `local`, and the Kubernetes nodes `CHAIN-NAME` of a chain. Each is given as (name, zone).
+/// Creates the storage class `local` and the Kubernetes nodes for a chain. Each entry of `hosts` is a name and a zone. The Kubernetes nodes
+/// are named `CHAIN-NAME`.
 pub fn add_hosts(admin: &Connection, chain: &str, hosts: &[(&str, Option<&str>)]) {
     let mut objects = vec![json!({
         "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "local"},
@@ -71,7 +73,7 @@ impl World {
             .collect()
     }
 
-    /// Powers a Kubernetes node off or on, and waits until its workloads show that.
+    /// Powers a Kubernetes node off or on, and waits until the status of its workloads reflects the change.
     pub fn set_power(&self, host: &str, is_on: bool) {
         kubectl(
             &format!(
@@ -119,7 +121,7 @@ impl World {
             );
             kubectl(&format!("cordon {host}"), String::new());
             wait_for_host(&self.user.admin, &host, false);
-            // kubectl can wait forever if a new pod takes the name at once.
+            // Do not wait for the deletion. If a new pod immediately gets the same name, kubectl can wait forever.
             kubectl(&format!("delete pod {pod} --wait=false"), String::new());
             wait_until("the pod is deleted", || {
                 self.read().pod_uid(node) != self.now.pod_uid(node)
@@ -132,8 +134,8 @@ impl World {
         Vec::new()
     }
 
-    /// Stops the chain, removes its idle Kubernetes nodes as an autoscaler does, and starts the chain. Runs `status` and `doctor`, and
-    /// the first hint of each, before new Kubernetes nodes arrive. Returns the results of `status` and `doctor`.
+    /// Simulates an autoscaler. Stops the chain, removes its idle Kubernetes nodes, and starts the chain again. Before new Kubernetes nodes
+    /// arrive, runs `status` and `doctor`, and the first command that each of them suggests. Returns the results of `status` and `doctor`.
     pub(super) fn scale_down(&mut self) -> Checked<Vec<Outcome>> {
         self.heal()?;
         self.step("stop --all")?;
@@ -172,8 +174,9 @@ impl World {
         Ok(views)
     }
 
-    /// Powers off the Kubernetes node that hosts `node`, if `status` reports that the chain tolerates this, and then runs the hints of
-    /// `doctor`. The first attempt is killed at `point`. The quorum invariant checks that `status` was right.
+    /// Simulates the loss of the Kubernetes node that hosts a blockchain node. Does nothing unless `status` reports that the chain
+    /// tolerates this loss. After the loss, runs the commands that `doctor` suggests, and kills the first attempt at the given crash point.
+    /// The quorum invariant checks that `status` was right.
     pub(super) fn lose_host(&mut self, point: &str, node: &str) -> Checked<Vec<Outcome>> {
         self.heal()?;
         if !self.is_intact() {

@@ -1,4 +1,5 @@
-//! The steps that delete key Secrets, or move keys out of them. The simulated pods return the files that they have mounted.
+//! The scenario steps that delete key Secrets, or move private keys from them to an external store. A command can read the mounted files
+//! from the simulated pods.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,8 @@ fn read(kind: &str, reference: &str) -> Value {
     serde_json::from_slice(&output).unwrap()
 }
 
-/// Returns the volume, path, object and key of each file that a pod gets from objects of one `kind`, which is `secret` or `configMap`.
+/// Lists the files that a pod mounts from a Secret or a ConfigMap. `kind` is `secret` or `configMap`. Each entry holds the volume, the
+/// file's path, the object's name, and the data key in that object.
 fn files<'a>(pod: &'a Value, kind: &str) -> Vec<(&'a str, &'a str, &'a str, &'a str)> {
     let mut files = Vec::new();
     for volume in items(&pod["spec"]["volumes"]) {
@@ -68,7 +70,7 @@ fn mount(pod: &Value, secret: &Value, root: &std::path::Path) {
             );
         }
     }
-    // The init container copies the files in its manifest.
+    // Also simulate the init container, which copies the files that its manifest lists.
     let namespace = text(&pod["metadata"]["namespace"]);
     for (.., name, key) in files(pod, "configMap")
         .into_iter()
@@ -88,7 +90,8 @@ fn mount(pod: &Value, secret: &Value, root: &std::path::Path) {
 }
 
 impl World {
-    /// Deletes the newest key Secret of a node, and returns that Secret. With `is_readable`, the node's pod returns its items.
+    /// Deletes the newest key Secret of a node, and returns that Secret. If `is_readable` is true, commands can still read the Secret's
+    /// files from the node's pod.
     pub fn delete_keys(&mut self, node: &str, is_readable: bool) -> Value {
         let (_, subject) = self
             .now
@@ -180,7 +183,8 @@ impl World {
         Ok(outcomes)
     }
 
-    /// Deletes a node's key Secret. `stop` must then refuse, and `repair` must bring the Secret back, also after a kill at `point`.
+    /// Deletes a node's key Secret. `stop` must then refuse to stop the node, and `repair` must recreate the Secret. This must also work if
+    /// the first `repair` is killed at the given crash point.
     pub(super) fn lose_key(&mut self, point: &str, node: &str) -> Checked<Vec<Outcome>> {
         let is_external =
             self.now.facts[format!("node/{node}")]["client"]["externalKeys"].is_object();
@@ -215,7 +219,7 @@ impl World {
             "`repair` restarted {node}"
         );
         self.count("lost key");
-        // The Secret has a new UID.
+        // Refresh the snapshot, because the recreated Secret has a new UID.
         self.settle();
         Ok(outcomes)
     }

@@ -18,7 +18,7 @@ const HOST: &str = "192.0.2.1";
 
 pub struct Parties {
     worlds: Vec<World>,
-    /// The index of the party that acted last, and therefore has the log.
+    /// The index of the party that ran the last step. That party holds the scenario's log.
     active: usize,
 }
 
@@ -141,7 +141,8 @@ impl Parties {
         Ok(())
     }
 
-    /// Runs `PARTY STEP`, or `heal` for all parties. With one party, a step has no prefix.
+    /// Runs one step. A step has the form `PARTY STEP`, except for `heal`, which applies to all parties. If the network has only one party,
+    /// the party's name is omitted.
     pub fn step(&mut self, step: &str) -> Checked {
         if let [world] = self.worlds.as_mut_slice() {
             return world.step(step).map(drop);
@@ -163,7 +164,7 @@ impl Parties {
         self.check_addresses()
     }
 
-    /// Checks that each peer port in a received bundle is still open.
+    /// Checks that the peer-to-peer ports in the bundles that parties have received are still open.
     fn check_addresses(&self) -> Checked {
         let services = kubectl_output("get services -A -o json", String::new());
         let services: Value = serde_json::from_slice(&services).unwrap();
@@ -188,7 +189,7 @@ impl Parties {
         Ok(())
     }
 
-    /// Runs `doctor` and its hints as each party.
+    /// For each party, runs `doctor` and the commands that it suggests.
     fn heal(&mut self) -> Checked {
         let mut names = self.names();
         // Repair damaged parties first. Another party can depend on their nodes, and cannot repair them.
@@ -213,7 +214,8 @@ impl Parties {
             .try_for_each(|name| self.party(name).step("start --all").map(drop))
     }
 
-    /// Changes the network without a command, which may cost its quorum.
+    /// Changes the simulated network directly, without a command. If the change causes a loss of quorum, that does not count as a
+    /// violation.
     fn disturb(&mut self, change: impl FnOnce(&mut Network)) {
         let network = self.worlds[0].network();
         let mut network = network.lock().unwrap();
@@ -222,7 +224,8 @@ impl Parties {
         network.quorum_loss = None;
     }
 
-    /// Gives every party a new host. Sending only the bundle of `first` must reconnect all nodes, without a restart.
+    /// Moves every party to a new host. Then sends only the bundle of one party (`first`). That bundle must be enough to reconnect all
+    /// nodes, without a restart.
     fn move_all(&mut self, first: &str) -> Checked {
         self.start_all()?;
         let mut names = self.names();
@@ -265,7 +268,8 @@ impl Parties {
         Ok(())
     }
 
-    /// Runs `OTHER-PARTY COMMAND` while the link of `party` is cut.
+    /// Disconnects one party (`party`) from the network, and runs a step of another party in the meantime. The `other` argument has the
+    /// form `PARTY COMMAND`.
     fn during_cut(&mut self, party: &str, other: &str) -> Checked {
         self.start_all()?;
         self.disturb(|network| network.cut = Some(party.to_owned()));
@@ -281,7 +285,8 @@ impl Parties {
         self.heal()
     }
 
-    /// Runs `OTHER-PARTY COMMAND` while a backup of `party` has paused a node.
+    /// Runs a step of another party while the backup of one party (`party`) has paused a node. The `other` argument has the form
+    /// `PARTY COMMAND`.
     fn during_backup(&mut self, party: &str, other: &str) -> Checked {
         let (other, line) = other.split_once(' ').unwrap();
         let mut backup = Process::start(
@@ -332,8 +337,8 @@ impl Parties {
         Ok(())
     }
 
-    /// Follows the instructions in the output of `party`: sends a bundle if the output asks for one, and runs the requested operations
-    /// as the other parties.
+    /// Follows the instructions that a command printed for one party. Sends a bundle if the output asks for one. Runs the operations that
+    /// the output requests from the other parties.
     fn follow(&mut self, party: &str, output: &str) -> Checked {
         let hints = output
             .lines()
@@ -344,7 +349,7 @@ impl Parties {
         for (request, line) in
             hints.filter(|(request, line)| request.contains("ask ") && line.starts_with("run "))
         {
-            // Each party has its own name for the chain.
+            // Remove the `--chain` flag and what follows it, because each party has its own name for the chain.
             let line = line.split(" --chain ").next().unwrap();
             for name in self
                 .names()
@@ -357,8 +362,8 @@ impl Parties {
         Ok(())
     }
 
-    /// Restores a backup that lacks the newest blocks, while the party `absent` is stopped. If `restore` refuses to start the nodes,
-    /// the party tries other ways to start them, and then restores a current backup.
+    /// Restores a backup that lacks the newest blocks. If `absent` names another party, that party is stopped during the restore. If
+    /// `restore` refuses to start the nodes, tries other ways to start them, and then restores a current backup.
     fn rewind(&mut self, party: &str, absent: Option<&str>) -> Checked {
         self.start_all()?;
         let others = self
@@ -481,7 +486,7 @@ fn a_fabric_party_keeps_its_keys_until_it_has_left_the_channel() {
     let refusal = purge(&mut parties).output;
     refusal.assert_contains("the Admins policy of channel ch needs Org3MSP");
     refusal.assert_contains("`kubectl chain run channel-remove-org ch org=Org3MSP -n NAMESPACE`");
-    // Without running nodes, the recorded members decide.
+    // Delete beta's pods. The purge must still be refused, based on the channel members that the chain has recorded.
     parties.party("beta").succeed("delete").unwrap();
     purge(&mut parties).output.assert_contains("needs Org3MSP");
     parties.party("beta").succeed("create --wait").unwrap();

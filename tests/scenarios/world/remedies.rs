@@ -62,7 +62,8 @@ impl World {
         }
     }
 
-    /// Returns the first suggested command in an error that changes anything, in two forms: without the implied flags, and as printed.
+    /// Finds the commands that an error message suggests, and returns the first one that is not read-only. Returns the command in two
+    /// forms: without the flags that the test adds itself, and exactly as printed.
     pub(super) fn first_remedy<'a>(&self, output: &'a str) -> Option<(Command, &'a str)> {
         let implied = [
             "--chain",
@@ -96,13 +97,14 @@ impl World {
         Ok(Outcome { command, ..outcome })
     }
 
-    /// Identifies the data of each node that has not lost it: the UIDs of its PVCs, and what `repair` has discarded on them.
+    /// Returns a fingerprint of each node's data, for the nodes that have not lost their data. The fingerprint consists of the UIDs of the
+    /// node's PVCs, and the paths that `repair` has deleted on them.
     fn copies(&self) -> BTreeMap<String, String> {
         let mut copies = BTreeMap::<String, String>::new();
         for (name, claim) in self.read().claims {
             let log = plane_folder("store").join(format!("{name}.discards"));
             let discards = std::fs::read_to_string(log).unwrap_or_default();
-            // The PVCs of older releases do not name their node.
+            // The PVCs of older releases have no node label, so use the PVC's name instead.
             let node = Some(label(&claim, "node")).filter(|node| !node.is_empty());
             let data = copies.entry(node.unwrap_or(&name).to_owned()).or_default();
             *data += &format!("{} {discards}", claim["metadata"]["uid"]);

@@ -13,7 +13,7 @@ use crate::scenarios::wait_until;
 use crate::support::dashboard::Dashboard;
 
 impl World {
-    /// Isolates a node, or holds it far behind, unless the chain would halt.
+    /// Disconnects a node, or makes it lag far behind the other nodes. Does nothing if that would halt the chain.
     pub(super) fn break_node(&mut self, node: &str, isolates: bool) -> Vec<Outcome> {
         let (network, member) = (self.network(), self.chain.member(node));
         let mut network = network.lock().unwrap();
@@ -28,7 +28,8 @@ impl World {
         Vec::new()
     }
 
-    /// Checks that the views agree on whether the chain can commit, and that none of them counts an inactive voter.
+    /// Checks that `status`, `doctor` and the dashboard agree on whether the chain can commit. Also checks that none of them counts an
+    /// inactive voter.
     pub(super) fn compare_views(&mut self) -> Checked {
         let plain = self.document("status -o json");
         let (probed, doctor) = (
@@ -84,7 +85,7 @@ impl World {
         listed.unwrap_or(&document).clone()
     }
 
-    /// Returns the chain in the state of the dashboard, as soon as `is_complete` accepts it.
+    /// Polls the dashboard until its data about the chain satisfies the predicate (`is_complete`), and returns that data.
     pub fn dashboard(&self, is_complete: impl Fn(&Value) -> bool) -> Value {
         let dashboard = Dashboard::start(&self.user);
         let url = url::Url::parse(&dashboard.url).unwrap();

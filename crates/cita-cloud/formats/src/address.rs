@@ -1,7 +1,8 @@
 //! Account addresses: 20 bytes, written as `0x` and 40 lowercase hex digits.
 //!
-//! The services drop the first two characters unchecked and decode the rest without trimming. A missing `0x` therefore silently changes
-//! the address, and a trailing newline crashes the controller. To prevent both, this crate renders only parsed [`Address`] values.
+//! The services drop the first two characters without checking them, and decode the rest without trimming whitespace. So a missing `0x`
+//! silently changes the address, and a trailing newline crashes the controller. To prevent both errors, this crate writes an address only
+//! after parsing it into an [`Address`].
 
 use core::fmt;
 use core::str::FromStr;

@@ -13,7 +13,8 @@ pub struct ChainId([u8; 32]);
 impl ChainId {
     /// The chain ID 1, which `runner_k8s` writes for every chain.
     ///
-    /// Only the ID ties a transaction to its chain, so prefer [`ChainId::of_name`] unless you need this exact value.
+    /// The ID is the only thing that ties a transaction to its chain, so chains should have different IDs. Prefer [`ChainId::of_name`]
+    /// unless you need this exact value.
     pub const SEED: Self = Self(one());
 
     /// Derives the ID as the SHA-256 hash of the chain's name, as `runner_k8s` has done since 2021-04-16.
@@ -73,8 +74,8 @@ mod tests {
                 ChainId::of_name(name).to_string(),
                 text(&case, "runner_k8s_v5")
             );
-            // This is the ID that `cloud-config` derives two release generations later. `ChainId` does not offer that derivation, but
-            // the hash must match.
+            // Two major releases later, `cloud-config` derives the chain ID as the SM3 hash of the name. `ChainId` has no method for that,
+            // so compute the hash here and compare it with the test vector.
             assert_eq!(
                 hex::encode(sm3::Sm3::digest(name)),
                 text(&case, "cloud_config")

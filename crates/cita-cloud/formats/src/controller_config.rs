@@ -4,7 +4,7 @@ use thiserror::Error;
 
 use crate::service::Service;
 
-/// The only `block_delay_number` with which this generation produces blocks.
+/// The only value of `block_delay_number` with which the controller of these releases produces blocks.
 ///
 /// With any other value `d`, the controller computes `height - d - 1`, which underflows for heights up to `d`. Block 1 is then never
 /// produced, and a release build logs no error. The bug was introduced on 2021-03-30 and still exists in v6.0.0.

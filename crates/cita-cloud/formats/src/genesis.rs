@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn vector_golden_files() {
-        // The test vectors for local clusters contain a placeholder for the current time.
+        // Use a fixed time, because the test vectors for local clusters contain only a placeholder for the time.
         let genesis = Genesis::new(1_618_560_000_000);
         for golden in golden_files(Genesis::FILE_NAME) {
             let expected = golden.text.replace("<now in ms>", "1618560000000");

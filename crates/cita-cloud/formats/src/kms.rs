@@ -23,7 +23,7 @@ use crate::v6::Family;
 /// The salt that the KMS appends to the password before hashing.
 const SALT: &str = "Matthew 5-13";
 
-/// The KMS generation that reads the database. Generations share the file format but derive different encryption keys.
+/// The group of KMS releases that reads the database. All groups use the same file format, but derive different encryption keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Generation {
     /// `kms_sm` before 2021-05-06, including v4.0.0. The key is the SM3 hash of the password.
@@ -52,10 +52,10 @@ pub struct Password(Zeroizing<String>);
 impl Password {
     /// Parses a password from a key file or an option.
     ///
-    /// Trailing whitespace is removed, as the KMS does, because a file written with `echo` ends in a newline.
+    /// Like the KMS, this function removes trailing whitespace, because a file written with `echo` ends in a newline.
     ///
-    /// Fails if the password is empty or starts with whitespace. The KMS keeps leading whitespace, so the same password typed without
-    /// it would not match.
+    /// Fails if the password is empty or starts with whitespace. The KMS keeps leading whitespace, so a user who later typed the password
+    /// without that whitespace would be rejected.
     pub fn parse(text: &str) -> Result<Self, PasswordError> {
         let password = text.trim_end();
         if password.is_empty() {
@@ -155,8 +155,8 @@ impl Password {
         output
     }
 
-    /// Returns whether `encrypted` decrypts, under `generation`, to the private key that matches `public`.
-    /// The services never check this, and would sign with the wrong key (test vector `kms_cross_generation`).
+    /// Decrypts `encrypted` as a KMS of this `generation` would, and returns whether the result is the private key of `public`. The
+    /// services never make this check, so they would sign with the wrong key (test vector `kms_cross_generation`).
     #[must_use]
     pub fn opens(&self, generation: Generation, encrypted: &[u8; 32], public: &[u8; 64]) -> bool {
         Account::from_private(&self.decrypt(generation, encrypted))

@@ -1,7 +1,7 @@
 //! Reads and writes `kms.db`, the database in which the KMS stores its password hash and a node's keys.
 //!
-//! A new database has two tables, defined by the same statements as in `kms_sm` v4.0.0, and one account with key ID 1, just as after
-//! `kms create`. The KMS writes to the file when it creates more accounts (test vector `kms_db_schema`).
+//! A new database is the same as after `kms create`. It has two tables, which use the SQL statements of `kms_sm` v4.0.0, and one account
+//! with key ID 1. The KMS writes to the file when it creates more accounts (test vector `kms_db_schema`).
 
 use thiserror::Error;
 
@@ -25,7 +25,7 @@ pub const KEY_ID_FILE: &str = "1";
 /// The value that `kms create` writes to the `description` column.
 const DESCRIPTION: &str = "create by cmd";
 
-/// The KMS's own statement in the form that `SQLite` stores, without `if not exists`.
+/// The SQL statement with which the KMS creates the `config` table. `SQLite` stores it in this form, without `if not exists`.
 const CONFIG_SQL: &str = "CREATE TABLE config (
              id integer primary key,
              password BLOB,
@@ -106,7 +106,7 @@ pub enum KmsDbError {
     /// The password is wrong.
     #[error("the password does not open the database")]
     Password,
-    /// Another KMS generation, which derives a different encryption key, created the database.
+    /// The database was created by another group of KMS releases, which derives a different encryption key.
     #[error("the database is from another release, so this KMS would sign with the wrong key")]
     Generation,
     /// The database has no key with this ID.
@@ -304,7 +304,7 @@ mod tests {
         expected[96..100].copy_from_slice(&written[96..100]);
         assert_eq!(expected[..100], written[..100], "header");
         assert_eq!(expected[4096..], written[4096..], "tables");
-        // On page 1 only the free space may differ, because SQLite leaves stale data there.
+        // Compare page 1 except for its free space, where SQLite leaves stale data.
         let start = usize::from(u16::from_be_bytes([written[105], written[106]]));
         let pointers_end = 100 + 8 + 2 * 2;
         assert_eq!(expected[100..pointers_end], written[100..pointers_end]);

@@ -5,7 +5,7 @@ use core::fmt::Write as _;
 /// The peer-to-peer port (TCP) inside a pod.
 pub const P2P_PORT: u16 = 40000;
 
-/// A node's pre-rendered peer entry, which appears in the file of every other node.
+/// The rendered `peers` entry for one node. The configuration files of all other nodes contain this entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
     /// The entry as a `[[peers]]` table, as `runner_k8s` writes it.
@@ -38,7 +38,7 @@ impl Peer {
 /// The content of `network-config.toml`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkConfig<'a> {
-    /// Whether sessions are encrypted. v5.0.0 exits if this key is missing. v4.0.0 has no such key and always encrypts.
+    /// Whether sessions are encrypted. v5.0.0 exits if this setting is missing. v4.0.0 has no such setting and always encrypts.
     pub enable_tls: Option<bool>,
     /// The port to listen on, normally [`P2P_PORT`].
     pub port: u16,

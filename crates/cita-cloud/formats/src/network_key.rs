@@ -24,8 +24,8 @@ impl NetworkKey {
         })
     }
 
-    /// Parses an existing key file: `0x` and 64 hex digits. Returns `None` for any other content, with which the service would not
-    /// start.
+    /// Parses an existing key file: `0x` and 64 hex digits. Returns `None` for any other content, because the service would not start with
+    /// such a file.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let mut secret = Zeroizing::new([0; 32]);

@@ -94,8 +94,8 @@ pub struct SystemConfig {
     pub block_limit: Option<u64>,
 }
 
-/// The settings in releases before the emergency brake was added. They have a hash at tag 6, so they are not a valid
-/// [`SystemConfig`].
+/// The chain's settings in releases that have no emergency brake. In these releases, tag 6 holds a hash, so the message cannot be decoded
+/// as a [`SystemConfig`].
 #[derive(Message)]
 struct LegacySystemConfig {
     #[prost(uint64, tag = "1")]

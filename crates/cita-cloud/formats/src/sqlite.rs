@@ -21,7 +21,7 @@ const PAGE_SIZE: u16 = 4096;
 const MAX_LOCAL_PAYLOAD: usize = 4096 - 35;
 /// The page type of a table b-tree leaf.
 const TABLE_LEAF: u8 = 0x0d;
-/// The `SQLite` version recorded in the header. It is only informational, and dates from KMS v4.0.0.
+/// The `SQLite` version that is recorded in the header. The value is only informational. It dates from the time of KMS v4.0.0.
 const SQLITE_VERSION: u32 = 3_033_000;
 
 /// A table and its rows.
@@ -83,7 +83,8 @@ fn schema_row(table: &Table, root_page: i64) -> Vec<Value> {
     ]
 }
 
-/// Encodes the 100-byte file header. Its counters assume a separate transaction for each table and row, which is how the KMS writes.
+/// Encodes the 100-byte file header. The counters in the header assume that each table and each row was written in a separate transaction,
+/// because the KMS writes them that way.
 fn header(tables: &[Table]) -> Vec<u8> {
     let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
     let rows: usize = tables.iter().map(|table| table.rows.len()).sum();
@@ -115,8 +116,8 @@ fn header(tables: &[Table]) -> Vec<u8> {
     header
 }
 
-/// Encodes a table leaf page in `SQLite`'s own layout: `before`, the page header, the cell pointers, free space, and the cells, which
-/// are placed backward from the end of the page.
+/// Encodes a table leaf page in the layout that `SQLite` uses. The page contains, in order: the prefix bytes (`before`), the page header,
+/// the cell pointers, free space, and the cells. The cells are placed backward from the end of the page.
 fn leaf_page(before: &[u8], table: &Table) -> Result<Vec<u8>, SqliteError> {
     let full = || SqliteError::PageFull {
         table: table.name.clone(),

@@ -1,7 +1,7 @@
 //! Transactions with which the super admin changes a chain's settings, in v5.0.0 and later.
 //!
-//! A change includes the setting's lock ID and the hash of the last transaction that changed the setting, so the second of two
-//! concurrent changes is rejected. The format was verified against CITA-Cloud's controller and `cloud-cli`.
+//! A change includes the setting's lock ID, and the hash of the last transaction that changed the setting. So if two changes are
+//! concurrent, the controller rejects the second. The format was verified against CITA-Cloud's controller and `cloud-cli`.
 
 use crate::protobuf::{
     Message as _, RawTransaction, SystemConfig, UnverifiedUtxoTransaction, UtxoTransaction, Witness,

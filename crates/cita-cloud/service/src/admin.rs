@@ -44,7 +44,7 @@ const REQUEST_TIMEOUT_MS: u32 = 5_000;
 /// The interval at which the settings are polled, in milliseconds.
 const PAUSE_MS: u32 = 1_000;
 
-/// How long to wait for a change to be committed, in milliseconds, unless [`LIMIT_BLOCKS`] blocks take longer.
+/// The timeout for a change to be committed, in milliseconds. The timeout is extended if [`LIMIT_BLOCKS`] blocks take longer.
 const LIMIT_MS: u64 = 120_000;
 
 /// How many blocks to wait for a change. The next block may have been proposed before the change arrived.
@@ -67,9 +67,9 @@ impl std::fmt::Debug for Signer {
 }
 
 impl Signer {
-    /// Loads the key from the user's file or, if there is no file, from the super admin's stored item `key`.
+    /// Loads the super admin's private key from the user's file. Without a file, reads the stored item whose name is given in `key`.
     ///
-    /// Fails if neither exists or the key is invalid.
+    /// Fails if neither exists or the private key is invalid.
     pub fn of(
         what: &Request,
         host: &dyn Host,
@@ -110,7 +110,7 @@ impl Signer {
     }
 }
 
-/// Returns the operations for the descriptor of a plugin that stores the super admin's key in the item `key`.
+/// Returns the admin operations for a plugin's descriptor. `key` is the name of the stored item that holds the super admin's private key.
 #[must_use]
 pub fn operations(key: &str) -> Vec<Operation> {
     let operation = |name: &str, summary: &str, argument: &str, schema: Value| {
@@ -305,7 +305,8 @@ impl AdminOperation {
     }
 }
 
-/// Stores the validator list, unless it equals `recorded`. The change is already committed, so a failure is only a warning.
+/// Stores the current validator list, unless it equals the list that is already stored (`recorded`). If storing fails, returns only a
+/// warning, because the chain has already committed the change.
 async fn record(
     runner: &StepRunner,
     config: &SystemConfig,

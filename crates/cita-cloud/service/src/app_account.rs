@@ -1,7 +1,7 @@
-//! The account that applications sign with, and the part of the hook `connect` that returns it.
+//! The account that applications sign with. This module also implements the part of the `connect` hook that returns the account.
 //!
-//! The account is neither a node's nor the super admin's, and its key is not mounted into any pod. CITA-Cloud charges no fees,
-//! so the genesis block does not name the account.
+//! The account belongs neither to a node nor to the super admin, and its key is not mounted into any pod. CITA-Cloud charges no fees, so
+//! the account needs no entry in the genesis block.
 
 use chain_plugin_sdk::connect::{Answer, Arguments, Variable};
 use chain_plugin_sdk::descriptor::{KeptSpec, Operation};
@@ -19,13 +19,13 @@ use serde_json::json;
 use crate::kms::{ADMIN_KEY, NODE_ADDRESS};
 use crate::{CHAIN, SUPER_ADMIN, recorded_validators};
 
-/// The name of the operation. The stack has the operation `connect`, which returns the endpoints.
+/// The name of the operation. The name `connect` is already used by the stack's operation that returns the endpoints.
 pub const OPERATION: &str = "connect-account";
 
-/// The secret item of the chain with the private key: 64 hex digits.
+/// The name of the chain's secret item that holds the private key, as 64 hex digits.
 const KEY: &str = "app_key";
 
-/// The public item of the chain with the address: 40 hex digits.
+/// The name of the chain's public item that holds the address, as 40 hex digits.
 const ADDRESS: &str = "app_address";
 
 /// An account that `--user` can name, and the stored items that hold it.
@@ -58,7 +58,7 @@ pub fn permissions() -> Vec<String> {
         .into()
 }
 
-/// Returns the entries for the descriptor's `kept` field.
+/// Declares the items that the host stores for the account. These are the entries of the descriptor's `kept` field.
 #[must_use]
 pub fn kept() -> [KeptSpec; 2] {
     [(KEY, true), (ADDRESS, false)].map(|(name, secret)| KeptSpec {
@@ -107,7 +107,7 @@ pub fn provision(at: &CallContext<'_>, family: Family) -> Result<Provisioned, Di
 
 /// Returns the crypto family and the account.
 ///
-/// Fails if the user names an account that does not exist or whose key is not stored.
+/// Fails if the requested account does not exist, or if its private key is not stored.
 pub fn describe(request: &Request, host: &dyn Host, family: Family) -> Result<Report, Diagnostics> {
     let args: Arguments = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
     let hex_item = |user: &User, name: &str| {

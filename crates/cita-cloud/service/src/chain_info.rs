@@ -14,11 +14,12 @@ use crate::{Authorities, KmsFacts, Nodes, v6};
 /// The number of bytes of a validator address that a block header contains. `consensus_overlord` addresses are longer.
 const PROPOSER_BYTES: usize = 20;
 
-/// Milliseconds that a Raft election may take: release 6.7 times out after 10 to 20 seconds, and checks its role every 3.
+/// The time that a Raft election may take, in milliseconds. In release 6.7, the election timeout is 10 to 20 seconds, and a node checks
+/// every 3 seconds whether it is the leader.
 const ELECTION_MS: u64 = 25_000;
 
-/// How many block intervals one block may take when validators propose in turn.
-/// With `consensus_overlord`, the turn of a validator that is down takes four intervals.
+/// The number of block intervals that one block may take if the validators take turns as proposer. With `consensus_overlord`, four
+/// intervals pass before a stopped validator's turn ends.
 const INTERVALS_IN_TURN: u64 = 6;
 
 /// The longest block interval, in seconds, for which operations wait for a new block.
@@ -60,7 +61,7 @@ impl ChainInfo {
         self.nodes.topology.release == v6::RELEASE
     }
 
-    /// Returns whether other parties run some of the validators, or will once they have joined.
+    /// Returns whether other parties run some of the validators. This includes parties that have not joined yet.
     #[must_use]
     pub fn has_other_parties(&self) -> bool {
         self.nodes.all().any(|node| node.foreign)
@@ -100,7 +101,8 @@ impl ChainInfo {
         (self.rule)(validators).of(validators)
     }
 
-    /// Returns whether the chain has no quorum if `absent` of its `validators` do not run.
+    /// Returns whether the chain loses its quorum when some validators do not run. `validators` is the total number of validators, and
+    /// `absent` is the number that do not run.
     #[must_use]
     pub fn halts_without(&self, validators: usize, absent: usize) -> bool {
         !has_quorum(

@@ -54,7 +54,7 @@ pub struct ChainFacts {
     /// The number of genesis validators. It is absent if an earlier version of the plugin created the chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub validators: Option<usize>,
-    /// The release that created the keys, genesis and blocks. No other release can use them. If absent, the release is v4.0.0.
+    /// The release that created the chain's private keys, genesis and blocks. No other release can use this data. `None` means v4.0.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
 }
@@ -87,7 +87,7 @@ pub fn grpc_port(at: &CallContext<'_>, role: &str) -> Result<u16, Diagnostics> {
     of::<Grpc>(at, role).map(|facts| facts.grpc_port)
 }
 
-/// Returns the facts that the `role` service published about the current node.
+/// Returns the facts that a service has published about the current node. `role` selects the service.
 pub fn of<T: DeserializeOwned>(at: &CallContext<'_>, role: &str) -> Result<T, Diagnostics> {
     at.fact(&at.call.subject, role)
 }
@@ -158,7 +158,7 @@ pub fn schema(role: &str, kind: &str) -> Value {
     json!({"type": "object", "properties": properties, "required": required})
 }
 
-/// Returns whether the block interval is at most a minute, so that a node's readiness can wait for the next block.
+/// Returns whether the block interval is at most a minute. Only then can a node's readiness probe wait for the next block.
 #[must_use]
 pub fn has_blocks_often(at: &CallContext<'_>) -> bool {
     let chain: Option<ChainFacts> = at.fact(crate::CHAIN, "controller").ok();

@@ -17,9 +17,10 @@ pub struct Branch {
     pub validators: usize,
 }
 
-/// Returns the branches of a forked chain, in descending order of validator count and then height. Empty if all nodes agree.
+/// Returns the branches of a forked chain, or an empty list if all nodes agree. The branch with the most validators comes first. In a tie,
+/// the branch with the greater height comes first.
 ///
-/// A node that has only blocks from before the fork belongs to no branch, and neither does a node that returns no hash.
+/// A node belongs to no branch if all its blocks precede the fork, or if it returns no hash.
 pub async fn branches(
     runner: &StepRunner,
     chain: &ChainInfo,

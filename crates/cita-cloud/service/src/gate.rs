@@ -1,7 +1,8 @@
-//! The hook `gate`: waits until a restarted node has a block that was produced after its restart.
+//! The `gate` hook, which is the health check between restarts. It waits until a restarted node has a block that was produced after the
+//! restart.
 //!
-//! Equal heights are not enough. While the validators elect a leader or change rounds, all nodes have the same height, and
-//! restarting the next node would prolong the pause.
+//! It is not enough that all nodes have the same height. That is also true while the validators elect a leader or change rounds, and
+//! restarting the next node would then prolong the pause.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner};
 use chain_plugin_sdk::quorum::Pace;
@@ -55,7 +56,8 @@ async fn run(runner: &StepRunner, chain: &ChainInfo, node: &str) -> Result<Repor
         return Ok(report(format!("{name} is at block {height}"), None));
     }
 
-    // If the chain halted before this restart, the remaining restarts may be the fix, and the health check must not block them.
+    // If the chain had already halted before this restart, wait for only one round and then continue with a warning. The remaining restarts
+    // may fix the chain, so the health check must not block them.
     let round_ms = chain.block_timeout_ms(interval);
     let was_halted = age_ms.is_some_and(|age_ms| age_ms > round_ms * MAX_ROUNDS);
     let timeout_ms = round_ms * if was_halted { 1 } else { MAX_ROUNDS };
@@ -80,8 +82,8 @@ async fn run(runner: &StepRunner, chain: &ChainInfo, node: &str) -> Result<Repor
     }
 }
 
-/// Polls a node until it has the block `target`, and returns its height.
-/// Fails with a description of the node's state if no new block arrives within the timeout.
+/// Polls a node until its block height reaches `target`, and returns the height. If no new block arrives within the timeout, fails with a
+/// description of the node's state.
 async fn wait_for_block(
     runner: &StepRunner,
     node: &str,

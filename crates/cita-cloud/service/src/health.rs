@@ -15,7 +15,8 @@ use crate::chain_info::hex;
 use crate::query::{self, Heights};
 use crate::{ChainInfo, RELEASE, forks, network, progress};
 
-/// A node that lags by more blocks is not ready, even if it advances: clients derive a transaction's expiry from its height.
+/// The maximum number of blocks by which a ready node may lag. The limit applies even if the node is catching up, because clients compute a
+/// transaction's expiry from the node's height.
 const FAR_BEHIND: u64 = 20;
 
 /// The codes of the errors that keep the chain from committing.
@@ -51,7 +52,7 @@ pub fn start(
     }))
 }
 
-/// Returns the IDs of this party's nodes to which a `health` hook may send steps. Fails if the arguments are invalid.
+/// Returns the IDs of this party's nodes that a `health` hook may query. Fails if the arguments are invalid.
 pub fn running_nodes(chain: &ChainInfo, request: &Request) -> Result<Vec<String>, Diagnostics> {
     let arguments: Arguments =
         serde_json::from_str(&request.args).map_err(fault::at("args", "/running"))?;
@@ -59,7 +60,7 @@ pub fn running_nodes(chain: &ChainInfo, request: &Request) -> Result<Vec<String>
     Ok(ids.filter(|id| arguments.is_running(id)).collect())
 }
 
-/// Builds the report of a `health` hook. Its text is `healthy` if there are no notes.
+/// Builds the report of a `health` hook. If there are no notes, the report's text is the `healthy` argument.
 #[must_use]
 pub fn report(healthy: &str, notes: Vec<Diagnostic>) -> Report {
     let errors = notes.iter().filter(|note| note.severity == Severity::Error);
@@ -153,7 +154,7 @@ impl Check<'_> {
         )
     }
 
-    /// Reports the validator addresses that match no node. It skips multi-party chains, where they may belong to another party.
+    /// Reports the validator addresses that match no node. Skips multi-party chains, where such an address may belong to another party.
     fn validators_without_nodes(&self) -> Vec<Diagnostic> {
         if self.chain.has_other_parties() {
             return Vec::new();
@@ -174,7 +175,8 @@ impl Check<'_> {
         missing.map(note).collect()
     }
 
-    /// Reports an engaged emergency brake. The super admin sets it on purpose, often for maintenance, so it must not fail a `--wait`.
+    /// Reports that the emergency brake is on. The report must not make `--wait` fail, because the super admin turns the brake on
+    /// deliberately, often for maintenance.
     fn emergency_brake(&self) -> Option<Diagnostic> {
         self.config.emergency_brake.then(|| {
             let message = "the emergency brake is on: the chain accepts only the super admin's configuration changes";
@@ -194,7 +196,8 @@ impl Check<'_> {
         let note = |node: &String| {
             let name = self.chain.name(node);
             let message = format!("{name} has forked: it disagrees with {main} on a block hash");
-            // Older releases share block files, so a running node keeps spreading its forked blocks.
+            // For releases before 6.7, suggest `stop` instead of `repair`. Their nodes share block files, so a running node keeps spreading
+            // its forked blocks.
             let verb = if self.chain.is_current() {
                 "repair"
             } else {
@@ -297,7 +300,8 @@ impl Check<'_> {
                 );
                 return error("halted", "", message).hint(ASK_OTHERS);
             }
-            // A v4.0.0 node is ready only after a new block, so a rolling restart would stall at the first node.
+            // For v4.0.0, suggest stopping and starting all nodes. A rolling restart would stall at the first node, because a node becomes
+            // ready only after a new block.
             let hint = if self.chain.nodes.topology.release == RELEASE {
                 let commands = ["stop --all --wait", "start --all"];
                 commands.map(|words| self.chain.command(words)).join(" && ")
@@ -308,8 +312,8 @@ impl Check<'_> {
         };
         let is_running = self.running.contains(first);
         let mut remedy = vec![if is_running { "restart" } else { "start" }];
-        // Suggest one command for all these nodes. The health check after a restart needs a quorum, which fixing a single node may not
-        // restore.
+        // Suggest one command for all unresponsive validators that need the same fix. The health check after a restart needs a quorum, and
+        // fixing a single node may not restore the quorum.
         let alike = silent
             .iter()
             .filter(|id| self.running.contains(*id) == is_running);

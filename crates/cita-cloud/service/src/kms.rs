@@ -1,10 +1,10 @@
 //! Code shared by `kms_sm` and `kms_eth`, which store a node's account in a password-protected `kms.db` (v4.0.0 and v5.0.0).
 //!
-//! For both nodes and accounts, `kms.db` and `key_file` (the password) are stored as secrets, and `key_id` and `node_address` as public
-//! items.
+//! For both nodes and accounts, `kms.db` and `key_file` (the password) are stored as secrets. `key_id` and `node_address` are stored as
+//! public items.
 //!
-//! The two releases derive the encryption key differently, and each would silently sign with a wrong key from the other's database. An
-//! account is therefore generated for its chain's release, which never changes, and an imported database is verified first.
+//! The two releases derive the encryption key differently. With a database of the other release, a KMS would silently sign with a wrong
+//! key. So the plugin generates each account for the chain's release, which never changes, and verifies a database before importing it.
 
 pub(crate) mod account;
 
@@ -29,7 +29,8 @@ use crate::{CHAIN, KmsFacts, Release, Run, app_account, facts, new_account};
 
 const SERVICE: Service = Service::Kms;
 
-/// A copy of the super admin's key (64 hex digits), so that its operations read no other account's key.
+/// The name of the item that holds a copy of the super admin's private key, as 64 hex digits. With this copy, the admin operations do not
+/// need to read the keys of other accounts.
 pub const ADMIN_KEY: &str = "admin_key";
 /// The file from which the KMS reads its password.
 pub const KEY_FILE: &str = "key_file";
@@ -88,7 +89,7 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
     let mut descriptor = Descriptor {
         options: container::options(schema::of::<account::Options>()),
         kept: vec![
-            // Shared with consensus services that sign their votes themselves.
+            // Share the database with the consensus services that sign their votes without calling the KMS.
             shared(kms_db::FILE_NAME),
             shared(KEY_FILE),
             kept(KEY_ID, false),

@@ -1,8 +1,8 @@
 //! Code shared by the CITA-Cloud service plugins.
 //!
-//! In v4.0.0, each service is one container in a node's pod and runs in the node's folder, `/data`. It starts after its dependencies
-//! and restarts with them (`run`), publishes its port (`facts`), and has a log configuration (`log`).
-//! Nothing in this crate depends on a particular implementation of a service.
+//! In v4.0.0, each service is one container in a node's pod and runs in the node's folder, `/data`. A service starts after its dependencies
+//! and restarts with them (module `run`). It publishes its port (module `facts`), and has a log configuration (module `log`). Nothing in
+//! this crate depends on a particular implementation of a service.
 
 pub mod admin;
 pub mod app_account;

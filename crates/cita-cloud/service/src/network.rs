@@ -1,7 +1,7 @@
 //! Determines which nodes of the whole network are active, for quorum checks, health checks and validator changes.
 //!
-//! Only the releases before 6.7 support several parties. Their controllers and network services report just a peer count, so the
-//! names and heights come from Syncthing, which carries the blocks.
+//! Only the releases before 6.7 support several parties. In those releases, the controller and the network service report only a peer
+//! count. So this module gets the node names and block heights from Syncthing, which transfers the blocks between nodes.
 
 mod syncthing;
 
@@ -26,7 +26,7 @@ pub const OBSERVERS: [&str; 3] = [STACK_ROLE, "consensus", "kms"];
 /// How many nodes are asked for their connections.
 const MAX_ASKED_NODES: usize = 3;
 
-/// Returns the IDs of the nodes that have no peer although another node runs.
+/// Returns the IDs of the isolated nodes. A node is isolated if it has no connections although at least one other node is running.
 pub(crate) async fn isolated(
     runner: &StepRunner,
     chain: &ChainInfo,
@@ -70,7 +70,8 @@ pub(crate) async fn observe_own(
     heights.retain(|id, _| !forked.contains(&id));
     let newest = query::highest(&heights).map_or(0, |(_, height)| height);
     let lags = |height: u64| newest.saturating_sub(height) > MAX_LAG;
-    // Query the lagging nodes again. A node that merely responded earlier than the others has the blocks by now.
+    // Query the lagging nodes again. A node may appear to lag only because it responded before the other nodes. Such a node has caught up
+    // by now.
     let suspects = heights.iter().filter(|(_, height)| lags(**height));
     let later = query::heights(runner, suspects.map(|(id, _)| id)).await;
     heights.extend(later);
@@ -93,7 +94,8 @@ pub(crate) async fn observe_own(
     ids.iter().map(member).collect()
 }
 
-/// Returns every node of another party. Sends no request without other parties, or if no local node is `running`.
+/// Returns the state of every node that belongs to another party. Sends no request if there are no other parties, or if the list of this
+/// party's running nodes (`running`) is empty.
 pub(crate) async fn observe(
     runner: &StepRunner,
     chain: &ChainInfo,
@@ -104,7 +106,7 @@ pub(crate) async fn observe(
         return Vec::new();
     }
     let asked = running.iter().take(MAX_ASKED_NODES);
-    // Count all of this party's nodes, because a node that is not ready can still be a peer.
+    // Query the peer count of all of this party's nodes, because even a node that is not ready can be connected to other nodes.
     let own = chain.nodes.own().filter(|_| !running.is_empty());
     let (lists, counts) = join(
         join_all(asked.map(|node| {
@@ -199,7 +201,7 @@ mod tests {
     use crate::simulator::{Fault, Network, Start};
     use crate::{health, v6};
 
-    /// Returns a network in which this party has node0, and another party has three nodes and the leader.
+    /// Returns a network of two parties. This party has node0. The other party has three nodes, and one of them is the leader.
     fn shared(stopped: &[usize]) -> Network {
         let mut network = Network::new(4);
         (network.release, network.own, network.leader) = ("v5.0.0", 1, 1);

@@ -43,9 +43,9 @@ pub fn operation() -> Operation {
     }
 }
 
-/// Generates an account for the release in `all`. `usual` is the default crypto family.
+/// Generates an account for the release of the topology (`all`). The `usual` argument is the default crypto family.
 ///
-/// Fails if the password is invalid or the seed is too short.
+/// Fails if the password is invalid or the random seed is too short.
 pub fn create(all: &Topology, what: &Request, usual: Family) -> Result<Report, Diagnostics> {
     let refuse = |code: &str, path: &str, why: String| vec![error(code, path, why)];
     let arguments: Arguments =

@@ -1,8 +1,8 @@
 //! Renders the peer lists for v4.0.0 and v5.0.0, in which every node dials all other nodes.
 //!
-//! Nodes in the same namespace dial the same addresses, so they share one chain-level file that lists all nodes. Before each start of
-//! the service, the run script copies that file and omits the node's own entry. The copy must be current, because the service exits if
-//! the list contains a removed node, whose name no longer resolves.
+//! Nodes in the same namespace dial the same addresses, so they share one chain-level file that lists all nodes. Before each start of the
+//! service, the run script copies that file and omits the node's own entry. The copy must be up to date: the name of a removed node no
+//! longer resolves, and the service exits if such a name is in the list.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ const LIST_PATH: &str = "/etc/cita-cloud/peers.toml";
 /// A cluster and a namespace.
 type Site = (String, String);
 
-/// Returns the subject kinds for which a network plugin that uses [`Peers`] is called, by phase.
+/// Returns, for each phase, the kinds of subjects for which the host calls a network plugin. All plugins that use [`Peers`] share this map.
 #[must_use]
 pub fn phases() -> BTreeMap<Phase, Vec<String>> {
     let (chain, node) = (CHAIN.to_owned(), "node".to_owned());
@@ -46,9 +46,10 @@ pub struct Peers {
     pub nodes: Nodes,
     /// See [`NetworkConfig::enable_tls`].
     enable_tls: Option<bool>,
-    /// Whether this is the chain-wide network plugin. A plugin that only some nodes use is not called for the chain subject.
+    /// Whether this plugin is the network plugin of the whole chain. If only some nodes use a plugin, the host calls it for those nodes,
+    /// but not for the chain itself.
     is_of_chain: bool,
-    /// The peer entries of all nodes, by the site that dials them.
+    /// The peer entries of all nodes. There is one list for each site (cluster and namespace) from which nodes connect.
     lists: BTreeMap<Site, OnceCell<Result<Vec<Peer>, Diagnostics>>>,
 }
 
@@ -88,7 +89,8 @@ impl Peers {
         let this = self.nodes.subject(&at.call.subject)?;
         let site = site(this);
         let all = self.dialed_from(&site)?;
-        // A node without new blocks may need a peer that is only in the new list.
+        // If the peer list changes and the node receives no new blocks, restart the service. The node may need a peer that is only in the
+        // new list.
         let run = container
             .run
             .follow(LIST_PATH, NetworkConfig::FILE_NAME)
@@ -155,7 +157,7 @@ mod tests {
     use super::*;
     use crate::Run;
 
-    /// Returns the peers of the plugin `mine`, in a chain whose chain-wide network plugin is `of_chain`.
+    /// Returns the peer lists of a plugin named `mine`. The `of_chain` argument names the network plugin of the whole chain.
     fn peers(of_chain: &str) -> Peers {
         let nodes = [
             ("chain", CHAIN),

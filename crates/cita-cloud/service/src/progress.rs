@@ -9,7 +9,8 @@ use crate::{CHAIN, ChainInfo};
 /// Milliseconds between two polls.
 pub const POLL_INTERVAL_MS: u32 = 1000;
 
-/// How many nodes are polled for a new block. One is not enough: the highest node may be the one that is cut off.
+/// The number of nodes that are polled for a new block. One node is not enough, because the node with the greatest block height may be
+/// disconnected from the others.
 const MAX_POLLED_NODES: usize = 3;
 
 /// The number of blocks by which a working node may lag. The readiness probe of release 6.7 allows the same lag.
@@ -53,7 +54,8 @@ pub async fn is_advancing(
     false
 }
 
-/// Returns the nodes that lag behind `newest` and fetch no block, with their heights. Returns immediately if no node lags.
+/// Returns the stuck nodes and their block heights. A node is stuck if it is behind the latest height (`newest`) and fetches no block.
+/// Returns immediately if no node is behind.
 pub async fn stuck_nodes(runner: &StepRunner, heights: &Heights, newest: u64) -> Heights {
     let mut stuck = heights.clone();
     stuck.retain(|_, height| newest.saturating_sub(*height) > MAX_LAG);

@@ -1,8 +1,8 @@
 //! Operations that are specific to `consensus_raft`: find the leader, restart it last, and detect a lost Raft log.
 //!
-//! A Raft leader keeps in memory how much of the log each follower has acknowledged, and its heartbeats commit up to that index.
-//! A follower that lost its log panics on such a heartbeat, at every start. A newly elected leader starts from index 0 for every
-//! follower and sends a snapshot, so one election fixes the follower.
+//! A Raft leader remembers how much of the log each follower has acknowledged. Its heartbeats tell the follower to commit up to that index.
+//! A follower that lost its log panics on such a heartbeat, at every start. A newly elected leader assumes index 0 for every follower and
+//! sends a snapshot. So one election fixes the follower.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join_all};
 use chain_plugin_sdk::descriptor::Operation;
@@ -58,8 +58,8 @@ pub fn operations() -> [Operation; 2] {
     [health, leader]
 }
 
-/// Starts the `health` hook, which detects lost Raft logs. The stack's own check would report only a stuck node, which a restart
-/// usually fixes.
+/// Starts the `health` hook, which detects lost Raft logs. Without this hook, the stack would report such a node only as stuck. That would
+/// be misleading, because a restart usually fixes a stuck node.
 ///
 /// Fails if the arguments are invalid.
 pub fn check_logs(
@@ -85,8 +85,8 @@ pub fn check_logs(
     }))
 }
 
-/// Returns whether the node's consensus container exited with the panic that indicates a lost Raft log.
-/// Older releases are not checked: `run.sh` restarts the process inside its container, so their output also contains old panics.
+/// Returns whether the node's consensus container exited with the panic that indicates a lost Raft log. Releases before 6.7 are not
+/// checked. In those releases, `run.sh` restarts the process inside its container, so the container's log also contains old panics.
 pub async fn has_lost_log(runner: &StepRunner, chain: &ChainInfo, node: &str) -> bool {
     if !chain.is_current() {
         return false;
@@ -104,7 +104,8 @@ pub async fn has_lost_log(runner: &StepRunner, chain: &ChainInfo, node: &str) ->
     })
 }
 
-/// Starts the hook `before-restart`. With the leader last, a rollout causes one election instead of up to one for each node.
+/// Starts the `before-restart` hook, which asks the host to restart the leader last. A rollout then causes only one election. In another
+/// order, each restart could cause an election.
 #[must_use]
 pub fn restart_order(topology: Topology, request: &Request, host: &dyn Host) -> AsyncOperation {
     let chain = ChainInfo::new(topology, host);
@@ -126,7 +127,8 @@ pub fn restart_order(topology: Topology, request: &Request, host: &dyn Host) -> 
     })
 }
 
-/// Returns the ID of the node that proposed the block at `height`, according to `node`. Only the leader proposes blocks.
+/// Asks a node (`node`) who proposed the block at `height`, and returns the proposer's node ID. Only the leader proposes blocks, so the
+/// proposer was the leader.
 pub async fn leader(
     runner: &StepRunner,
     chain: &ChainInfo,

@@ -1,11 +1,11 @@
 //! Assigns the numbers by which Raft in v4.0.0 identifies the nodes of a chain.
 //!
-//! With N genesis validators, the numbers 0 to N-1 vote, and number 0 produces the first block alone. The founding party therefore
-//! numbers its nodes from 0.
+//! With N genesis validators, the nodes with the numbers 0 to N-1 vote, and node 0 produces the first block alone. The founding party
+//! therefore numbers its nodes from 0.
 //!
-//! The nodes of a party that joins later do not vote, but still need unique numbers. No counter spans all parties, so each party takes
-//! a block of high numbers, chosen by the time at which it joined. The stack assigns these numbers as node ordinals, which the host
-//! never changes or reuses.
+//! The nodes of a party that joins later do not vote, but still need unique numbers. The parties share no counter, so each party takes a
+//! range of high numbers. The time at which the party joined selects the range. The stack uses these numbers as node ordinals, which the
+//! host never changes or reuses.
 
 use std::collections::BTreeMap;
 
@@ -13,29 +13,30 @@ use chain_plugin_sdk::{Diagnostics, Subject};
 
 use crate::Nodes;
 
-/// The lowest number, and ordinal, for the nodes of a party that joined later.
+/// The lowest Raft number for the nodes of a party that joined an existing chain. A node's Raft number is also its ordinal.
 pub const FIRST_JOINED: u32 = 1_000_000;
 
-/// The size of a party's block of numbers.
+/// The size of the range of Raft numbers that each joining party gets.
 const BLOCK: u32 = 1_000;
 
-/// The number of blocks. Two parties collide only if their join times in milliseconds are equal modulo this value (about half an hour).
+/// The number of ranges of Raft numbers. A party's range is selected by its join time in milliseconds, modulo this value (about half an
+/// hour). Two parties collide only if they get the same result.
 const BLOCKS: u64 = 2_000_000;
 
-/// Returns the first number in the block of a party that joins at `now_ms` (Unix time).
+/// Returns the first Raft number in the range of a party that joins at `now_ms` (Unix time).
 #[must_use]
 pub fn first_of_party(now_ms: u64) -> u32 {
     let block = u32::try_from(now_ms % BLOCKS).unwrap_or_default();
     FIRST_JOINED + block * BLOCK
 }
 
-/// Returns whether a node's number comes from the block of a party that joined later.
+/// Returns whether a node's Raft number is in one of the ranges for parties that joined an existing chain.
 #[must_use]
 pub fn is_joined(node: &Subject) -> bool {
     node.ordinal >= FIRST_JOINED
 }
 
-/// Returns a joined node's zero-based position in its party's block.
+/// Returns a joined node's zero-based position in its party's range of Raft numbers.
 #[must_use]
 pub const fn place_in_block(node: &Subject) -> u32 {
     node.ordinal % BLOCK

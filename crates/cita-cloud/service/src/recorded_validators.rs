@@ -1,7 +1,7 @@
-//! Stores the validator list in the chain's records. The hook `quorum` uses it when no node can be queried.
+//! Stores the validator list in the chain's records. The `quorum` hook uses the list when no node can be queried.
 //!
-//! The plugin that signs validator changes (role `crypto` or `kms`) remembers the list. A plugin cannot read the state of another
-//! plugin, so the signer also publishes the list as its facts about the chain, where the consensus plugin reads it.
+//! The plugin that signs validator changes (role `crypto` or `kms`) saves the list in its state. A plugin cannot read the state of another
+//! plugin. So the signing plugin also publishes the list in its facts about the chain, and the consensus plugin reads it there.
 
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::descriptor::{Need, Phase};
@@ -15,7 +15,7 @@ use crate::{CHAIN, facts};
 /// Milliseconds that applying the chain may take.
 const APPLY_TIMEOUT_MS: u32 = 30 * 60 * 1000;
 
-/// The signer plugin's stored state about the chain. It is also published as facts.
+/// The state that the signing plugin stores about the chain. The plugin also publishes this state as facts.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Record {
     /// Addresses in lowercase hex without `0x`. Absent until an operation changes the validators.
@@ -23,20 +23,21 @@ struct Record {
     validators: Option<Vec<String>>,
 }
 
-/// Returns the need that a consensus plugin must declare to [`read`] the list of the signer in `role`.
+/// Returns the dependency that a consensus plugin must declare before it can [`read`] the validator list. `role` is the role of the plugin
+/// that signs validator changes.
 #[must_use]
 pub fn facts_need(role: &str) -> Need {
     need(Phase::Operate, role, Phase::Provision, CHAIN, true)
 }
 
-/// Handles the signer's `provision` call for the chain.
+/// Handles the `provision` call for the chain, on behalf of the plugin that signs validator changes.
 #[must_use]
 pub fn provision(at: &CallContext<'_>) -> Provisioned {
     let state = at.host.state(CHAIN).unwrap_or_default();
     facts::provisioned(&serde_json::from_str::<Record>(&state).unwrap_or_default())
 }
 
-/// Returns the list that the signer in `role` has published, if any.
+/// Returns the published validator list, if any. `role` is the role of the plugin that signs validator changes.
 #[must_use]
 pub fn read(host: &dyn Host, role: &str) -> Option<Vec<String>> {
     let (_, text) = host.facts(CHAIN, role).into_iter().next()?;

@@ -1,6 +1,7 @@
-//! The releases in which each service has a separate configuration file: v4.0.0, and v5.0.0, which verifies who changes a chain.
+//! Releases v4.0.0 and v5.0.0, in which each service has a separate configuration file. Unlike v4.0.0, v5.0.0 verifies who signed a change
+//! to the chain's settings.
 //!
-//! Both releases have the same services and almost the same files, so each plugin supports both, with one image per release.
+//! Both releases have the same services and almost the same files. So each plugin supports both, with one image per release.
 
 use chain_plugin_sdk::descriptor::Image;
 use chain_plugin_sdk::{CallContext, Topology};
@@ -52,7 +53,7 @@ impl Release {
 pub struct Images {
     /// The name of the service's container.
     pub container: &'static str,
-    /// The image for v4.0.0, which is declared under the container's name.
+    /// The image for v4.0.0. The plugin descriptor declares this image under the container's name.
     pub v4: &'static str,
     /// The image for v5.0.0.
     pub v5: &'static str,
@@ -80,7 +81,8 @@ impl Images {
     #[must_use]
     pub fn chosen(&self, at: &CallContext<'_>, release: Release) -> String {
         let given = at.image(self.container);
-        // A registry mirror only adds a prefix to the default image. Any other image was set by the user, and is kept.
+        // Keep an image that the user has set. An image that ends with the default image's name does not count as such, because a registry
+        // mirror only adds a prefix to that name.
         if release == Release::V4 || !given.ends_with(self.v4) {
             return given;
         }

@@ -1,7 +1,8 @@
-//! The hook `repair` of the consensus plugins.
+//! The `repair` hook of the consensus plugins.
 //!
-//! A node with an empty volume fetches all blocks from the other nodes. With `consensus_raft` it also needs an election; see
-//! [`crate::raft`]. A node of release 6.7 that has forked or is stuck gets an empty volume: that release keeps no keys on it.
+//! A node with an empty volume fetches all blocks from the other nodes. With `consensus_raft`, the node also needs an election; see
+//! [`crate::raft`]. In release 6.7, the hook empties the volume of a node that has forked or is stuck. This is safe because that release
+//! stores no private keys on the volume.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;
@@ -35,7 +36,7 @@ pub fn operation(is_raft: bool) -> Operation {
     operation
 }
 
-/// An unfinished repair. It is saved before the node stops, because a stopped node cannot be diagnosed.
+/// An unfinished repair. The hook saves it before stopping the node, because a later run could not diagnose the stopped node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Pending {
@@ -155,7 +156,8 @@ impl Repair {
         let rival = branches
             .iter()
             .find(|branch| !branch.nodes.contains(&self.node));
-        // If the branches are tied, the user chooses which branch to discard by naming one of its nodes.
+        // Treat the node as forked unless its branch has more validators than the other branch. In a tie, the user chooses which branch to
+        // discard by running `repair` on a node of that branch.
         let is_forked = own
             .zip(rival)
             .is_some_and(|(own, rival)| own.validators <= rival.validators);
@@ -166,7 +168,8 @@ impl Repair {
             diagnosis.losses.push(self.fork_loss(&others)?);
         }
         let source = query::highest(&others);
-        // The node may have recovered since an interrupted repair, and must not lose blocks that only it has.
+        // Resume an interrupted discard only if the node is not ahead of the other nodes. The node may have recovered in the meantime, and
+        // must not lose blocks that no other node has.
         let resumes_discard = self.pending == Some(Pending::Discard)
             && heights.get(&self.node).copied() <= source.map(|(_, newest)| newest);
         let has_lost_data = self.has_lost_volume
@@ -180,14 +183,15 @@ impl Repair {
             && let Some((source, newest)) = source
             && (diagnosis.discards || has_lost_data || self.pending.is_some())
         {
-            // Ignore the repaired node as a leader. If it was the leader, its successor has no record of its log.
+            // No election is needed if the node under repair was the leader itself, because the next leader has no record of that node's
+            // log.
             let leader = raft::leader(runner, chain, source, newest).await;
             diagnosis.leader = leader.filter(|leader| *leader != self.node);
         }
         Ok(diagnosis)
     }
 
-    /// Describes what is lost by discarding a forked node's data. `others` are the nodes whose blocks it fetches instead.
+    /// Describes what is lost if a forked node's data is discarded. The node then fetches its blocks from the nodes in `others`.
     fn fork_loss(&self, others: &Heights) -> Result<String, Diagnostics> {
         let name = self.chain.name(&self.node);
         if !self.chain.is_current() {
@@ -224,7 +228,7 @@ impl Repair {
         Ok(diagnosis)
     }
 
-    /// Returns whether the node fetches no blocks although `source` has newer blocks.
+    /// Returns whether the node is stuck: another node (`source`) has newer blocks, but this node does not fetch them.
     async fn is_stuck(&self, heights: &Heights, source: Option<(&str, u64)>) -> bool {
         let (Some(height), Some((_, newest))) = (heights.get(&self.node), source) else {
             return false;
@@ -274,8 +278,8 @@ impl Repair {
             || self.pending.is_some()
     }
 
-    /// Executes the repair. The node stays stopped until the old leader has exited. Otherwise it could acknowledge its old log to the
-    /// new leader.
+    /// Executes the repair. The repaired node stays stopped until the old leader has exited. If the node started earlier, it could
+    /// acknowledge its old Raft log to the new leader.
     async fn carry_out(&self, diagnosis: &Diagnosis) -> Result<(), Diagnostics> {
         if !self.has_work(diagnosis) {
             return Ok(());

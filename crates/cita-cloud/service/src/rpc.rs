@@ -66,7 +66,7 @@ pub fn answer(outcome: &Outcome) -> Result<&[u8], String> {
     answer_of("controller", outcome)
 }
 
-/// Like [`answer`], for any service. Error messages call the service `who`.
+/// Like [`answer`], for any service. The `who` argument is the service's name in error messages.
 pub fn answer_of<'a>(who: &str, outcome: &'a Outcome) -> Result<&'a [u8], String> {
     let response = outcome
         .answer
@@ -104,7 +104,7 @@ pub fn system_config(outcome: &Outcome) -> Result<SystemConfig, String> {
 pub fn block_number(outcome: &Outcome) -> Result<u64, String> {
     let message = answer(outcome)?;
     match BlockNumber::decode(message) {
-        // The decoder skips unknown fields, so without the length check, another message would count as height 0.
+        // Check the length, because the decoder skips unknown fields and would decode a message of another type as height 0.
         Ok(height) if height.encoded_len() == message.len() => Ok(height.block_number),
         _ => Err("the controller's response is not a block number".to_owned()),
     }

@@ -41,7 +41,8 @@ impl Run {
         }
     }
 
-    /// Starts the service after `name` listens on `port`, and restarts it with `name`.
+    /// Adds a dependency on another service (`name`). This service starts only after the dependency listens on `port`, and restarts
+    /// whenever the dependency restarts.
     #[must_use]
     pub fn after(self, name: &str, port: u16) -> Self {
         self.argument("--after", format!("{name}:{port}"))
@@ -65,7 +66,7 @@ impl Run {
         self.argument("--private", file.to_owned())
     }
 
-    /// Delays the restart that [`Run::follow`] triggers until a folder has not changed for a minute.
+    /// Postpones a restart after a file change (see [`Run::follow`]) until the given folder has been unchanged for one minute.
     #[must_use]
     pub fn idle(self, folder: &str) -> Self {
         self.argument("--idle", folder.to_owned())
@@ -96,9 +97,9 @@ impl Run {
         self.argument("--dead", format!("{log}:{words}"))
     }
 
-    /// Restarts the service when it is stuck in a loop: its log has each of the two messages four times, always followed by the same
-    /// word.
-    /// The messages are `sed` patterns without spaces. If [`Run::dead`] is also set, both use its log.
+    /// Restarts the service when it is stuck in a loop. The service counts as stuck if its log has each of the two messages four times, and
+    /// the same word follows every time. The messages are `sed` patterns without spaces. If [`Run::dead`] is also set, both checks use the
+    /// log that was passed to that method.
     #[must_use]
     pub fn stuck(self, log: &str, first: &str, second: &str) -> Self {
         self.argument("--stuck", format!("{log}:{first}:{second}"))

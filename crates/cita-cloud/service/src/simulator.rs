@@ -48,9 +48,9 @@ pub enum Fault {
 pub struct Node {
     pub height: u64,
     pub fault: Option<Fault>,
-    /// Whether the current leader has a record of log entries that the node has lost.
+    /// Whether the node has lost Raft log entries that it had acknowledged to the current leader.
     pub has_lost_log: bool,
-    /// What operations remembered about the node.
+    /// The state that operations have saved about the node.
     pub state: Value,
 }
 
@@ -77,7 +77,7 @@ pub struct Network {
     pub paused_until_ms: u64,
     /// The steps that changed something, such as `stop-node node1`.
     pub changes: Vec<String>,
-    /// The number of changes after which the next change fails, once.
+    /// If set, this many changes succeed and the next change fails. The failure occurs only once.
     pub fails_after: Option<usize>,
     pub requests: usize,
 }

@@ -17,7 +17,7 @@ use crate::{ChainInfo, query, rpc};
 /// The name of the operation.
 pub const NAME: &str = "test";
 
-/// The key of the test account is public: the account has no funds and no permissions.
+/// The private key of the test account. The key is not a secret, because the account has no funds and no permissions.
 const KEY: &[u8; 32] = b"kubectl chain: test transactions";
 /// The lifetime of the transaction in blocks, unless the chain has a lower limit.
 const LIFETIME: u64 = 80;
@@ -80,7 +80,7 @@ async fn commit(
         .map(|node| &node.id)
         .filter(|id| arguments.is_ready(id));
     let heights = query::heights(runner, ready).await;
-    // The Service may send an application to any ready node, so the test uses the node that lags most.
+    // Use the node with the lowest block height, because the Service may route an application to any ready node.
     let lowest = heights.iter().min_by_key(|(_, height)| **height);
     let (node, height) = lowest.ok_or_else(|| untested("no ready node responds"))?;
     let failed = |reason: String| {

@@ -23,7 +23,7 @@ pub const RELEASE: &str = "6.7";
 /// The latest image tag that exists for all 6.7 services.
 pub const TAG: &str = "v6.7.3";
 
-/// The registry to which the services' CI pushes images. CITA-Cloud's quick start has used it since [`TAG`].
+/// The registry to which CITA-Cloud's CI pushes the service images. CITA-Cloud's quick start has used it since version [`TAG`].
 pub const REPOSITORY: &str = "registry.devops.rivtower.com/cita-cloud";
 
 /// The default number of seconds without a block after which a controller reports itself unhealthy.

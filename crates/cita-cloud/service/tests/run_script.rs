@@ -347,7 +347,8 @@ fn a_prerequisite_that_was_killed_and_came_back_is_not_the_same() {
 #[test]
 fn timed_a_prerequisite_whose_container_is_killed_takes_its_dependents_with_it_at_once() {
     in_every_shell(|pod| {
-        // Keep the port open, like a lingering service, so that only the process's death can be detected.
+        // Keep the port open, as a service that is slow to exit would. The script must then detect that the process has died, without help
+        // from the port.
         let (_socket, port) = listener();
         let after = format!("executor:{port}");
         let mut fastest = Duration::MAX;
@@ -623,7 +624,8 @@ fn a_log_without_end_is_cut() {
         assert!(cut());
         let older = log.with_extension("log.1");
         assert_eq!(fs::metadata(&older).unwrap().len(), 50 << 20);
-        // The service keeps writing at its old offset, which leaves a sparse file. That must not trigger another truncation.
+        // After its log is truncated, the service keeps writing at its old offset, which creates a sparse file. The apparent size of that
+        // file must not trigger another truncation.
         let mut writer = fs::File::options().write(true).open(&log).unwrap();
         writer.seek(SeekFrom::Start(60 << 20)).unwrap();
         writer.write_all(b"goes on\n").unwrap();
@@ -701,7 +703,7 @@ fn a_leader_that_has_one_block_committed_for_ever_is_ended() {
 #[test]
 fn a_script_runs_beside_its_service_and_no_longer() {
     in_every_shell(|pod| {
-        // Only services whose image has bash use `--beside`.
+        // Provide bash, because `--beside` needs it. In production, only images that contain bash use this option.
         std::os::unix::fs::symlink("/bin/bash", pod.path("bash")).unwrap();
         let script = pod.path("wake.sh");
         fs::write(

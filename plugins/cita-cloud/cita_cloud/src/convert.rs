@@ -1,8 +1,9 @@
 //! Converts the files of CITA-Cloud's own tools to chain specs. This module reads `runner_k8s`'s `service-config.toml`, which sets the
 //! image for each of the six services.
 //!
-//! `runner_k8s` ran the commands in that file, with the configuration files of one release. Here the plugins provide both the commands
-//! and the files, so the converter warns about every image that may be incompatible with them.
+//! `runner_k8s` ran the commands from that file, and generated the configuration files of one release. In this project, the plugins provide
+//! both the commands and the configuration files. So the converter warns about every image that may be incompatible with what the plugins
+//! provide.
 
 mod cloud_config;
 mod take_over;
@@ -298,7 +299,7 @@ impl Reader<'_> {
             self.warn(at, &path, &reason, &hint);
             return false;
         }
-        // These executors have their own versions, and `latest` is their last build.
+        // Always keep the image of a chaincode executor. These executors are versioned separately, and `latest` is their final build.
         if service_table.plugin.starts_with("executor_chaincode") {
             return false;
         }

@@ -41,7 +41,8 @@ fn selector(chain: &str, workload: Option<&str>) -> Value {
     labels
 }
 
-/// Returns the name of the Service for the executors of all ready nodes. A node's Service with the same name takes precedence.
+/// Returns the name of the Service that selects the executors of all ready nodes. Returns `None` if the executors are not exposed, or if a
+/// node's own Service already has that name.
 pub fn executor_service(nodes: &Nodes, extra: &Extra) -> Option<String> {
     let name = names::executor(&nodes.topology.chain);
     let is_free = nodes.own().all(|node| names::workload_of(node) != name);
@@ -119,7 +120,7 @@ pub fn render_node(
                 "type": "ClusterIP",
                 "selector": selector,
                 "ports": ports,
-                // A controller is not ready until it has blocks, and it receives them through this Service.
+                // Route to pods that are not ready. A controller becomes ready only after it has received blocks through this Service.
                 "publishNotReadyAddresses": true,
             },
         }));

@@ -54,7 +54,8 @@ pub fn descriptor() -> Descriptor {
             own("node"),
             of_chain(Phase::Render),
             of_chain(Phase::Operate),
-            // Blocks identify their proposer by address. The KMS publishes it in older releases, and the consensus plugin in 6.7.
+            // Operations need the node addresses, because a block identifies its proposer by address. The KMS publishes the address in
+            // older releases, and the consensus plugin publishes it in 6.7.
             need(Phase::Operate, "kms", Phase::Provision, "node", true),
             need(Phase::Operate, "consensus", Phase::Provision, "node", true),
         ]

@@ -41,7 +41,7 @@ pub fn expand(
         return Err(vec![error("limit", "/nodes", message).hint(hint)]);
     }
     let mut places = places(spec, existing, next, now_ms)?;
-    // Only v4.0.0 numbers its nodes. Later releases identify them by address.
+    // Only v4.0.0 identifies nodes by number. Later releases identify them by address.
     let counts_nodes = spec.release == RELEASE || spec.release.is_empty();
     if counts_nodes {
         joined::renumber(spec, existing, next, now_ms, &mut places);
@@ -89,7 +89,7 @@ pub fn expand(
         extra: json!({"expose": exposure}).to_string(),
     };
     let mut subjects = vec![chain];
-    // An existing account has a key, so it stays when the option `superAdmin` is set later.
+    // Keep an existing super admin account even if the user later sets the `superAdmin` option, because the account has a private key.
     let account = find(existing, SUPER_ADMIN);
     if options.super_admin.is_none() || account.is_some() {
         subjects.push(Subject {
@@ -260,8 +260,8 @@ fn check_names(
     }
 }
 
-/// Builds the subject of one node. If `exposed` is set, the cluster assigns the node's external addresses, unless the node has a fixed
-/// port `block`.
+/// Builds the subject of one node. If `exposed` is set, the cluster assigns the node's external addresses. The exception is a node with a
+/// fixed range of external ports (`block`).
 fn node(
     spec: &ExpandSpec,
     place: &PlannedNode<'_>,
@@ -326,7 +326,8 @@ fn node(
             _ => continue,
         };
         for port in service.ports.iter().filter(|port| port.reach == "clients") {
-            // With a port block, client ports get external addresses as peer ports do. Otherwise their Services determine the address.
+            // If the node has a fixed range of external ports (`block`), take the external address of each client port from that range, as
+            // for the peer-to-peer ports. For other nodes, the Services determine the address.
             let address = block
                 .filter(|_| !options.expose_peers_only)
                 .and_then(|_| outside(&port.name, port.number));

@@ -1,10 +1,10 @@
 //! Decides how the chain is exposed outside the cluster, and computes its `NodePorts`.
 //!
-//! Each chain has one block of ports, laid out as in `runner_k8s`: the RPC port, then five ports per node, the last of which is the
-//! executor's `call` port. Ports stay reserved even if their feature is disabled.
+//! Each chain has one block of consecutive ports, with the same layout as in `runner_k8s`. The RPC port comes first, followed by five ports
+//! for each node. The last port of each node is the executor's `call` port. A port stays reserved even if its feature is disabled.
 //!
-//! If the default block does not fit in the default range, the Services stay cluster-internal and a note explains why. A cluster may
-//! use a different range, so only its API server validates the ports that the user sets.
+//! If the default ports do not fit in the default `NodePort` range, the Services stay cluster-internal and a note explains why. The plugin
+//! does not check ports that the user sets, because only the API server knows the cluster's actual range.
 
 use chain_plugin_sdk::serde_json::{self, Value};
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, Subject, error, warning};
@@ -43,7 +43,7 @@ pub struct Exposure {
     /// Whether the peer ports are exposed too, because the nodes run in several clusters.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub peers: bool,
-    /// The last port that the block would need, if the block does not fit in the range.
+    /// If the chain's ports do not fit in the `NodePort` range, the highest port that the chain would need.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overflow: Option<u32>,
     /// With `exposePeersOnly`, the type of the Services for peers. `kind` is then ClusterIP.
@@ -105,7 +105,7 @@ pub fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure,
     Ok(exposure)
 }
 
-/// Returns the first port of the block, and the spec path that sets it.
+/// Returns the chain's first `NodePort`, and the path of the spec field that sets it.
 fn base(expose: &Value, options: &Options) -> Result<(u16, &'static str), Diagnostics> {
     let Some(port) = expose.get("port").filter(|port| !port.is_null()) else {
         return Ok((options.node_port, "/options/nodePort"));
@@ -173,7 +173,8 @@ impl Exposure {
         }
     }
 
-    /// Returns the exposure of the Services whose ports also appear in a node's port block.
+    /// Returns the exposure for a node's individual Services. If the node has a fixed port range (`has_block`) and the chain uses one load
+    /// balancer per node, these Services stay cluster-internal. The Service of the port range already exposes their ports.
     pub fn beside_block(&self, options: &Options, has_block: bool) -> Self {
         let mut exposure = self.clone();
         if has_block && options.one_load_balancer && self.kind == ServiceType::LoadBalancer {

@@ -1,4 +1,5 @@
-//! Declares the default quorum check for third-party consensus plugins, and the features that depend on a service's plugin.
+//! Declares what third-party plugins inherit from the stack: the default quorum check for consensus plugins. Also declares the features
+//! that are available only if a service's plugin supports them.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::serde_json::json;

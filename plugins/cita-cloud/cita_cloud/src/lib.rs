@@ -118,7 +118,8 @@ impl CitaCloud {
         if let Some(note) = self.late_nodes_note()? {
             rendered = rendered.note(note);
         }
-        // Later releases can remove validators, and the consensus plugin's `quorum` hook tracks them.
+        // These warnings apply only to v4.0.0. Later releases can remove validators, and the consensus plugin's `quorum` hook tracks the
+        // changes.
         if self.has_fixed_validators() {
             let notes = [
                 self.removed_validators_warning(at),
@@ -145,7 +146,8 @@ impl CitaCloud {
                 "annotations": {"kubectl.kubernetes.io/default-container": "controller"},
             },
             "spec": {
-                // No service handles SIGTERM, so a service that ran as PID 1 would ignore the signal.
+                // Share the process namespace, so that no service runs as PID 1. The services have no SIGTERM handler, so as PID 1 they
+                // would ignore the signal.
                 "shareProcessNamespace": true,
                 "terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS,
             },
@@ -205,7 +207,7 @@ impl CitaCloud {
     /// Returns a warning if genesis validators were removed.
     fn removed_validators_warning(&self, at: &CallContext<'_>) -> Option<Diagnostic> {
         if self.extra.options.authorities.is_some() {
-            // The missing validators may belong to other parties, which may not have joined yet.
+            // Do not warn, because the missing validators may belong to other parties that have not joined yet.
             return None;
         }
         let facts: ChainFacts = at.fact(CHAIN, "controller").ok()?;

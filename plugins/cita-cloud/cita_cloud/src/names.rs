@@ -19,7 +19,7 @@ pub fn peers(workload: &str) -> String {
     format!("{workload}-peers")
 }
 
-/// Returns the name of the Service for a node's fixed port block.
+/// Returns the name of the Service that exposes a node's fixed range of external ports.
 pub fn all_ports(workload: &str) -> String {
     format!("{workload}-all")
 }
@@ -35,7 +35,7 @@ pub fn workload(chain: &str, name: &str, ordinal: u32) -> String {
     let number = if ordinal < FIRST_JOINED {
         ordinal
     } else {
-        // A joined party's ordinals are very large, so take the number from the node's name.
+        // Take the number from the node's name instead of its ordinal, because the ordinals of a party that joined later are very large.
         let digits = name.strip_prefix("node").unwrap_or_default();
         digits.parse().unwrap_or(ordinal)
     };

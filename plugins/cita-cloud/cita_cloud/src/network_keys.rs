@@ -1,5 +1,5 @@
-//! Checks that network keys are unique. The network service treats two nodes with the same key as one node, and keeps only one
-//! connection.
+//! Checks that each node has a different private key for its network service. The service treats two nodes with the same key as one node,
+//! and keeps only one connection.
 
 use std::collections::BTreeMap;
 

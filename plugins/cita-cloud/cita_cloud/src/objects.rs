@@ -141,11 +141,11 @@ pub fn of_node(
             "type": "ClusterIP",
             "selector": selector,
             "ports": ports,
-            // The services listen only on IPv4, and use only the first address that a name resolves to.
+            // Use IPv4 only. The node's processes listen only on IPv4, and they use only the first address that a name resolves to.
             "ipFamilies": ["IPv4"],
             "ipFamilyPolicy": "SingleStack",
-            // A refused connection is retried only after 15 seconds, or 60 for Syncthing. So a peer must be reachable even while some
-            // of its services are not ready.
+            // Keep a node reachable even while some of its containers are not ready. After a refused connection, other nodes wait 15
+            // seconds before they retry, and Syncthing waits 60 seconds.
             "publishNotReadyAddresses": true,
         },
     }));
@@ -188,7 +188,7 @@ pub fn of_node(
     expose(builder, nodes, node, exposure, &name, &selector, ports)
 }
 
-/// Adds the Service `name` for access to `ports` from outside, and claims their node ports.
+/// Adds a Service that makes the given ports reachable from outside the cluster, and reserves their `NodePorts`.
 pub fn expose<'a>(
     mut builder: RenderedBuilder,
     nodes: &Nodes,
@@ -213,7 +213,7 @@ pub fn expose<'a>(
     Ok(builder.object(&facing_outside(name, exposure, selector, &entries)))
 }
 
-/// Adds the Service that exposes the nine ports of a node's port block.
+/// Adds the Service that exposes a node's fixed range of nine external ports.
 fn with_all_ports(
     builder: RenderedBuilder,
     node: &Subject,

@@ -1,7 +1,7 @@
 //! The `observe` hook, which reports node heights, the time and proposer of the newest block, and connections between nodes.
 //!
-//! The network service reports only a peer count. If the count covers all other nodes, the node is connected to each of them.
-//! If it is lower, the node's peers are unknown.
+//! The network service reports only a peer count. If the count equals the number of other nodes, the node is connected to all of them. If
+//! the count is lower, the hook cannot tell which nodes are connected.
 
 mod transactions;
 

@@ -1,4 +1,4 @@
-//! The options of the stack, and the topology's `extra`.
+//! The options of the stack, and the stack-specific data in the topology's `extra` field.
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};

@@ -3,8 +3,9 @@
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
 use cita_cloud_service::{Nodes, raft_numbers};
 
-/// Warns about nodes whose Raft numbers clash with the founding party's, because an earlier plugin version numbered them from 0.
-/// Node 0 of each party then produces blocks alone. Running nodes cannot be renumbered, because Raft stores their numbers on disk.
+/// Warns if this party's nodes have the same Raft numbers as the founding party's nodes. This happens because an earlier plugin version
+/// numbered the nodes of every party from 0. Node 0 of each party then produces blocks alone. Running nodes cannot be renumbered, because
+/// Raft stores their numbers on disk.
 pub fn clash_warning(nodes: &Nodes) -> Result<Option<Diagnostic>, Diagnostics> {
     let born_ms = nodes.chain()?.born_ms;
     if nodes.all().all(|node| !node.foreign) || nodes.own().any(|node| node.born_ms == born_ms) {

@@ -23,19 +23,19 @@ const ORDER: [&str; 9] = [
     "debug",
 ];
 
-/// The number of ports after the first port of a block.
+/// The number of ports that follow the first port in a node's port range.
 const MORE: u16 = 8;
 
-/// The key for the block's first port, in both a node's options and its `extra`.
+/// The name of the field that holds the first port of a node's port range. The node's options and its `extra` data both use this name.
 const KEY: &str = "portBlock";
 
-/// Returns the external port for the named port, in the block that starts at `first`.
+/// Returns the external port number for a port name, within the port range that starts at port `first`.
 pub fn outside(first: u16, port: &str) -> Option<u16> {
     let place = ORDER.iter().position(|name| *name == port)?;
     first.checked_add(u16::try_from(place).ok()?)
 }
 
-/// Returns the first port of a node's block, if the node has a block.
+/// Returns the first port of a node's fixed port range, if the node has such a range.
 pub fn of(node: &Subject) -> Option<u16> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
@@ -46,7 +46,7 @@ pub fn of(node: &Subject) -> Option<u16> {
     extra.port_block
 }
 
-/// Stores the first port in a node's `extra`.
+/// Stores the first port of a node's fixed port range in the node's `extra` data.
 pub fn remember(extra: &mut Value, first: Option<u16>) {
     if let (Some(first), Some(map)) = (first, extra.as_object_mut()) {
         map.insert(KEY.to_owned(), json!(first));
@@ -71,7 +71,8 @@ impl Block {
     }
 }
 
-/// Returns the first port of each node's block, in spec order. `taken` is the `NodePort` range of the chain's RPC and executors.
+/// Returns the first port of each node's fixed port range, in spec order. The `taken` argument is the `NodePort` range that the chain
+/// already uses for its RPC and executors.
 pub fn all(
     spec: &ExpandSpec,
     list: Option<&str>,
@@ -135,7 +136,7 @@ pub fn all(
     Ok(firsts)
 }
 
-/// Refuses a block that overlaps another block in the same cluster, or the `taken` range.
+/// Refuses a node's port range if it overlaps another node's range in the same cluster, or the ports that the chain already uses (`taken`).
 fn check(block: &Block, others: &[Block], taken: Option<(u32, u32)>) -> Result<(), Diagnostics> {
     let own = format!("ports {} to {}", block.first, block.last());
     let same = others
@@ -165,7 +166,7 @@ fn refuse(path: &str, message: String) -> Diagnostics {
     vec![error("port-block", path, message)]
 }
 
-/// Returns the Service port entries for a block, and the `NodePorts` that they use.
+/// Returns the Service port entries for a node's fixed port range, and the `NodePorts` that the entries use.
 pub fn service_ports(first: u16, ports: &[Port], exposure: &Exposure) -> (Vec<Value>, Vec<u16>) {
     let mut node_ports = Vec::new();
     let entries = ports.iter().filter_map(|port| {

@@ -1,6 +1,6 @@
 //! The roles of the stack.
 
-/// The services whose data or keys no other built-in service can use.
+/// The plugins whose stored data or private keys cannot be used by any other built-in plugin.
 pub const DATA_FORMATS: &[&str] = &[
     "consensus_bft",
     "consensus_overlord",

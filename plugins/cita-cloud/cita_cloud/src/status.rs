@@ -22,8 +22,8 @@ const POLL_INTERVAL_MS: u32 = 2000;
 /// The maximum time to watch a node, in seconds, regardless of the block interval.
 const MAX_WATCHED_SECONDS: u64 = 80;
 
-/// How many block intervals one block may take when validators propose in turn. If the proposer is down, its round must time out first,
-/// which takes four intervals with `consensus_overlord`.
+/// The number of block intervals that one block may take if the validators take turns as proposer. If the proposer is down, its round must
+/// time out first. With `consensus_overlord`, that takes four intervals.
 const INTERVALS_IN_TURN: u64 = 6;
 
 /// Starts the hook for one node.
@@ -47,7 +47,8 @@ pub fn start(
     }))
 }
 
-/// Watches a node's height for `intervals` block intervals. `interval` is the genesis block interval, in seconds.
+/// Watches a node's block height. `interval` is the block interval at genesis, in seconds, and `intervals` is the number of such intervals
+/// to watch for.
 async fn watch(runner: &StepRunner, node: &str, mut interval: u64, intervals: u64) -> Report {
     let ask = |says: &str, method: &str| runner.act(step(node, says, 5000, rpc::call(method, &[])));
     // The service rounds the interval up by at most one second, and a proposal may take another second.
@@ -84,7 +85,7 @@ async fn watch(runner: &StepRunner, node: &str, mut interval: u64, intervals: u6
     }
 }
 
-/// Builds the report. If `why` is set, the report includes it as an error.
+/// Builds the report. If an error message (`why`) is given, the report includes it as an error.
 fn report(height: Option<u64>, advancing: &str, why: Option<String>) -> Report {
     let height = height.map_or_else(|| "-".to_owned(), |height| height.to_string());
     Report {

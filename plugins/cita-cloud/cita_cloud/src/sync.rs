@@ -34,10 +34,10 @@ pub const HOME: &str = "/var/syncthing";
 /// The chain-level configuration file, which all nodes share.
 pub const CONFIG: &str = "config/config.xml";
 
-/// The live mount of [`CONFIG`]. The copy that the init container made may be outdated.
+/// The path at which [`CONFIG`] is mounted. The kubelet keeps this file up to date, unlike the copy that the init container made.
 const CURRENT_CONFIG: &str = "/etc/cita-cloud/config.xml";
 
-/// The stored item for a node's certificate, named after its path in the node's folder.
+/// The name of the stored item that holds a node's certificate. The name is also the certificate's path in the node's folder.
 pub const CERTIFICATE: &str = "config/cert.pem";
 /// The secret item for a node's private key.
 pub const KEY: &str = "config/key.pem";
@@ -118,7 +118,8 @@ pub fn config(at: &CallContext<'_>, nodes: &Nodes) -> Result<String, Diagnostics
 /// Adds the Syncthing container and its file bindings.
 pub fn rendered(builder: RenderedBuilder, at: &CallContext<'_>) -> RenderedBuilder {
     let home = format!("{HOME}/config");
-    // Bypass the image's entrypoint. It changes file owners and switches from root to PUID, which a non-root pod cannot do.
+    // Bypass the image's entrypoint. The entrypoint changes file owners and switches from root to the user in `PUID`, and a non-root pod
+    // cannot do either.
     let run = Run::new(
         CONTAINER,
         &["/bin/syncthing", "-home", &home, "-no-browser"],

@@ -149,7 +149,7 @@ fn the_services_are_the_originals_but_for_the_gui() {
         .filter(|object| object["kind"] == "Service")
     {
         let name = theirs["metadata"]["name"].as_str().unwrap();
-        // Our object names must start with the chain's name.
+        // Translate the `runner_k8s` name of an executor Service to our name, which must start with the chain's name.
         let name = match name.strip_prefix("executor-") {
             Some(node) => format!("{node}-executor"),
             None => name.to_owned(),
@@ -387,7 +387,7 @@ fn a_chain_too_large_for_node_ports_says_so_and_is_reached_inside() {
     let rendered = render(&spec(1), "chain");
     assert_eq!(rendered.notes, []);
     assert_eq!(rendered.claims, ["nodeport//30004"]);
-    // Generating 553 identities is slow, so overflow the range with a high first port instead.
+    // To exceed the `NodePort` range, use a high first port. The alternative, 553 nodes, is too slow because each node needs an identity.
     let mut high = spec(2);
     high.expose = json!({"port": 32760});
     let rendered = render(&high, "chain");

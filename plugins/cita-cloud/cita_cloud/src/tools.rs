@@ -40,7 +40,7 @@ pub fn images() -> Vec<Image> {
     monitors.chain([debug]).collect()
 }
 
-/// Returns the exporters' ports. Their names must match the slots in the `NodePort` block.
+/// Returns the exporters' ports. Their names must match the port names that the chain uses to assign `NodePorts`.
 pub fn monitor_ports(options: &Options) -> Vec<Port> {
     if !options.need_monitor {
         return Vec::new();

@@ -89,8 +89,8 @@ pub fn nfs(asked: &Nfs) -> Result<String, Diagnostics> {
     Ok(documents(&pair(&name, "", asked.size.as_deref(), &source)))
 }
 
-/// Validates and returns the name prefix. It is checked here, not by the API server, because the user reuses the claim's name in the
-/// spec.
+/// Validates and returns the name prefix. The check cannot be left to the API server, because the user also writes the claim's name in the
+/// chain's spec.
 fn named(given: Option<&str>, usual: &str) -> Result<String, Diagnostics> {
     let name = given.unwrap_or(usual);
     match dns_label_error(name) {

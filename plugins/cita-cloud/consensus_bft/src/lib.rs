@@ -91,7 +91,7 @@ impl Plugin for Consensus {
         let config = ConsensusConfig {
             network_port: facts::grpc_port(at, "network")?,
             controller_port: facts::grpc_port(at, "controller")?,
-            // The service requires this key but does not use it.
+            // The service requires this configuration field but does not use it.
             node_id: self.nodes.number(&at.call.subject)?,
         };
         let container = ServiceContainer {

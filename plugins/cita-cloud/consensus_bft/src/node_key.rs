@@ -7,10 +7,11 @@ use cita_cloud_formats::v6::Family;
 use cita_cloud_service::{KmsFacts, facts, kms};
 use plugin_pods::descriptor::text_item;
 
-/// The secret item with the key file that the service reads: `0x` and 64 hex digits.
+/// The name of the secret item that holds the service's key file. The file contains `0x` and 64 hex digits.
 pub const FILE: &str = "node_key";
 
-/// The public item with the key's address. Later runs can read only public items, so it also records that the key exists.
+/// The name of the public item that holds the key's address. Later runs cannot read secret items, so they use this item to detect that the
+/// key exists.
 pub const ADDRESS: &str = "node_key_address";
 
 /// Returns the items to store for a new node, or no items if the node already has its key.

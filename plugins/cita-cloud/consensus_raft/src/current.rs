@@ -71,7 +71,7 @@ impl Plugin for Consensus {
             node,
             file::NODE_ADDRESS,
         ));
-        // Other services read this file regardless of the consensus plugin.
+        // Always render the validator address file, because other services read it with every consensus plugin.
         let rendered = container
             .rendered(at)
             .file(file::VALIDATOR_ADDRESS, address);

@@ -1,9 +1,9 @@
-//! The `consensus_raft` plugin, which orders blocks with Raft. This module covers v4.0.0 and v5.0.0, and `current` covers 6.7.
+//! The `consensus_raft` plugin, which orders blocks with Raft. This module covers v4.0.0 and v5.0.0, and the module `current` covers 6.7.
 //! In v5.0.0, Raft identifies nodes by address and does not wait for other services.
 //!
-//! In v4.0.0, nodes are numbered from 0 without gaps, and node 0 is always the first leader. The service registers with the network
-//! service only once, so `run.sh` restarts them together. Its debug-level log would grow without limit, so it is trimmed. A voter is
-//! ready when it participates in committing blocks (`readiness`).
+//! In v4.0.0, nodes are numbered from 0 without gaps, and node 0 is always the first leader. The service registers with the network service
+//! only once, so `run.sh` restarts both services together. The service's debug log would grow without limit, so `run.sh` trims it. A voter
+//! is ready when it participates in committing blocks (module `readiness`).
 
 use chain_plugin_sdk::descriptor::{Descriptor, Need, Phase, Port};
 use chain_plugin_sdk::{
@@ -163,9 +163,10 @@ impl Plugin for Consensus {
                 .trim(LOG)
                 // The Raft task can panic, after which the process keeps running but handles no messages.
                 .dead(LOG, "channel.closed")
-                // If a controller restarts while its block is being finalized, it proposes that block forever, because it builds its
-                // proposal before it reads the finalized blocks. Raft commits the block each time, without effect. Restarting the
-                // consensus service also restarts the controller, which then proposes the next block.
+                // Restart the service if it commits the same block repeatedly. This happens if a controller restarts while its block is
+                // being finalized. The controller builds its proposal before it reads the finalized blocks, so it proposes that block
+                // forever. Raft commits the block each time, without effect. Restarting the consensus service also restarts the controller,
+                // which then proposes the next block.
                 .stuck(LOG, "propose,.hash.", "commiting.proposal,.entry.")
                 .beside(wake::PATH),
             ports: vec![port()],
@@ -240,8 +241,8 @@ impl Consensus {
             .build())
     }
 
-    /// Returns whether a node's Raft is expected to commit a block soon after each start.
-    /// That must not depend on other parties, because they can join only after this party's nodes are ready.
+    /// Returns whether a node can be expected to commit a block soon after each start. This is false if a commit needs other parties,
+    /// because they can join only after this party's nodes are ready.
     fn commits_soon(&self, at: &CallContext<'_>, place: Option<u32>) -> Result<bool, Diagnostics> {
         if !facts::has_blocks_often(at) {
             return Ok(false);
@@ -252,8 +253,8 @@ impl Consensus {
         }
     }
 
-    /// Returns whether a node is a genesis validator. If another party's nodes are as old as the chain, that party founded it and no
-    /// local node is in the genesis. Parties that joined later do not affect the result.
+    /// Returns whether a node is a genesis validator. If another party's nodes were created at the same time as the chain, that party is
+    /// the founder, and no local node is a genesis validator. Parties that joined later do not affect the result.
     fn votes_from_the_start(&self, id: &str) -> Result<bool, Diagnostics> {
         let born_ms = self.nodes.subject(id)?.born_ms;
         let founded = self
@@ -378,7 +379,7 @@ mod tests {
             let rendered = rendered_of(vec![chain, node(0), theirs], 0);
             rendered.fragments[0].body.contains(readiness::PATH)
         };
-        // Otherwise the pods of all founders would restart.
+        // The probe stays the same when another party joins later. A change would restart the pods of all founding nodes.
         assert!(probe(7));
         assert!(!probe(0), "that party founded the chain");
     }

@@ -18,8 +18,8 @@ pub fn place(
     Ok(authorities.place(&account.address))
 }
 
-/// Returns whether this party can produce blocks alone. It needs a majority of `authorities`, including the first, which leads
-/// initially.
+/// Returns whether this party can produce blocks alone. For that, the party must own a majority of the validators in `authorities`. It must
+/// also own the first validator in that list, which is the initial leader.
 pub fn is_enough(at: &CallContext<'_>, nodes: &Nodes, authorities: &Authorities) -> bool {
     let place = |id: &str| {
         let account: KmsFacts = at.fact(id, "kms").ok()?;

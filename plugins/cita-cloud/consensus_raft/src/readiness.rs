@@ -1,7 +1,7 @@
 //! Readiness probes for v4.0.0 and v5.0.0. An open port is not enough, because an idle or lagging Raft node also listens.
 //!
-//! Restarts, drains and disruption budgets count ready nodes. If they counted such a node, they could stop the next node and break
-//! quorum.
+//! Restarts, drains and disruption budgets count the ready nodes. If an idle or lagging node counted as ready, another node could be
+//! stopped, and the chain would lose quorum.
 
 use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, RenderedBuilder};
 use cita_cloud_service::container::{ServiceContainer, probe};

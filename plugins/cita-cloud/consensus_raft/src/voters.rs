@@ -43,7 +43,7 @@ pub fn start(
     }))
 }
 
-/// Reports that the first `count` of the nodes vote. The IDs in `nodes` are ordered by number.
+/// Reports which nodes vote. `nodes` lists the node IDs in the order of their Raft numbers, and the first `count` entries are the voters.
 fn quorum(nodes: &[String], count: usize) -> Quorum {
     let name = |number: usize| {
         let node = nodes.get(number).cloned();
@@ -90,7 +90,7 @@ mod tests {
         frame
     }
 
-    /// Returns the voters and the number of missing voters, for a chain with four founders and nodes created at the times in `births`.
+    /// Returns the voters and the number of missing voters, for a chain with four founders. `births` holds the creation time of each node.
     fn told(births: &[u64], ready: &[&str], answers: &[Option<usize>]) -> (Vec<String>, usize) {
         let mut subjects = vec![subject("chain", 0, 1)];
         let nodes = births.iter().zip(0..);

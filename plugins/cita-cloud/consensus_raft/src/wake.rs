@@ -1,7 +1,8 @@
-//! A helper script for Raft in v4.0.0, which can wait forever for its leader and forgets its block interval. See `wake.sh` for details.
+//! A helper script that works around two bugs of Raft in v4.0.0: the service can wait forever for its leader, and it forgets its block
+//! interval. See `wake.sh` for details.
 //!
-//! The script wakes Raft with a message type that is only valid locally. Raft rejects it (`raft step failed`), with no other effect.
-//! If the message has a sender, it also makes a peer record the network session on which it arrived.
+//! To wake Raft, the script sends a message whose type is not allowed over the network. Raft rejects the message (`raft step failed`), with
+//! no other effect. If the message has a sender, the receiving node also records the network session on which the message arrived.
 
 use std::fmt::Write as _;
 
@@ -17,8 +18,9 @@ pub const PATH: &str = "/opt/cita-cloud/wake/wake.sh";
 
 const SCRIPT: &str = include_str!("wake.sh");
 
-/// The lines with which the log can end while Raft waits. They are written concurrently, so any of them may be last.
-/// The connection messages appear because the official images are debug builds and the controller starts later.
+/// The lines that can be at the end of the log while Raft waits. The service writes them concurrently, so any of them may be last. The list
+/// includes messages about connection attempts. The official images log such messages because they are debug builds, and because the
+/// controller starts after Raft.
 const WAITING_LOG_LINES: [&str; 5] = [
     "register network msg handler success",
     "start raft",
@@ -70,8 +72,8 @@ fn request(raft_id: u64) -> Vec<u8> {
     )
 }
 
-/// Encodes a `Broadcast` call with the same message type from this node. It omits the last five bytes: the script appends the
-/// receiver's Raft ID.
+/// Encodes a `Broadcast` call with a Raft message that has this node as its sender and a local-only type. The result lacks the last five
+/// bytes, because the script appends the receiver's Raft ID there.
 fn announcement(raft_id: u64) -> Vec<u8> {
     const KEY_OF_RECEIVER: u8 = 0x10;
     const RECEIVER: [u8; 5] = [0; 5];
@@ -197,7 +199,7 @@ mod tests {
         }
     }
 
-    /// Runs one round of the script, and changes the controller's log during the script's pause. Returns the script's actions.
+    /// Runs one iteration of the script's loop, and changes the controller's log while the script sleeps. Returns the script's actions.
     fn one_round(name: &str, raft_log: &str, before: &str, after: &str) -> String {
         let folder = std::env::temp_dir().join(format!("wake-{}-{name}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
@@ -242,7 +244,8 @@ mod tests {
         assert_eq!(round([1, 1, 2]), "");
     }
 
-    /// Runs three rounds of the script. Raft logs `during` in the first pause. Returns the messages that the script broadcasts.
+    /// Runs three iterations of the script's loop, and returns the messages that the script broadcasts. The text in `during` is written to
+    /// Raft's log while the script sleeps for the first time.
     fn broadcasts(before: &str, during: &str) -> Vec<RaftMessage> {
         let folder = std::env::temp_dir().join(format!("wake-{}-announce", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
@@ -293,7 +296,8 @@ mod tests {
             // Raft logs at most seven voters per line.
             (String::new(), election("1") + &election("200"), &[1, 200]),
             (String::new(), election("2001000000"), &[2_001_000_000]),
-            // Another candidate may be isolated together with this node.
+            // Broadcast after an election even if the node has since become a follower. The other candidate may be cut off from the cluster
+            // together with this node.
             (String::new(), election("1") + follower, &[1]),
             (election("1"), follower.to_owned(), &[]),
         ] {
@@ -303,7 +307,8 @@ mod tests {
         }
     }
 
-    /// If Raft is asleep when its controller configures it, Raft keeps the default interval of 6 seconds and uses it as leader.
+    /// Raft misses its configuration if the controller sends it while Raft is waiting for a leader. Without the script, Raft would keep the
+    /// default block interval of 6 seconds, and would use that interval if it became the leader.
     #[test]
     fn a_raft_that_woke_is_given_the_interval_of_its_controller() {
         for (name, interval) in [("three", &[3_u8][..]), ("minutes", &[0xac, 2])] {

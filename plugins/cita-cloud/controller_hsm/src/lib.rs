@@ -29,8 +29,8 @@ const SERVICE: Service = Service::Controller;
 /// The file with the `genesis_block` and `system_config` sections, which all nodes share.
 const GENESIS: &str = "genesis.toml";
 
-/// An interval of two years, in seconds, which disables the controller's daily check of its peer connections.
-/// That check deadlocks any controller that knows a peer, and all controllers of a chain would run it in the same minute.
+/// Two years, in seconds. Using this interval effectively disables the controller's daily check of its peer connections. That check
+/// deadlocks any controller that knows a peer, and all controllers of a chain would run the check in the same minute.
 const NEVER: u32 = 2 * 365 * 24 * 3600;
 
 /// A session of the `controller_hsm` plugin.
@@ -56,7 +56,7 @@ impl Plugin for Controller {
                 configure("consensus", "node", false),
                 need(Phase::Render, crypto::ROLE, Phase::Provision, "node", false),
             ],
-            // The plugin only mounts the key, so it does not request to read it in any phase.
+            // The plugin only mounts the private key and never reads it, so the request lists no phases.
             takes: vec![SecretRequest {
                 role: crypto::ROLE.to_owned(),
                 item: file::PRIVATE_KEY.to_owned(),

@@ -59,7 +59,8 @@ impl Options {
         }
     }
 
-    /// Returns the genesis validators: the `validators` option if set, or else the `founders`, which were created with the chain.
+    /// Returns the genesis validators. Uses the `validators` option if it is set. The default is `founders`: the nodes that were created
+    /// together with the chain.
     pub fn validators(&self, founders: Vec<String>) -> Result<Vec<String>, Diagnostics> {
         let Some(text) = &self.validators else {
             return Ok(founders);

@@ -15,7 +15,9 @@ pub const FILE: &str = "probe.sh";
 const SCRIPT: &str = include_str!("probe.sh");
 
 /// Returns the probe script for a controller that listens on `port`.
-/// A node without known peers may be the only node. With `waits`, it is ready once it has a block; otherwise it is ready immediately.
+///
+/// The `waits` flag applies to a node that knows no peers, which may be the chain's only node. If the flag is true, such a node is ready
+/// once it has a new block. If the flag is false, it is ready immediately.
 pub fn script(port: u16, waits: bool) -> String {
     let request = printable(&request());
     format!(
@@ -104,7 +106,8 @@ mod tests {
             stream.read(&mut piece).ok()
         });
         let text = text.replace(&format!("PATIENCE={PATIENCE}"), "PATIENCE=2");
-        // Without a PATH, the probe fails if it starts a program other than these two. Such programs can leave zombies.
+        // Run the probe without a PATH, so that it fails if it starts any program other than these two. Other programs could leave zombie
+        // processes.
         let programs =
             format!("grpc-health-probe() {{ {is_healthy}; }}\ndd() {{ command -p dd \"$@\"; }}");
         let text = format!("{programs}\nPATH=/nonexistent\n{text}");

@@ -2,8 +2,9 @@
 //!
 //! The plugin generates `genesis.toml` and `init_sys_config.toml` once per chain.
 //!
-//! The controller starts after all other services listen, and restarts when any of them does. It needs this because it registers only
-//! once, never retries the executor, and permanently stores a wrong state root if the executor is down when a block is finalized.
+//! The controller starts after all other services listen, and restarts whenever one of them restarts. There are three reasons for this. The
+//! controller registers only once. It never retries a call to the executor. And it permanently stores a wrong state root if the executor is
+//! down when a block is finalized.
 
 mod access;
 mod named_validators;

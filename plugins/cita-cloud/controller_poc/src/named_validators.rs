@@ -6,8 +6,8 @@ use cita_cloud_service::{Authorities, KmsFacts, Nodes};
 
 use crate::options::Options;
 
-/// Returns the listed validators in order. Fails unless at least one is a node of this party.
-/// Otherwise this party has the wrong accounts, and the other parties would wait for the listed validators forever.
+/// Returns the listed validators in order. Fails if none of them is a node of this party. In that case, this party has the wrong accounts,
+/// and the other parties would wait forever for the listed validators.
 pub fn checked(
     at: &CallContext<'_>,
     nodes: &Nodes,

@@ -66,7 +66,7 @@ mod tests {
     fn an_account_is_born_once_with_the_address_of_the_vectors() {
         let vectors: Value = from_str(VECTORS).unwrap();
         let cases = vectors["identity"]["cases"].as_array().unwrap();
-        // This case's key equals the first bytes of the test host's entropy.
+        // Select the test vector whose private key equals the first random bytes that the test host provides.
         let case = cases
             .iter()
             .find(|case| case["name"] == "counting")

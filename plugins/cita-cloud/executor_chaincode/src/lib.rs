@@ -20,7 +20,8 @@ const SERVICE: Service = Service::Executor;
 /// The name of the adapter's container and image.
 const ADAPTER: &str = "executor-adapter";
 const ADAPTER_SCRIPT: &str = "run-adapter.sh";
-/// The executor's name in `run.sh`. The adapter uses the name `executor`, so that the controller waits for both.
+/// The name under which `run.sh` runs the executor process. The nginx adapter in front of that process gets the name `executor`, so that
+/// the controller waits for both.
 const PROGRAM: &str = "executor-program";
 /// The executor's port behind the adapter. The executor derives its chaincode port, 7152, from this port.
 const INNER_PORT: u16 = 51002;
@@ -108,8 +109,8 @@ fn add_adapter(builder: RenderedBuilder, at: &CallContext<'_>) -> RenderedBuilde
         "command": Run::new(SERVICE.name(), &nginx).after(PROGRAM, INNER_PORT).command(),
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
     }));
-    // The nginx image stops on SIGQUIT. The adapter has a separate script, because a change to the shared script would restart all
-    // nodes.
+    // Make the script also handle SIGQUIT, which is the stop signal of the nginx image. Use a separate copy of the script, because a change
+    // to the shared script would restart all nodes.
     let script = run::SCRIPT.replace("' HUP INT TERM\n", "' HUP INT QUIT TERM\n");
     let builder = builder
         .volume(ADAPTER, run::VOLUME_PATH, run::VOLUME, "")

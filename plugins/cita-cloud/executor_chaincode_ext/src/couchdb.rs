@@ -19,7 +19,8 @@ pub const PORT: u16 = 5984;
 
 /// The secret item with the administrator's password, stored per node.
 pub const PASSWORD: &str = "couchdb_password";
-/// The public item with the administrator's name. Later runs can read it, so it also records that the password exists.
+/// The name of the public item that holds the administrator's user name. Later runs cannot read the password, so they use this item to
+/// detect that the password exists.
 pub const USER: &str = "couchdb_user";
 
 /// The data folder, relative to the node's folder.

@@ -26,7 +26,7 @@ pub struct Network {
 
 fn ports() -> Vec<Port> {
     let mut grpc = container::grpc(SERVICE, "network-grpc", "pod", "grpc");
-    // Allow the roles that query the peer count.
+    // Open this port to the operations of the roles that query the peer count.
     grpc.operators = OBSERVERS.map(str::to_owned).into();
     vec![container::port(peers::PORT, P2P_PORT, "peers", "p2p"), grpc]
 }

@@ -33,7 +33,8 @@ const IMAGES: Images = Images {
 /// The secret item with a node's session key.
 const KEY: &str = "network-key";
 
-/// The public item with the matching public key. Later runs can read it, so it also records that the key exists.
+/// The name of the public item that holds a node's public session key. Later runs cannot read the private key, so they use this item to
+/// detect that the private key exists.
 const PUBLIC_KEY: &str = "network-public-key";
 
 /// A session of the `network_p2p` plugin.
@@ -51,7 +52,7 @@ fn ports() -> Vec<Port> {
         ..Port::default()
     };
     let mut grpc = container::grpc(SERVICE, "network-grpc", "pod", "grpc");
-    // Allow the roles that query the peer count.
+    // Open this port to the operations of the roles that query the peer count.
     grpc.operators = OBSERVERS.map(str::to_owned).into();
     vec![p2p, grpc]
 }

@@ -33,7 +33,8 @@ const WARNING_DAYS: i64 = 30;
 /// Milliseconds that one renewal may take, including the restart of the node.
 const RENEW_TIMEOUT_MS: u32 = 30 * 60 * 1000;
 
-/// Returns the operations for the descriptor. A certificate is stored with its key, so both operations read that secret.
+/// Returns the operations for the descriptor. Both operations need to read a secret item, because each certificate is stored together with
+/// its private key.
 pub fn operations() -> Vec<descriptor::Operation> {
     let check = descriptor::Operation {
         name: CHECK.to_owned(),
@@ -95,7 +96,7 @@ impl Operate for Operation {
                 left.is_none_or(|seconds| seconds < i64::from(days) * DAY_SECONDS)
             });
         }
-        // Nodes with expired certificates go first: they may be down, and then no other node can be restarted.
+        // Renew the expired certificates first. Their nodes may be down, and no other node can be restarted while they are down.
         lifetimes.sort_by_key(|(seconds, _)| *seconds);
         let chosen: Vec<Subject> = lifetimes.iter().map(|(_, node)| (*node).clone()).collect();
         Ok(Self(AsyncOperation::new(

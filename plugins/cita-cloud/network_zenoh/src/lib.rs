@@ -50,7 +50,7 @@ fn ports() -> Vec<Port> {
         number: SERVICE.grpc_port(),
         reach: "pod".to_owned(),
         purpose: "grpc".to_owned(),
-        // Health checks, quorum checks and votes ask for the number of peers.
+        // Open this port to the roles that query the peer count, which they need for health checks, quorum checks and votes.
         operators: [STACK_ROLE, "consensus", "crypto"]
             .map(str::to_owned)
             .into(),
@@ -191,7 +191,7 @@ impl Network {
         Ok((host, line))
     }
 
-    /// Renders the shared lines of the section. Each node omits its own peer entry at startup.
+    /// Renders the part of the `network_zenoh` section that all nodes share. Each node removes its own peer entry at startup.
     fn peers(&self, at: &CallContext<'_>) -> Result<String, Diagnostics> {
         let chain: ChainFacts = at.fact(CHAIN, "controller")?;
         let id = chain.chain_id.trim_start_matches("0x");

@@ -227,7 +227,8 @@ fn operate(name: &str, args: &Value, mut host: TestHost) -> (Report, Vec<String>
         let Act::Renew(renew) = step.act else {
             panic!("{step:?}")
         };
-        // The stored options still name the imported certificate, but its key is not stored.
+        // Simulate the options of a node that once imported its certificate. The stored options still contain the certificate, but not its
+        // private key.
         let options = json!({"certificate": "the expired certificate"});
         let call = Call {
             renew,

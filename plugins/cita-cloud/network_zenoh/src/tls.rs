@@ -20,7 +20,8 @@ pub const CA_CERTIFICATE: &str = "ca_cert.pem";
 pub const CA_KEY: &str = "ca_key.pem";
 /// The per-node item that lists the names in the node's certificate, one per line.
 pub const NAMES: &str = "tls_names";
-/// The per-node secret item with the node's certificate and key and the CA certificate, as lines for `config.toml`.
+/// The name of a secret item that each node has. The item holds the node's certificate, the node's private key and the CA certificate,
+/// formatted as lines for `config.toml`.
 pub const TLS: &str = "tls.toml";
 
 /// 1975-01-01 to 4096-01-01, in seconds since 1970.

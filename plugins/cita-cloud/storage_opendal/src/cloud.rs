@@ -46,8 +46,8 @@ pub struct Options {
 }
 
 impl Options {
-    /// Parses the options of the current call. Rejects an object store without a bucket, and a bucket without an object store.
-    /// The service would exit with `not implemented`, or write nothing.
+    /// Parses the options of the current call. Rejects an object store without a bucket, and a bucket without an object store. With such
+    /// options, the service would exit with `not implemented`, or would write nothing to the store.
     pub fn of(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         let options: Self = at.options()?;
         let given = [

@@ -102,7 +102,7 @@ impl Plugin for Storage {
     }
 }
 
-/// Returns a warning if the `exporter` option is set but the image has the default tag, which predates that feature.
+/// Returns a warning if the `exporter` option is used with the default image tag. That image is too old to support the option.
 fn exporter_warning(at: &CallContext<'_>, options: &Options) -> Option<Diagnostic> {
     let image = at.image(SERVICE.name());
     if options.exporter.is_none() || !image.ends_with(&format!(":{TAG}")) {

@@ -63,8 +63,8 @@ fn consenters_of_raft_come_go_and_renew() {
         takes_part(&network, network.orderer(number), 4);
     }
 
-    // Remove the first orderer. The other orderers disconnect it before it receives the config block, and it would take ten minutes to
-    // detect its eviction. So remove the channel from it explicitly, instead of waiting for it to become a follower.
+    // Remove the first orderer from the consenter set, and then remove the channel from that orderer explicitly. The other orderers
+    // disconnect it before it receives the config block, so it would need ten minutes to detect its eviction and become a follower.
     let goer = network.orderer(0).to_owned();
     network.change(network.orderer(1), |group| {
         let endpoint = Endpoint {

@@ -24,7 +24,7 @@ use fabric_transaction::proposal::system;
 /// The cases in which the linter and the nodes disagree, each with the reason why the difference is acceptable.
 const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
     ("four slots", "nobody makes so many"),
-    // An orderer that joins a channel validates only its own settings.
+    // The orderer accepts these BFT configurations, because it validates only its own settings when it joins a channel.
     ("bft: no consenters", "it would only follow"),
     ("bft: no mapping", "it would only follow"),
     (
@@ -178,7 +178,7 @@ fn compare_lint_with_nodes(
         let said = submit_to_nodes(&mut network, &block);
         let line = format!("{name}: check {severity:?} ({codes}), nodes {said:?}");
         let line: String = line.chars().take(300).collect();
-        // If a channel can never work, nodes may either refuse or accept it.
+        // `Broken` means that the channel can never work. In that case, the nodes may either refuse or accept the block.
         let agree = match severity {
             Some(Severity::Refused) => said != NodeResult::Taken,
             Some(Severity::Broken) => true,

@@ -74,7 +74,7 @@ impl UpdateTest<'_> {
         all
     }
 
-    /// Submits the update with every set of signers that should be insufficient, and then with a sufficient set.
+    /// Submits a config update several times: first with each set of signers that should be insufficient, and then with a sufficient set.
     fn change(&self, name: &str, edit: impl FnOnce(&mut ConfigGroup)) {
         let orderer = self.network.orderer(0);
         let config = self.network.config(orderer);

@@ -1,7 +1,8 @@
-//! The simulated chaincode, which runs under every chaincode name: a key-value store, with a counter to detect duplicate calls.
+//! The simulated chaincode, which runs under every chaincode name. It is a key-value store, with a counter to detect duplicate calls.
 //!
-//! It supports `put KEY VALUE`, `get KEY` and `add KEY NUMBER`, which returns the sum. Any call with `is_init` initializes it.
-//! The state key `api` controls the contract API's metadata function: `none` rejects the call, and `writes` makes it change the state.
+//! It supports `put KEY VALUE`, `get KEY` and `add KEY NUMBER`, which returns the sum. Any call with `is_init` initializes the chaincode.
+//! The value stored under the key `api` controls the metadata function of the contract API. With the value `none`, the function is
+//! rejected. With the value `writes`, the function changes the state.
 
 use fabric_proto::Message as _;
 use fabric_proto::peer::{ChaincodeData, ChaincodeInput};
@@ -14,7 +15,8 @@ use super::{lifecycle, servers};
 /// The state key that stores the version for which a chaincode was initialized.
 const INITIALIZED: &str = "\0initialized";
 
-/// Returns whether a chaincode uses the legacy lifecycle: always on Fabric 1.4, and on 2.5 until it gets a definition.
+/// Returns whether a chaincode uses the legacy lifecycle. On Fabric 1.4, every chaincode does. On Fabric 2.5, a legacy chaincode does until
+/// a definition is committed for it.
 fn is_instantiated(chain: &Chain, name: &str) -> Result<bool, (i32, String)> {
     let place = (LSCC.to_owned(), name.to_owned());
     let is_old = chain.release == Release::V2_5 && chain.state.contains_key(&place);

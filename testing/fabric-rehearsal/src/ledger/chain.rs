@@ -70,7 +70,7 @@ pub struct Chain {
     pub members: Vec<OrgMsp>,
     /// The consenter set.
     pub ordering: Ordering,
-    /// The number of consenters in block 0, or when the consensus type last changed.
+    /// The number of consenters at the last change of the consensus type. If the type never changed, the number of consenters in block 0.
     pub founders: usize,
     root: ConfigGroup,
     seen: BTreeMap<String, Vec<u8>>,

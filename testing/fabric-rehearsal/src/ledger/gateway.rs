@@ -33,7 +33,8 @@ impl Ledger {
         chain.ok_or_else(|| format!("channel '{channel}' not found"))
     }
 
-    /// Returns the peers that `viewer` knows through gossip and that have the chaincode, even if its server is down.
+    /// Returns the possible endorsers for a chaincode. These are the peers that have the chaincode, and that the queried peer (`viewer`)
+    /// knows through gossip. A peer is included even if its chaincode server is down.
     fn endorsers(
         &self,
         viewer: &str,
@@ -67,8 +68,8 @@ impl Ledger {
             .collect()
     }
 
-    /// Builds an endorsement plan with one group of endorsers per organization. The candidate layouts use at most one peer per
-    /// organization, except for one layout that uses all peers.
+    /// Builds an endorsement plan with one group of endorsers per organization. One candidate layout uses all peers. Each other candidate
+    /// layout uses at most one peer per organization.
     fn plan(&self, viewer: &str, chain: &Chain, chaincode: &str) -> EndorsementDescriptor {
         let mut plan = EndorsementDescriptor::default();
         let (mut combinations, mut all) = (vec![Vec::new()], Vec::new());
@@ -124,7 +125,7 @@ impl Ledger {
         }
     }
 
-    /// Returns the peers that `viewer` knows, each with the chaincodes that it can run.
+    /// Returns the peers that the queried peer (`viewer`) knows, each with the chaincodes that it can run.
     fn membership(&self, viewer: &str, chain: &Chain) -> PeerMembershipResult {
         let keys = chain
             .state
@@ -214,7 +215,8 @@ impl Ledger {
                 .is_some_and(|name| name == b"QueryChaincodeDefinitions")
         });
         let chain = self.chain_on(id, &prepared.channel)?.clone();
-        // A real peer lists multiple definitions in random order, which differs between peers.
+        // Simulate endorsements that do not match. A real peer lists chaincode definitions in random order, so the responses of two peers
+        // can differ if there are several definitions.
         let definitions = chain
             .state
             .keys()

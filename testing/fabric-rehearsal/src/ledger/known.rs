@@ -13,8 +13,8 @@ fn passed() -> MutexGuard<'static, BTreeSet<[u8; 32]>> {
     PASSED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Runs `make`, unless a check with the same `name` and `parts` has already passed.
-/// The result must depend only on `parts`, and each kind of check needs a distinct `name`.
+/// Runs a check (`make`), unless the same check has already passed. `name` identifies the kind of check and must be unique. `parts` holds
+/// the inputs, and the result must depend on nothing else.
 pub fn check<E>(
     name: &str,
     parts: &[&[u8]],

@@ -168,7 +168,8 @@ pub struct Audit {
     pub raised: std::collections::BTreeMap<(String, String, i64), u64>,
     /// How many times each channel was created.
     pub created: std::collections::BTreeMap<String, u64>,
-    /// The channel, ID and validation code of each invalid transaction. Copies of a valid envelope count as `duplicates` instead.
+    /// The channel, ID and validation code of each invalid transaction. A second copy of a valid envelope is not listed here, but is
+    /// counted in `duplicates`.
     pub invalid: Vec<(String, String, i32)>,
     /// The number of identical envelopes that were ordered a second time. Such duplicates are harmless.
     pub duplicates: u64,
@@ -196,7 +197,7 @@ impl Audit {
         (!clean).then(|| format!("{self:#?}"))
     }
 
-    /// Verifies a signature by `who` and increments `verified`.
+    /// Verifies that a signature was made by the given identity (`who`), and increments the `verified` counter.
     pub fn verify_signature(
         &mut self,
         who: &VerifiedIdentity,

@@ -9,7 +9,7 @@ use fabric_channel::read::{channel_model, orderer_endpoints};
 use super::Ledger;
 use super::chain::Chain;
 
-/// Marks the key of an isolated peer's private copy of a channel, which receives no new blocks.
+/// Text that appears in the map key of an isolated peer's private copy of a channel. Such a copy receives no new blocks.
 const ALONE: &str = " alone on ";
 
 /// The party that owns each namespace and node. If it is empty, every node resolves every name.
@@ -19,7 +19,7 @@ pub(super) struct Names {
     namespaces: BTreeMap<String, String>,
     /// The owning party, by node ID.
     nodes: BTreeMap<String, String>,
-    /// The peer and channel name for each peer that has not yet reached an orderer of that channel.
+    /// The peers that have not yet reached an orderer of a channel. Each entry is a peer ID and a channel name.
     dialing: Vec<(String, String)>,
     /// The `addressOverrides` of each peer.
     pub(super) overrides: BTreeMap<String, Vec<serde_json::Value>>,
@@ -58,7 +58,7 @@ impl Ledger {
         self.chains.get(key).map(Chain::height)
     }
 
-    /// Adds the channel that a peer joins, and returns its key.
+    /// Adds the channel that a peer joins, and returns the channel's key in the `chains` map.
     pub(super) fn add_chain_of(&mut self, peer: &str, chain: Chain) -> String {
         if self.reaches_orderers(peer, &chain) && self.can_replay(peer, &chain) {
             return self.add_chain(chain);
@@ -140,7 +140,7 @@ impl Ledger {
     }
 }
 
-/// Returns the key of a node's private copy of a channel.
+/// Returns the map key under which a node's private copy of a channel is stored.
 pub(super) fn own_copy(channel: &str, node: &str) -> String {
     format!("{channel}{ALONE}{node}")
 }

@@ -261,7 +261,7 @@ impl Ledger {
     }
 
     fn join_peer(&mut self, id: &str, bytes: &[u8]) -> Outcome {
-        // If the system channel created the channel, the orderers generated its genesis block, so skip the validation.
+        // Validate the genesis block only in releases without a system channel. With a system channel, the orderers generate that block.
         if !self.release.system_channel()
             && let Err(why) = check_config_block(bytes, self.release)
         {
@@ -342,7 +342,7 @@ impl Ledger {
             chaincode => call::invoke(peer, chain, &mut simulation, chaincode, &proposed.input),
         };
         let simulated = simulation.read_write_set();
-        // These two functions read the content of an approval; the others compare its hash.
+        // Only `QueryApproved` and `Approve` calls read the content of an approval. Other functions only compare the approval's hash.
         let function = proposed.input.args.first().map_or(&[][..], Vec::as_slice);
         let reads_content =
             function.starts_with(b"QueryApproved") || function.starts_with(b"Approve");

@@ -17,8 +17,8 @@ use super::Ledger;
 use super::chain::ReadWriteSet;
 
 impl ReadWriteSet {
-    /// Encodes the written namespaces and collections in Fabric's format. For the simulator's use, an extra entry at the end stores the
-    /// whole read-write set as JSON in its name field.
+    /// Encodes the written namespaces and collections in Fabric's format, and appends an extra entry for the simulator. The name field of
+    /// that entry holds the whole read-write set as JSON.
     pub(super) fn encode(&self) -> Vec<u8> {
         let entry = |namespace: String| NsReadWriteSet {
             namespace,

@@ -1,7 +1,7 @@
-//! Lost volumes, inconsistent restores, and the steps of `kubectl chain repair`.
+//! Simulates lost volumes, inconsistent restores, and the steps of `kubectl chain repair`.
 //!
-//! As in Fabric, a Raft consenter that rejoins with an empty log crashes while the leader remembers its progress, and a peer
-//! crashes when the orderers send it a block that does not continue its own blocks.
+//! As in Fabric, two situations cause a crash. A Raft consenter crashes if it rejoins with an empty log while the leader still remembers
+//! its old progress. A peer crashes if the orderers send it a block that does not follow its own last block.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,8 @@ const PEER_PANIC: &str =
 /// The data loss and other damage that tests have injected.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Damage {
-    /// The orderer ID and channel key of each consenter that lost its Raft log while the leader still remembers the log's length.
+    /// The consenters that lost their Raft log. Each entry is an orderer ID and a channel key. An entry stays for as long as the leader
+    /// remembers the length of the lost log.
     lost_logs: BTreeSet<(String, String)>,
     /// The approvals that no peer has anymore. Approvals are private data, so blocks cannot restore them.
     lost_approvals: BTreeSet<StateKey>,
@@ -32,7 +33,8 @@ pub(super) struct Damage {
     pub slow: BTreeMap<String, (u64, u64, u64)>,
     /// The channel and block range for which each peer lacks private data.
     pub skipped: BTreeMap<String, (String, std::ops::Range<u64>)>,
-    /// The config sequence of each channel when a peer's counters were reset, by peer ID and channel key.
+    /// The config sequence number that each channel had when a peer's metric counters were last reset. The map key is the peer ID and the
+    /// channel key.
     pub counted_since: BTreeMap<(String, String), u64>,
     /// The ledgers that each peer cannot open, as a map from channel name to channel key.
     pub unloaded: BTreeMap<String, BTreeMap<String, String>>,
@@ -50,7 +52,7 @@ impl Ledger {
         self.forget_channels(node, |_| true);
     }
 
-    /// Forgets the approvals of a peer's organization if it has no other peer.
+    /// Discards the chaincode approvals of this peer's organization, unless another peer of the organization still has them.
     fn lose_private_data(&mut self, node: &str) {
         let Some(org) = self.peers.get(node).map(|peer| &peer.local.msp_id) else {
             return;
@@ -70,7 +72,7 @@ impl Ledger {
         self.damage.lost_approvals.extend(approvals.cloned());
     }
 
-    /// Returns whether a simulation read a lost approval, of which the peers have only the hash.
+    /// Returns whether a simulated transaction has read a lost approval. The peers have only the hash of such an approval.
     pub(super) fn reads_lost_approval(&self, simulated: &ReadWriteSet) -> bool {
         let mut keys = simulated.reads.iter();
         keys.any(|(key, _)| self.damage.lost_approvals.contains(key))
@@ -110,7 +112,8 @@ impl Ledger {
         }
     }
 
-    /// Restores the orderers to the `earlier` state. The `newer` peers keep their current blocks.
+    /// Simulates an inconsistent restore. Resets the orderers to an earlier snapshot (`earlier`), while the peers listed in `newer` keep
+    /// their current blocks.
     pub fn restore(&mut self, earlier: &Self, newer: &[&str]) {
         for peer in newer {
             self.isolate(peer);
@@ -137,8 +140,8 @@ impl Ledger {
         copies.any(has_forked).then_some(PEER_PANIC)
     }
 
-    /// Joins an orderer to a channel, and returns the channel's key. If the first block of `joined` belongs to a known channel, the
-    /// orderer joins that channel. Otherwise `joined` is added as a new channel.
+    /// Joins an orderer to a channel, and returns the channel's key in the `chains` map. The `joined` argument is the channel as the join
+    /// block describes it. If no known channel has that block, `joined` is added as a new channel.
     pub(super) fn join_chain(&mut self, node: &str, joined: Chain) -> String {
         let block = joined.blocks.first();
         let header = block.and_then(|block| block.header.as_ref());
@@ -155,7 +158,8 @@ impl Ledger {
             return self.add_chain(joined);
         };
         let key = key.clone();
-        // The orderer reads its Raft ID from the old block, but the other consenters no longer know that ID.
+        // Isolate an orderer that is a consenter in the join block but not in the current configuration. Such an orderer reads its Raft ID
+        // from the old block, and the other consenters no longer know that ID.
         if joined.ordering.has(&orderer.tls) && !chain.ordering.has(&orderer.tls) {
             let key = own_copy(&joined.name, node);
             self.chains.insert(key.clone(), joined);

@@ -186,7 +186,8 @@ impl Ledger {
         let active = taking_part.filter(up).count();
         let active = u64::try_from(active).unwrap_or(0);
         if chain.ordering.bft {
-            // A real orderer sets this gauge only at startup. The simulator always reports the value from block 0.
+            // Always report the cluster size from block 0. A real orderer also does not update this gauge: it sets the value only at
+            // startup.
             let founders = chain.founders.try_into().unwrap_or(0);
             line("consensus_BFT_cluster_size", founders);
             line(

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::Ledger;
 use super::restart::{CAUGHT_UP_AFTER_MS, HAS_LEADER_AFTER_MS, SERVES_AFTER_MS};
 
-/// Everything that affects responses: channels and chaincodes, the number of blocks, and the startup progress of restarted nodes.
+/// The state that affects responses: the channels and chaincodes, the number of blocks, and the startup progress of restarted nodes.
 type State = (Value, u64, Vec<bool>);
 
 /// The requests recorded since [`Ledger::watch`] was called.
@@ -28,8 +28,8 @@ impl Ledger {
         });
     }
 
-    /// Stops recording, and returns the zero-based indexes of the requests during which the state changed, even if only because time
-    /// passed. Returns `None` if recording was not started.
+    /// Stops recording, and returns the zero-based indexes of the requests during which the state changed. This includes changes that
+    /// happened only because time passed. Returns `None` if recording was not started.
     pub fn watched(&mut self) -> Option<BTreeSet<usize>> {
         self.watch.take().map(|watch| watch.changing)
     }

@@ -1,4 +1,5 @@
-//! Checks that nodes started from their containers' files and environment have the identities listed in the network's facts.
+//! Starts nodes from the files and environment variables of their containers. Checks that each node has the identity that the plugins
+//! published in their facts.
 
 use chain_rehearsal::{Http, Response};
 use fabric_rehearsal::driver::{Faults, Responder as _, run};

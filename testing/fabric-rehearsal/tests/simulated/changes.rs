@@ -42,7 +42,7 @@ fn brings_up() -> Step {
     ("bring-up", "chain", json!({}))
 }
 
-/// How far the host gets with a spec amendment before the process exits.
+/// How far the host gets with a change to the spec before the process exits.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Until {
     /// The amendment is requested but not applied.
@@ -53,7 +53,7 @@ enum Until {
     Ended,
 }
 
-/// Applies the last operation's amendments, up to the stage `until`.
+/// Applies the spec changes that the last operation requested. The `until` argument selects how far the simulated host gets.
 fn amended(network: &mut Network, ledger: &mut Ledger, until: Until) {
     if until == Until::Wished {
         return;
@@ -75,8 +75,8 @@ fn ends(network: &mut Network, ledger: &mut Ledger, step: &Step) -> (Value, Valu
     (ledger.summary(), network.kinds())
 }
 
-/// Injects a failure at each request of a step, and also stops the process before and during its amendment. A rerun must reach the same
-/// state as an undisturbed run.
+/// Checks that a step survives failures. Injects a failure at each request of the step. Also stops the process before and while it applies
+/// the step's spec change. A rerun must reach the same state as a run without failures.
 fn stands(start: &(Network, Ledger), step: &Step) {
     let (mut network, mut ledger) = start.clone();
     ledger.watch();

@@ -30,7 +30,7 @@ fn stands(steps: &[Step]) {
             let first = steps[number].run(&mut parties, &made, &Faults::one(*at, *fault));
             match first {
                 Err(why) => failed.push(format!("{told}: {why:?}")),
-                // A receipt is written only once.
+                // The operation writes its `-ready.pb` file only once, so keep the files of this run for the next steps.
                 Ok(report)
                     if report
                         .files

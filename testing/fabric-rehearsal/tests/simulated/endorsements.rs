@@ -30,8 +30,8 @@ fn signed_only(parties: &Parties, party: usize, endorsed: &[Blob]) -> Vec<Blob> 
         .files
 }
 
-/// Scripts written for version 0.2.0 must keep working. That version endorses only uncommitted definitions, and a script may select
-/// each step's file with `*.pb`.
+/// Scripts written for version 0.2.0 must keep working. That version endorses only uncommitted definitions. Also, a script may select each
+/// step's output file with the pattern `*.pb`.
 #[test]
 fn each_command_writes_the_files_of_version_0_2_0() {
     let approval = "optional/basic-approve-1-Org2MSP-ready.pb";
@@ -277,8 +277,8 @@ fn files_of_another_kind_say_where_they_belong() {
     }
 }
 
-/// If two proposals have the same sequence, the second reports that the definition is already committed. After a later sequence is
-/// committed, the second proposal is rejected.
+/// Two proposals have the same sequence number, and the first is committed. The second proposal then reports that the definition is already
+/// committed. After a higher sequence number is committed, the second proposal is rejected.
 #[test]
 fn a_proposal_that_the_chaincode_left_behind_is_refused() {
     let mut parties = both().parties();

@@ -162,7 +162,7 @@ fn whoever_speaks_to_the_wrong_name_is_cut_off() {
     assert_eq!(closed.kind, "refused");
 }
 
-/// The administrators of another network with the same names have no permissions on this network.
+/// A second network uses the same organization names. Its administrators have no permissions on the first network.
 #[test]
 fn a_stranger_with_the_right_names_is_refused() {
     let mut spec = Spec::new(Release::V2_5, Orderers::Raft, &kinds(1, 1));

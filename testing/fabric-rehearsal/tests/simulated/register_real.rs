@@ -38,7 +38,7 @@ impl Drop for Server {
 }
 
 impl Server {
-    /// Starts the server as the CA pod does, with the plugin's script and configuration, but with all paths under a temporary folder.
+    /// Starts the server with the same script and configuration that the CA pod uses. All paths are moved under a temporary folder.
     fn start(program: &Path, network: &Network) -> Self {
         let home = std::env::temp_dir().join(format!("fabric-ca-{}", std::process::id()));
         let folder = |name: &str| {

@@ -138,7 +138,8 @@ fn one_orderer_leads_and_goes_last() {
     assert_eq!(report.table, "{}");
 }
 
-/// If the other peers know each other, gossip works, so the health check waits for the restarted peer to join them.
+/// The health check waits until the restarted peer has rejoined gossip. It waits only if the other peers know each other, because that
+/// shows that gossip works.
 #[test]
 fn a_restarted_peer_rejoins_gossip_before_the_next_one_stops() {
     let spec = Spec::new(Release::V2_5, Orderers::Raft, &kinds(3, 2));

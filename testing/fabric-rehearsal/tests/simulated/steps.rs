@@ -18,7 +18,7 @@ pub fn both() -> File {
     }
 }
 
-/// A command that one party runs. `files` lists the indexes of the earlier steps whose output files it takes as input.
+/// A command that one party runs. The command's input is the output files of earlier steps. `files` lists the indexes of those steps.
 #[derive(Clone, Copy)]
 pub struct Step {
     pub party: usize,
@@ -49,7 +49,8 @@ pub const fn add(party: usize) -> Step {
     }
 }
 
-/// The steps from approval to a committed call, when the party with the orderers commits and invokes the chaincode.
+/// The steps from a chaincode's approval to a committed call. In this variant, the party that owns the orderers commits and invokes the
+/// chaincode.
 pub const BY_ONE: [Step; 9] = [
     step(ONE, "chaincode-deploy", &[]),
     step(TWO, "chaincode-deploy", &[]),
@@ -105,7 +106,7 @@ impl Step {
     }
 }
 
-/// Runs the steps that have no entry in `made` yet, and adds their files to it.
+/// Runs the remaining steps. `made` holds the output files of each finished step, and this function appends the files of the new steps.
 pub fn run_steps(parties: &mut Parties, steps: &[Step], made: &mut Vec<Vec<Blob>>) -> Vec<Report> {
     let mut reports = Vec::new();
     for (number, step) in steps.iter().enumerate().skip(made.len()) {

@@ -18,7 +18,8 @@ macro_rules! target {
     };
 }
 
-/// Adds the seeds to the corpus, which is the first directory among the arguments. A run on single files has no corpus.
+/// Writes the parser's valid example inputs to the corpus, which is the first directory among the command-line arguments. Does nothing if
+/// libFuzzer was given only individual files.
 pub fn write_seeds(parser: Parser) {
     let mut arguments = env::args_os().skip(1).map(PathBuf::from);
     let Some(corpus) = arguments.find(|path| path.is_dir()) else {

@@ -1,4 +1,4 @@
-//! Checks the properties of every hand-written parser on mutated seeds. The random seed is fixed.
+//! Checks the properties of every hand-written parser on mutations of valid example inputs. The random seed is fixed.
 
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 

@@ -8,10 +8,10 @@ use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
 
-/// Minimum number of distinct mutated inputs that a parser must accept, and that it must reject.
+/// The minimum number of distinct mutated inputs that a parser must accept. The parser must also reject at least this many.
 const MIN_INPUTS: usize = 20;
 
-/// Replaces `removed` bytes at `position` with `inserted`.
+/// An edit at byte offset `position`: deletes a number of bytes (`removed`), and puts new bytes (`inserted`) in their place.
 #[derive(Debug, Clone)]
 struct Edit {
     position: Index,

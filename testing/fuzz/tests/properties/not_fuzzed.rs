@@ -68,7 +68,7 @@ fn a_file_decodes_to_the_same_text_in_utf8_and_utf16() {
 proptest! {
     #![proptest_config(config())]
 
-    // Mutation cannot reach valid IDs, because they have check characters.
+    // Generate valid IDs directly. Random mutation cannot produce them, because they have check characters.
     #[test]
     fn a_syncthing_device_id_detects_any_changed_character(
         hash: [u8; 32],

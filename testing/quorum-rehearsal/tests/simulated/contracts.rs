@@ -42,7 +42,8 @@ fn every_fault_once(what: &OperationCall, nodes: u32, wanted: &[usize]) {
             }
             assert!(matches!(end.turn, Turn::Done(_)), "{faults:?}: {end:?}");
             let found = readers(&network);
-            // A run that finished its last step leaves no saved state, so the rerun starts a new test.
+            // If the process was killed after its last request, no saved state remains. The rerun then starts a new test and deploys more
+            // contracts.
             if (at, fault) == (sent - 1, Fault::KilledAfter) {
                 assert!(found.len() > wanted.len());
             } else {

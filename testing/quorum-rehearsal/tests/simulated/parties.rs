@@ -85,7 +85,7 @@ fn a_stopped_validator_is_down_at_once_even_during_a_halt() {
         notes(&mut network, "health", json!({})).assert_contains(
             "alpha-node0 (party alpha), gamma-node0 (party gamma) => ask alpha and gamma to start",
         );
-        // The absent parties may be running the same operation, so the operation restarts this party's node before it gives up.
+        // The operation fails, but it restarts this party's node first, because the unreachable parties may be running the same operation.
         assert!(matches!(
             turn(&mut network, "restart-validators", json!({})),
             Turn::Failed(_)

@@ -251,7 +251,8 @@ fn a_lost_request_does_not_hide_an_endless_loop() {
         ..transaction(2, PREVIOUS)
     });
     let call = OperationCall::new("health", "chain", json!({}));
-    // Skip request 0. If it is lost, no node appears to respond, and the `status` hook reports that instead.
+    // Do not inject a failure at request 0. If that request is lost, all nodes appear to be down, which is reported by the `status` hook
+    // instead.
     for request in 1..run(&mut fresh.clone(), &call, &BTreeMap::new()).sent {
         let end = run(&mut fresh.clone(), &call, &[(request, FAULTS[0])].into());
         assert!(

@@ -70,7 +70,7 @@ impl Database<'_> {
         let kind = *bytes.get(head)?;
         let count = usize::from(u16_at(bytes, head + 3)?);
         let cells = head + if kind == INTERIOR { 12 } else { 8 };
-        // Cells must not overlap, so their records are no larger than the page in total.
+        // Track the remaining space of the page, to reject overlapping cells. All records together must fit into one page.
         let mut free = self.page_size;
         for cell in 0..count {
             let at = usize::from(u16_at(bytes, cells + 2 * cell)?);
@@ -215,7 +215,7 @@ mod tests {
         assert_eq!(rows(&file[..5000], "t"), None);
     }
 
-    /// Repeated references let a file of a few pages expand to billions of rows.
+    /// If the reader allowed repeated references to a page or cell, a file of a few pages could expand to billions of rows.
     #[test]
     fn repeated_pages_and_overlapping_cells_are_rejected() {
         // The root of the table is the second page. Its header has the number of cells at offset 3.

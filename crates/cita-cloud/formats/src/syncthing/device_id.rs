@@ -68,7 +68,8 @@ impl DeviceId {
 impl FromStr for DeviceId {
     type Err = DeviceIdError;
 
-    /// Parses only the canonical form. Unlike Syncthing's web UI, it rejects lowercase letters and missing hyphens.
+    /// Parses a device ID in canonical form. Syncthing's web UI also accepts lowercase letters and missing hyphens, but this parser does
+    /// not.
     fn from_str(id: &str) -> Result<Self, Self::Err> {
         let shape = || DeviceIdError::Shape(id.to_owned());
         let mut values = Vec::with_capacity(56);

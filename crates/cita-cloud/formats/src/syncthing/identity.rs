@@ -1,8 +1,8 @@
 //! The identity of a Syncthing device: a private key and a self-signed certificate.
 //!
-//! The key is Ed25519, which Syncthing 2 generates and every version since 1.3 accepts. Syncthing 1.x generates P-384 keys, but those
-//! would account for a quarter of the time to create a large chain. The subject, extensions and lifetime match Syncthing's own
-//! certificates. The same entropy and date always produce the same certificate and device ID.
+//! The key type is Ed25519. Syncthing 2 generates such keys, and every version since 1.3 accepts them. Syncthing 1.x generates P-384 keys,
+//! but generating P-384 keys would take a quarter of the time that a large chain needs to be created. The subject, extensions and lifetime
+//! match Syncthing's own certificates. The same entropy and date always produce the same certificate and device ID.
 
 use core::fmt;
 
@@ -175,7 +175,8 @@ mod tests {
         assert_eq!(hex::encode(certificate.public_key().raw), info);
     }
 
-    /// The device ID is the hash of the certificate, so its bytes must never change. Python's `cryptography` gives these hashes.
+    /// The device ID is the hash of the certificate, so the certificate's bytes must never change. The expected hashes come from Python's
+    /// `cryptography` package.
     #[test]
     fn certificate_has_the_recorded_bytes() {
         use sha2::{Digest, Sha256};

@@ -1,5 +1,5 @@
-//! Imports an identity that Syncthing generated. `create_syncthing_config.py` writes its `cert.pem` and `key.pem` to a folder named
-//! after the device ID.
+//! Imports an identity that Syncthing generated. The script `create_syncthing_config.py` writes the `cert.pem` and `key.pem` of such an
+//! identity to a folder, and uses the device ID as the folder's name.
 
 use der::Decode;
 use ed25519_dalek::SigningKey;
@@ -37,7 +37,7 @@ pub fn identity(certificate: &str, key: &str) -> Result<Identity, TakenError> {
         return Err(TakenError::Certificate);
     }
     let public = public_key(key).ok_or(TakenError::Key)?;
-    // A matching certificate contains the public key's bytes verbatim.
+    // Check that the key belongs to the certificate: the certificate must contain the exact bytes of the public key.
     if !der.windows(public.len()).any(|bytes| bytes == public) {
         return Err(TakenError::Mismatch);
     }

@@ -1,7 +1,7 @@
 //! The account of a node or of the super admin: a private scalar and the address derived from it.
 //!
-//! The scalar serves as two keys, so it must be valid on two curves. The controller signs with it on the chain's curve, and
-//! `consensus_overlord` votes with it on BLS12-381.
+//! The scalar serves as two private keys, so it must be valid on two curves. The controller signs on the chain's curve, and
+//! `consensus_overlord` signs votes on BLS12-381.
 
 use core::fmt;
 

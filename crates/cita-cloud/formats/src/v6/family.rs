@@ -25,7 +25,7 @@ pub enum Family {
 pub struct FamilyError(String);
 
 impl Family {
-    /// Returns the family's name, which is also the name of the feature with which the services are built.
+    /// Returns the family's name. The Cargo feature that builds the services for this family has the same name.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

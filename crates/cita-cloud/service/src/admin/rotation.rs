@@ -26,7 +26,7 @@ enum Step {
     SetAdmin,
 }
 
-/// Returns the descriptor entry for a plugin that stores the super admin's key in the item `key`.
+/// Returns the operation's entry for a plugin's descriptor. `key` is the name of the stored item that holds the super admin's private key.
 #[must_use]
 pub fn operation(key: &str) -> Operation {
     Operation {

@@ -19,7 +19,7 @@ struct Chain {
     down: &'static str,
     /// The state that the operations saved for the chain.
     state: Value,
-    /// The signer's facts about the chain, which are updated from `state` when the chain is applied.
+    /// The facts that the signing plugin has published about the chain. Each apply of the chain updates them from `state`.
     facts: Value,
     /// How many times the chain was applied.
     applied: u32,

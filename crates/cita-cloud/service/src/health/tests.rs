@@ -98,7 +98,7 @@ fn a_long_interval_is_checked_by_the_age_of_the_newest_block() {
 fn a_forked_node_is_found_whether_it_is_behind_or_ahead() {
     for height in [60, 100, 150] {
         let mut network = Network::new(5).with(3, Fault::Forked(50), height);
-        // An empty node agrees with both branches and must not hide the fork.
+        // Add a node that has only the genesis block. It agrees with both branches, but must not hide the fork.
         network.nodes[4].height = 0;
         assert_eq!(
             check(&mut network),

@@ -28,8 +28,8 @@ pub struct Options {
     database: Option<String>,
 }
 
-/// Creates an account for a KMS of this family and generation. Returns the items to store, the address and the key ID.
-/// With `keeps_key`, the items include the raw key, so that operations can sign with it.
+/// Creates an account for a KMS of this family and generation. Returns the items to store, the address and the key ID. If `keeps_key` is
+/// true, the items include the unencrypted private key, so that operations can sign with it.
 pub fn create(
     at: &CallContext<'_>,
     family: Family,

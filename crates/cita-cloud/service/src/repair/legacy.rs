@@ -22,8 +22,8 @@ pub async fn has_broken_state(runner: &StepRunner, node: &str) -> bool {
     raft::run_script(runner, node, "", FIND_CRASH).await.is_ok()
 }
 
-/// Gives the first validator an empty Raft log and all voters. Without a list of voters, that node starts a new Raft cluster,
-/// whose log conflicts with the log of the chain. The service reads the files at its next start.
+/// Resets the Raft state of the first validator: writes an empty Raft log and a list of all voters. Without that list, the node would start
+/// a new Raft cluster, and the new cluster's log would conflict with the chain's log. The service reads the files at its next start.
 pub async fn reset_raft(
     runner: &StepRunner,
     chain: &ChainInfo,

@@ -23,7 +23,7 @@ fn repair(network: &mut Network, lost_volumes: &[&str]) -> Result<Plan, Diagnost
 fn problems(network: &mut Network) -> Vec<Diagnostic> {
     let args = json!({"running": network.running()});
     let mut notes = network.run(health::start, "chain", &args).unwrap().notes;
-    // The host waits for a node that is catching up.
+    // Ignore notes about a node that is still catching up, because the host waits for such a node.
     notes.retain(|note| note.code != "behind");
     notes.extend(network.run(raft::check_logs, "chain", &args).unwrap().notes);
     notes
@@ -31,7 +31,7 @@ fn problems(network: &mut Network) -> Vec<Diagnostic> {
 
 #[test]
 fn a_raft_follower_that_lost_its_volume_needs_an_election() {
-    // The host does not know about a volume that was replaced manually.
+    // Also test with an empty list of lost volumes, because the host does not notice if a user replaces a volume manually.
     for lost_volumes in [&["data"][..], &[]] {
         let mut network = Network::new(4);
         network.lose_volume(1);
@@ -68,7 +68,7 @@ fn the_first_validator_of_v4_must_not_keep_a_raft_cluster_of_its_own() {
             validators: validators.into(),
             ..Network::new(3)
         };
-        // The first attempt to reset Raft finds no running container.
+        // In one case, make the first attempt to reset Raft fail, as it does if the container is not running yet.
         network.fails_after = (validators[0] == 1).then_some(0);
         network.lose_volume(1);
         repair(&mut network, &["data"]).unwrap();

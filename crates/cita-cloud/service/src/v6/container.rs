@@ -39,7 +39,8 @@ const ACCOUNT: &str = "/mnt";
 /// The number of seconds that the liveness script may wait for a sign of life from the service.
 pub const PATIENCE: u32 = 15;
 
-/// Seconds that a terminating pod keeps serving, so that a client that reconnects finds the pod removed from all Services.
+/// The number of seconds for which a terminating pod keeps serving. The delay lets Kubernetes remove the pod from all Services before its
+/// clients reconnect.
 const DRAIN_SECONDS: u32 = 5;
 
 /// A builder for the container of a 6.7 service.
@@ -50,7 +51,8 @@ pub struct ServiceContainer {
     ports: Vec<Port>,
     /// The arguments for `config.sh`. If empty, the service reads the stack's rendered file directly.
     arguments: Vec<String>,
-    /// The bound files, each with its path, source, delivery mode and the effect of a change.
+    /// The files that the container gets. Each entry holds the file's path, its source, its delivery mode, and what happens when it
+    /// changes.
     files: Vec<(String, Ref, Delivery, Change)>,
     /// The path of the probe script. Without a script, readiness follows the gRPC health check and there is no liveness probe.
     probed_by: Option<String>,
@@ -70,7 +72,7 @@ impl ServiceContainer {
         }
     }
 
-    /// Mounts the account file `from` in `/mnt`.
+    /// Mounts an account file in `/mnt`. The `from` argument refers to the file.
     #[must_use]
     pub fn account(mut self, from: Ref) -> Self {
         let path = format!("{ACCOUNT}/{}", from.name);
@@ -90,7 +92,7 @@ impl ServiceContainer {
         self
     }
 
-    /// Like [`Self::insert`], for a file that changes while the service runs. Omits any line that equals `own`.
+    /// Like [`Self::insert`], for a file that changes while the service runs. The node's own entry (`own`) is left out.
     #[must_use]
     pub fn follow(mut self, section: &str, from: Ref, own: String) -> Self {
         let path = format!("{LIVE}/{}", from.name);
@@ -166,7 +168,7 @@ impl ServiceContainer {
                 "periodSeconds": PATIENCE,
                 "timeoutSeconds": PATIENCE + 5,
                 "failureThreshold": 3,
-                // A hung service ignores SIGTERM.
+                // Keep the grace period short, because a hung service ignores SIGTERM.
                 "terminationGracePeriodSeconds": 2,
             });
             fields.insert("livenessProbe".to_owned(), alive);
@@ -189,19 +191,20 @@ impl ServiceContainer {
 
 fn container_ports(service: Service, own: &[Port]) -> Vec<Value> {
     let mut all = ports(own);
-    // The metrics port is not in the descriptor, because a descriptor's ports apply to every release of the plugin.
+    // Add the metrics port here instead of in the descriptor, because a descriptor's ports apply to every release that the plugin supports.
     let (name, number) = (metrics_port_name(service), metrics_port(service));
     all.push(json!({"name": name, "containerPort": number, "protocol": "TCP"}));
     all
 }
 
-/// Returns the command for the gRPC health check. The controller reports unhealthy after five minutes without a block.
-/// `cloud-config` uses this check as a liveness probe, but a restart cannot restore a lost quorum.
+/// Returns the command for the gRPC health check. The controller reports unhealthy after five minutes without a block. `cloud-config` uses
+/// this check as a liveness probe. We do not, because a restart cannot restore a lost quorum.
 fn healthy(port: u16) -> [String; 4] {
     [
         "grpc-health-probe".to_owned(),
         format!("-addr=localhost:{port}"),
-        // With the default timeout of one second, busy nodes become unready. The kubelet ends the probe after five seconds.
+        // Raise the timeout, because busy nodes become unready with the default of one second. Stay below five seconds, after which the
+        // kubelet ends the probe.
         "-connect-timeout=4s".to_owned(),
         "-rpc-timeout=4s".to_owned(),
     ]

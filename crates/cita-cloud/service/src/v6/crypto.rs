@@ -115,8 +115,8 @@ pub fn provision(
     })
 }
 
-/// Returns a warning if the node has an `eth` account but uses the published image of `plugin`, which is built for `sm`.
-/// `features` lists the build features of a compatible image.
+/// Returns a warning if the node has an `eth` account but uses the plugin's published image. That image is built for the `sm` crypto
+/// family. `features` lists the build features that a compatible image needs.
 #[must_use]
 pub fn image_warning(at: &CallContext<'_>, plugin: &str, features: &str) -> Option<Diagnostic> {
     let role = &at.call.role;

@@ -80,7 +80,7 @@ fn joined(old: Descriptor, current: Descriptor) -> Descriptor {
                 == (need.phase, &need.role, need.from, &need.kind)
         };
         if !all.needs.iter().any(is_known) {
-            // Make the need optional, because older releases may not have this role.
+            // Make this dependency optional, because older releases may not have the role that it refers to.
             all.needs.push(Need {
                 optional: true,
                 ..need
@@ -117,7 +117,8 @@ fn with_image(call: &Call, old: &Descriptor) -> Call {
         .iter_mut()
         .find(|(name, _)| *name == old.container);
     if let (Some((_, given)), Some(default), Some((_, current))) = (given, default, current)
-        // A registry mirror only adds a prefix to the default image. Any other image was set by the user, and is kept.
+        // Keep an image that the user has set. An image that ends with the default image's name does not count as such, because a registry
+        // mirror only adds a prefix to that name.
         && given.ends_with(&default.default)
     {
         *given = current;

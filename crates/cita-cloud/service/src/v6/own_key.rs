@@ -1,5 +1,5 @@
-//! Imports a node's existing account from the `privateKey` option of the `crypto` role, in the format of `cloud-config`'s
-//! `private_key`.
+//! Imports a node's existing account from the `privateKey` option of the `crypto` role. The option has the same format as the `private_key`
+//! file of `cloud-config`.
 
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, error};

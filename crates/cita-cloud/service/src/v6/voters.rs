@@ -1,5 +1,6 @@
-//! The hook `quorum` for v5.0.0 and later, where the super admin can change the validators. It asks a controller. If none answers,
-//! it uses the list that the last change recorded, or the validators of the genesis.
+//! The `quorum` hook for v5.0.0 and later, where the super admin can change the validators. The hook gets the validators from a controller.
+//! If no controller answers, the hook uses the list that was recorded at the last validator change. Without such a list, it uses the
+//! genesis validators.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +30,7 @@ pub fn more_than_two_thirds(voters: usize) -> Needed {
     Needed::Number(u32::try_from(needed).unwrap_or(u32::MAX))
 }
 
-/// Returns the rule that the consensus declares in its fact `quorum`. A consensus without that fact gets the strictest rule.
+/// Returns the quorum rule that the consensus plugin has published in its `quorum` fact. Without that fact, returns the strictest rule.
 #[must_use]
 pub fn rule(topology: &Topology, host: &dyn Host) -> Needs {
     if crate::chain_info::is_raft(topology) {
@@ -142,7 +143,7 @@ pub fn ready_nodes(nodes: &Nodes, request: &Request) -> Result<Vec<String>, Diag
     Ok(ready)
 }
 
-/// Returns the addresses of the validators in hex, from the first node that lists any.
+/// Asks the ready nodes for the validator addresses, and returns the first non-empty list. The addresses are in hex.
 pub async fn ask_validators(runner: &StepRunner, ready: &[String]) -> Option<Vec<String>> {
     for node in ready.iter().take(MAX_ASKED_NODES) {
         let call = rpc::call(rpc::GET_SYSTEM_CONFIG, &[]);
@@ -224,7 +225,7 @@ mod tests {
         assert_eq!(run(None, TestHost::new()).voters, ["node/a", "node/b"]);
     }
 
-    /// Returns a host on which the signer has saved these validators and the chain was applied.
+    /// Returns a test host in the state after a validator change: the signing plugin has saved these validators, and the chain was applied.
     fn recorded(validators: &[&str]) -> TestHost {
         let signer = TestHost::new().state("chain", &json!({"validators": validators}));
         let call = TestHost::call("chain", crypto::ROLE, &json!({}), &[]);

@@ -1,7 +1,8 @@
 //! Converts one node's `config.toml`, as written by `cloud-config` 6.7, to the spec of its chain.
 //!
-//! The file lists all nodes, whose folders are siblings. The spec imports each node's account and certificate from its folder, so that
-//! the chain keeps the same validators. An unknown section indicates another release, and is an error.
+//! The file lists all nodes. The folders of all nodes must have the same parent folder. The spec imports each node's account and
+//! certificate from the node's folder, so that the chain keeps the same validators. An unknown section is an error, because it indicates
+//! another release.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use toml::de::{DeTable, DeValue};
 /// The format name for the files of `cloud-config`.
 pub const CLOUD_CONFIG: &str = "cloud-config";
 
-/// The known sections, each with the role and plugin that it selects, if any.
+/// The known sections of `config.toml`. If a section selects a plugin, its entry also has the role and the name of that plugin.
 const SECTIONS: [(&str, Option<(&str, &str)>); 8] = [
     ("network_zenoh", Some(("network", "network_zenoh"))),
     (
@@ -57,7 +58,7 @@ const SETTINGS: [(&str, &str, &str, &str); 10] = [
     ),
 ];
 
-/// Maps the keys of `cloud_storage` to options. The secret access key is omitted, because the user must pass it as a file.
+/// Maps the settings in the `cloud_storage` table to options. The secret access key is omitted, because the user must pass it as a file.
 const CLOUD_STORAGE: [(&str, &str); 6] = [
     ("service_type", "backend"),
     ("endpoint", "endpoint"),

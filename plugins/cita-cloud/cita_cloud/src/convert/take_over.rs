@@ -1,7 +1,7 @@
-//! Converts a running chain of `runner_k8s`, so that `kubectl chain take-over` can move its nodes.
+//! Converts a running `runner_k8s` chain, so that `kubectl chain take-over` can move its nodes.
 //!
-//! Both tools use the same folders, labels and Service names, so the original Services reach the pods of both tools.
-//! The chain therefore renders no Services until all nodes have moved.
+//! `runner_k8s` and `kubectl chain` use the same folders, labels and Service names. So the original Services select both the old and the
+//! new pods. The converted chain therefore renders no Services until all nodes have moved.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -22,7 +22,7 @@ const USAGE: &str = "in the folder of create_k8s_config.py, run: kubectl get -f 
     service-config.toml live.yaml cita-cloud/CHAIN/node0/genesis.toml cita-cloud/CHAIN/node0/init_sys_config.toml";
 const PREPARE: &str = include_str!("take_over/prepare.sh");
 
-/// The genesis settings: the key in one of the two files, and the option that it becomes.
+/// The genesis settings. Each entry maps a setting in one of the two genesis files to an option of the chain.
 const GENESIS: [(&str, &str); 6] = [
     ("timestamp", "/services/controller/options/genesisTimestamp"),
     ("prevhash", "/services/controller/options/prevhash"),
@@ -49,7 +49,7 @@ fn list<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
     value.and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// Returns the entry with a name from the `containers` or `volumes` of a Deployment.
+/// Finds a container or a volume of a Deployment by name. `field` is either `containers` or `volumes`.
 fn in_pod<'a>(deployment: &'a Value, field: &str, name: &str) -> &'a Value {
     let mut entries = list(deployment, &format!("/spec/template/spec/{field}")).iter();
     let entry = entries.find(|entry| text(entry, "/name") == name);
@@ -91,7 +91,7 @@ impl Objects {
         Ok((deployments.collect::<Result<_, _>>()?, chain))
     }
 
-    /// Returns a key of the Secret that a Deployment mounts as `volume`.
+    /// Reads one data entry (`key`) from a Secret. The Secret is identified by the Deployment's volume that mounts it.
     fn secret(&self, deployment: &Value, volume: &str, key: &str) -> Result<String, Diagnostics> {
         let name = text(in_pod(deployment, "volumes", volume), "/secret/secretName");
         let secret = self.find("Secret", name).unwrap_or(&Value::Null);
@@ -129,7 +129,8 @@ impl Objects {
     }
 }
 
-/// Makes a converted chain continue the running chain that `files` describe: its objects and its two genesis files.
+/// Changes a converted spec so that it continues a running chain. The `files` contain the Kubernetes objects and the two genesis files of
+/// the running chain.
 pub fn apply(chain: &mut Value, files: &[Blob]) -> Result<Diagnostics, Diagnostics> {
     let mut spec = chain.get("spec").cloned().unwrap_or_default();
     if text(&spec, "/release") != RELEASE {
@@ -219,12 +220,13 @@ fn check_images(spec: &Value, deployment: &Value) -> Result<(), Diagnostics> {
     Ok(())
 }
 
-/// Returns the patch that makes a node replace the Deployment of the same name. The patch spells out that name, so a renamed chain,
-/// which would use different folders, is refused.
+/// Returns the patch with which a node's StatefulSet replaces the Deployment of the same name. The patch targets that exact name, so the
+/// host refuses it if the user renames the chain. This is intended, because a renamed chain would use different folders.
 fn patch(name: &str, folder: &str) -> Value {
     let script = PREPARE.lines().filter(|line| !line.starts_with('#'));
     let script: String = script.flat_map(|line| [line, "\n"]).collect();
-    // The default probe waits for a block, but the original Services route only to ready pods.
+    // Remove the readiness probe. The default probe waits for a block, but the original Services route only to ready pods, so the node
+    // would never receive a block.
     let consensus = json!({"name": "consensus", "readinessProbe": null});
     let init = json!({
         "name": "chain-init",

@@ -9,7 +9,7 @@ use cita_cloud_service::{CHAIN, raft_numbers};
 use plugin_pods::names::node as name_of;
 use plugin_pods::places::{PlannedNode, existing_nodes};
 
-/// Gives new nodes ordinals from this party's block of numbers, if the party uses a block.
+/// If this party has its own range of Raft numbers, gives each new node an ordinal from that range.
 pub fn renumber(
     spec: &ExpandSpec,
     existing: &[Subject],
@@ -30,7 +30,7 @@ pub fn renumber(
         .unwrap_or_else(|| raft_numbers::first_of_party(now_ms));
     let after_known = joined.last().map_or(first, |last| last.saturating_add(1));
     let mut ordinal = next.get("node").copied().unwrap_or(0).max(after_known);
-    // An earlier version of this stack numbered nodes from 0. New names continue after those nodes.
+    // An earlier version of this stack numbered the nodes from 0. If such nodes exist, the names of new nodes continue that sequence.
     let names_before = counted.last().map_or(0, |last| last.saturating_add(1));
     let is_new =
         |place: &&mut PlannedNode<'_>| own.iter().all(|node| node.ordinal != place.ordinal);
@@ -45,7 +45,8 @@ pub fn renumber(
     places.sort_by_key(|place| place.ordinal);
 }
 
-/// Returns whether the numbers from 0 are taken, by the founding party or by the validators in `authorities`.
+/// Returns whether this party needs its own range of Raft numbers. It does if the numbers from 0 belong to the founding party, or to the
+/// validators in the `authorities` option.
 fn is_apart(spec: &ExpandSpec, existing: &[Subject], own: &[&Subject]) -> bool {
     let named = spec.options.get("authorities");
     if named.is_some_and(|named| !named.is_null()) {
@@ -125,7 +126,7 @@ mod tests {
         let (more, _) = joining(3);
         let grown = expand(&more, &alone, &next_of(2), BORN + 9).unwrap();
         assert_eq!(told(&grown)[2], ("node2", 2, "test-chain-2"));
-        // Ordinals from an earlier version stay the same. New nodes get ordinals from the party's block.
+        // Ordinals that an earlier version assigned stay the same. New nodes get ordinals from the party's range of Raft numbers.
         let (spec, mut chain) = joining(2);
         let mut old = expand(&crate::tests::spec(1), &[], &BTreeMap::new(), BORN + 1).unwrap();
         chain.append(&mut old.split_off(1));

@@ -8,7 +8,8 @@ use cita_cloud_service::query::{self, Header};
 /// The maximum number of blocks to report in one call.
 const MAX_BLOCKS: u64 = 10;
 
-/// Returns the newest transactions in the blocks after `cursor`, up to `height`. `latest` is the header at that height.
+/// Returns the newest transactions in the blocks after block number `cursor`, up to block number `height`. The `latest` argument is the
+/// header of the block at `height`.
 ///
 /// Returns `None` if there is no new block or the node does not answer.
 pub async fn recent(

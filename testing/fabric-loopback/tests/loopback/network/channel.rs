@@ -48,7 +48,8 @@ pub struct Network {
 }
 
 impl Network {
-    /// Starts the orderers and, in each of two organizations, a peer and a chaincode server that serves `package_id` as `basic`.
+    /// Starts the orderers and two organizations. Each organization has a peer and a chaincode server. The server runs the package
+    /// `package_id` under the name `basic`.
     pub fn start(programs: &Programs, orderers: usize, package_id: &str) -> Self {
         Self::with(programs, orderers, |network, processes| {
             for (org, ..) in &network.orgs {
@@ -57,7 +58,7 @@ impl Network {
         })
     }
 
-    /// Like [`Self::start`], but without chaincode servers. `more` can edit the process list before anything starts.
+    /// Like [`Self::start`], but without chaincode servers. The callback (`more`) can edit the process list before anything starts.
     pub fn with(
         programs: &Programs,
         orderers: usize,

@@ -286,7 +286,8 @@ impl Wire {
             let waiting = scope.spawn(move || {
                 let mut found = None;
                 let response = http::stream(&request, |body| {
-                    // The peer sends its newest block immediately. After that, the stream cannot miss a block.
+                    // Signal that the stream is open. The peer sends its newest block immediately, and from then on the stream receives
+                    // every block.
                     let _ = began.send(());
                     for message in grpc::split_frames(body, grpc::MAX_MESSAGE)
                         .unwrap()
@@ -306,7 +307,7 @@ impl Wire {
                 });
                 found.unwrap_or_else(|| panic!("{tx_id} is in no block: {response:?}"))
             });
-            // If the stream ends without a block, its thread panics with the reason.
+            // Ignore the error. If the stream ends without a block, the stream's thread panics with the reason.
             let _ = listening.recv();
             retry(
                 || self.broadcast(orderer, envelope),

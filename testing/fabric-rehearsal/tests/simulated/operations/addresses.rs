@@ -8,7 +8,8 @@ use fabric_rehearsal::driver::Responder;
 
 use super::*;
 
-/// Returns spec entries for nodes whose certificates include an external name. If `published`, the nodes also use it as their address.
+/// Returns spec entries for nodes that have an external host name in their certificates. If `published` is true, the nodes also use that
+/// name as their address.
 fn nodes(orderers: u32, published: bool) -> Value {
     let node = |name: String| {
         if published {

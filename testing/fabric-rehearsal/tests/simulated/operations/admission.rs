@@ -1,4 +1,5 @@
-//! Checks that adding a member never halts a channel, even if the majority policy then needs the new member's endorsement.
+//! Checks that adding a member never halts a channel. This must hold even if the majority policy then requires the new member's
+//! endorsement.
 
 use super::members::give_away;
 use super::*;
@@ -200,7 +201,7 @@ fn an_unreachable_member_cannot_complete_its_admission_alone() {
     assert!(commits_alone(&mut parties));
 }
 
-/// A network whose peers answer from an outdated ledger. They catch up when the operation sleeps after querying an orderer.
+/// A network whose peers answer from an outdated ledger. The peers catch up once the operation has queried an orderer and then slept.
 struct Lagging {
     earlier: Option<Ledger>,
     current: Ledger,

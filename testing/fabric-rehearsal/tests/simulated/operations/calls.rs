@@ -26,7 +26,7 @@ fn a_chaincode_is_called() {
     }
 }
 
-/// The call does not wait for a chaincode whose deployment has not started. When it does wait, it reports why.
+/// If the chaincode's deployment has not started, the call fails without waiting. Whenever the call waits, it reports the reason.
 #[test]
 fn a_call_of_a_chaincode_that_is_not_defined_says_so_and_ends_soon() {
     for spec in [raft(), alone()] {

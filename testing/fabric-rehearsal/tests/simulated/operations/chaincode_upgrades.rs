@@ -26,7 +26,7 @@ fn invoke(network: &mut Network, ledger: &mut Ledger) {
     run_operation(network, ledger, "chaincode-invoke", BASIC, &call);
 }
 
-/// Runs the hook `after-ready`, and removes the servers that it has drained.
+/// Runs the `after-ready` hook, and removes the chaincode servers that the hook has reported as no longer needed.
 fn finish(network: &mut Network, ledger: &mut Ledger) {
     run_operation(network, ledger, "after-ready", "chain", &json!({}));
     assert_eq!(network.log.amended, [] as [Value; 0]);

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// The package for peers uses the user's options, so its ID matches the ID that the chaincode servers expect.
+/// The package that peers install is built with the user's options. Its package ID therefore matches the ID that the chaincode servers
+/// expect.
 #[test]
 fn a_package_has_the_time_to_dial_that_the_user_says() {
     let mut spec = alone();

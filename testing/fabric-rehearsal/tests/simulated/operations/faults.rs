@@ -5,7 +5,8 @@ use super::*;
 /// A sequence of operations, each with its subject and arguments.
 type Steps<'a> = &'a [(&'a str, &'a str, Value)];
 
-/// Runs `before`, then injects a failure at each request of each of `steps`. A rerun must reach the same state as an undisturbed run.
+/// Runs the setup operations (`before`). Then injects a failure at each request of each operation in `steps`. A rerun must reach the same
+/// state as a run without failures.
 fn stands(spec: Spec, before: Steps<'_>, steps: Steps<'_>) {
     let mut network = Network::new(spec).unwrap();
     let mut ledger = Ledger::new(&network).unwrap();

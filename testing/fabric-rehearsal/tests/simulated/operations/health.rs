@@ -25,13 +25,13 @@ pub fn running(ledger: &Ledger, stopped: &[&str]) -> Vec<String> {
         .collect()
 }
 
-/// Runs the `health` hook while the `stopped` nodes have no pod, and returns its notes.
+/// Runs the `health` hook and returns its notes. The nodes listed in `stopped` have no pod.
 pub fn health(network: &mut Network, ledger: &mut Ledger, stopped: &[&str]) -> Vec<Diagnostic> {
     let args = json!({"running": running(ledger, stopped)});
     run_operation(network, ledger, "health", "chain", &args).notes
 }
 
-/// Asserts that the notes are one error with this text and hint, and returns whether it is permanent.
+/// Asserts that the notes consist of one error with the given text and suggested command. Returns whether the error is permanent.
 #[track_caller]
 pub fn assert_error(notes: &[Diagnostic], text: &str, command: &str) -> bool {
     let [note] = notes else {

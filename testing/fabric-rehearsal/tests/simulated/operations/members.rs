@@ -123,7 +123,8 @@ fn who_is_removed_is_out_of_everything() {
     is_clean(&ledger, "an organisation");
 }
 
-/// A new party without orderers joins another party's channel, sees which step is missing, and continues once it is a member.
+/// A new party without orderers joins another party's channel. It is told which step is still missing, and continues once it is a channel
+/// member.
 #[test]
 fn a_party_without_orderers_waits_for_its_membership() {
     let one = json!({"orderers": 1, "orgs": 1, "peers": 1, "channels": [{"name": "mychannel"}]});

@@ -115,7 +115,7 @@ fn an_expired_ca_is_reported_before_anything_is_renewed() {
     assert_eq!(network.log.renewed, []);
 }
 
-/// The stored certificates are all new, while the nodes that have not restarted yet serve expired certificates.
+/// All stored certificates have been renewed, but each node keeps serving its expired certificate until it restarts.
 #[test]
 fn a_network_recovers_after_all_certificates_have_expired() {
     for spec in [raft(), bft()] {
@@ -151,7 +151,8 @@ fn a_network_recovers_after_all_certificates_have_expired() {
             let report = run_operation(&mut network, &mut ledger, "orderer-gate", id, &none);
             warned.push(!report.notes.is_empty());
         }
-        // By the last two restarts, a quorum has new certificates, so the health check waits for a leader instead of warning.
+        // The last two restarts cause no warning. By then, a quorum of orderers has new certificates, so the health check waits for a
+        // leader.
         assert!(warned.ends_with(&[true, false, false]), "{warned:?}");
         // The channel configuration keeps the consenters' expired certificates. That is not an error.
         run_operation(&mut network, &mut ledger, "bring-up", "chain", &none);

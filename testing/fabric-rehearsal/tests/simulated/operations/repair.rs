@@ -74,7 +74,7 @@ fn an_empty_peer_rejoins_and_gets_its_packages() {
     ));
     let plan = repair(&mut network, &mut ledger, PEER);
     assert!(plan.losses[0].contains("private data"), "{plan:?}");
-    // The organization's approval of the chaincode was private data of this peer.
+    // Approve the chaincode again. The organization's approval was private data, and was lost with this peer's volume.
     run_operation(&mut network, &mut ledger, "bring-up", "chain", &json!({}));
     assert_eq!(ledger.summary(), before);
     assert_repaired(&mut network, &mut ledger, PEER);
@@ -139,7 +139,7 @@ fn health_names_the_command_that_finishes_an_interrupted_removal() {
 
 #[test]
 fn only_repair_rejoins_a_consenter_that_lost_its_ledger() {
-    // Raft needs two config updates for a new id; BFT needs none.
+    // The number of expected config updates: Raft needs two to give the orderer a new Raft ID, and BFT needs none.
     for (spec, updates) in [(small(), 2), (bft(), 0)] {
         let (mut network, mut ledger) = brought_up(spec);
         ledger.lose_volume(ORDERER1);
@@ -238,7 +238,8 @@ fn the_only_orderer_needs_a_backup() {
             );
         }
     }
-    // A join with block 0 would start a second history under the same name.
+    // `bring-up` must not rejoin the only orderer after it lost its volume. Joining with block 0 would start a second, conflicting history
+    // of the channel.
     let (mut network, mut ledger) = brought_up(alone());
     ledger.lose_volume(ORDERER0);
     attempt(&mut network, &mut ledger, "bring-up", "chain", &json!({})).unwrap_err();

@@ -111,7 +111,7 @@ fn a_member_without_a_bundle_is_known_without_running_nodes() {
         json!([{"id": "Org2MSP.peer", "party": "Org2MSP", "state": "unknown"}])
     );
     assert_eq!(alpha.log.requests.len(), 0);
-    // A restore needs the height while the orderers are down.
+    // The peer's block height must be reported even while the orderers are down, because a restore needs it then.
     ledger.stop(ORDERER0);
     assert_eq!(
         member(&mut alpha, &mut ledger, "peer0.org2:7051")["heights"]["mychannel"],

@@ -1,4 +1,4 @@
-//! The ledger follows the spec, and `health` reports each difference with a command that removes it.
+//! Tests that changes to the spec reach the ledger. `health` must report each remaining difference, together with a command that fixes it.
 
 use chain_rehearsal::{Diagnostic, Severity, TextAssertions as _};
 use fabric_rehearsal::pod;
@@ -391,7 +391,8 @@ fn peers_catch_up_after_orderers_were_replaced_twice_without_a_record() {
     stuck.apply_without_hook(&patch);
     stuck.run("channel-join", CHANNEL, &json!({}));
     text(&stuck.health()).assert_contains("repair peer1.org1");
-    // The test driver logs spec changes without applying them, so the peer never gets its overrides and the repair gives up.
+    // Expect the repair to give up. The test driver only logs spec changes and does not apply them, so the peer never gets its address
+    // overrides.
     let args = json!({"ready": health::running(&stuck.ledger, &[])});
     attempt(
         &mut stuck.network,

@@ -42,7 +42,7 @@ fn an_added_orderer_votes_until_orderer_remove_has_run() {
         );
         amended(&mut network, &mut ledger);
         let added = format!("orderer/orderer{founders}.orderer");
-        // If a rollback or an amendment removes a node, the host passes that node to the hook as a subject without a workload.
+        // If a rollback or a spec change removes a node, the host still passes that node to the hook, but without a workload.
         let answers = |network: &Network, ledger: &mut Ledger| {
             let mut removing = network.clone();
             let mut subjects = removing.topology.subjects.iter_mut();

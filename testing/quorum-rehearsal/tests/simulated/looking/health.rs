@@ -163,7 +163,7 @@ fn a_validator_without_a_node_is_an_error_unless_it_takes_part() {
     );
     open.external.insert(STRANGER.to_owned());
     (0..5).for_each(|_| open.sleep(1000));
-    // The validator proposes blocks, but no node lists its key as a peer.
+    // Expect `no-connection`: the external validator proposes blocks, but none of our nodes is connected to it.
     let codes = notes(&mut open).0.into_iter().map(|note| note.code);
     assert_eq!(codes.collect::<Vec<_>>(), ["no-connection"]);
 }
@@ -183,7 +183,7 @@ fn raft_needs_a_leader_a_connected_majority_and_a_node_for_each_member() {
         "run raft-remove member=3",
     );
 
-    // The leader keeps its role.
+    // Stop two of three nodes. The remaining node still reports itself as leader, but the check must report the lost quorum.
     let mut network = Network::raft(3, 0);
     network.silent.extend([node(1), node(2)]);
     assert_error(&mut network, "no quorum", "start node1 node2");

@@ -40,7 +40,7 @@ fn a_validator_with_all_blocks_passes_only_after_it_has_proposed_one() {
     assert!((7..12).contains(&seconds), "{seconds}");
 }
 
-/// The addresses of these validators sort differently as bytes than as checksummed text.
+/// In this test, sorting the validator addresses as bytes gives a different order than sorting them as checksummed text.
 #[test]
 fn a_validator_that_disagrees_on_the_proposer_order_stops_the_restarts() {
     let mut network = Network::voting("qbft", 4, 4);
