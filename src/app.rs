@@ -130,8 +130,8 @@ pub fn command(catalog: &Catalog) -> clap::Command {
     command_for(catalog, None, |_| true)
 }
 
-/// Like [`command`], but adds plugin flags only to the `wanted` commands, and only the flags of `stack` if it is set. There are
-/// hundreds of plugin flags, so callers select only the command that was typed.
+/// Like [`command`], but adds plugin flags only to the subcommands that pass the filter `wanted`. If `stack` is set, adds only the flags of
+/// that stack. There are hundreds of plugin flags, so callers select only the subcommand that the user typed.
 fn command_for(
     catalog: &Catalog,
     stack: Option<&str>,
@@ -159,7 +159,8 @@ fn command_for(
     command
 }
 
-/// Substitutes the program's invoked name into all help texts, before clap wraps them.
+/// Replaces `kubectl chain` in all help texts with the name under which the program was invoked. This must happen before clap wraps the
+/// texts.
 fn with_renamed_texts(command: clap::Command) -> clap::Command {
     let renamed = |text: &StyledStr| program::renamed(&text.ansi().to_string()).into_owned();
     let mut command = command
@@ -198,8 +199,8 @@ where
     T: Into<OsString> + Clone,
 {
     let args: Vec<OsString> = args.into_iter().map(Into::into).collect();
-    // Adding plugin flags takes longer than parsing, so first try without them. Help and errors need them, and fall through to the
-    // second attempt.
+    // First try to parse without the plugin flags, because adding them takes longer than parsing. Help and error messages need the plugin
+    // flags, so these cases are parsed a second time.
     let own = || command_for(catalog, None, |_| false);
     if may_take_plugin_flags(&args)
         && has_only_own_flags(&args)
@@ -218,7 +219,7 @@ where
     Ok((Cli::from_arg_matches(&matches)?, matches))
 }
 
-/// Returns `true` if no word in `args` asks for help or could be a plugin flag.
+/// Returns `true` if `args` contains neither a request for help nor a word that could be a plugin flag.
 fn has_only_own_flags(args: &[OsString]) -> bool {
     let words = args.iter().filter_map(|word| word.to_str());
     let mut flags = words.filter_map(|word| word.strip_prefix("--")?.split('=').next());
@@ -244,7 +245,7 @@ fn takes_plugin_flags(args: &[OsString]) -> bool {
     verb(args).is_some_and(|verb| WITH_PLUGIN_FLAGS.contains(&verb.as_str()))
 }
 
-/// Returns the stack that `--stack` names. Help then shows only this stack's flags.
+/// Returns the stack that the user selected with `--stack`. The help then shows only the flags of this stack.
 fn stack_of(args: &[OsString], catalog: &Catalog) -> Option<String> {
     let mut words = args.iter().filter_map(|word| word.to_str());
     let name = words.find_map(|word| word.strip_prefix("--stack="));
@@ -256,7 +257,8 @@ fn stack_of(args: &[OsString], catalog: &Catalog) -> Option<String> {
     let plugin = if is_file_name(name) {
         let path = std::path::Path::new(name).display().to_string();
         let named = catalog.all().find(|plugin| plugin.origin == path);
-        // If an identical plugin is installed, the catalog lists it under the installed origin instead of this path.
+        // Fall back to loading the file. If an identical plugin is installed, the catalog lists only the installed plugin, and does not
+        // know this path.
         named.cloned().or_else(|| catalog.clone().find(name).ok())
     } else {
         catalog.stack(&spec_flags::stack_name(name, catalog)).ok()
@@ -271,8 +273,8 @@ mod tests {
     use super::*;
     use chain_runtime::flags::TAKEN_LATER;
 
-    /// A new host flag on one of these commands takes its name away from all plugins. Plugins that already use the name must keep
-    /// working, so add the name to `SHARED`.
+    /// Checks that the name of each built-in flag of these commands is reserved. A reserved name is unavailable to all plugins. If you add
+    /// a built-in flag, also add its name to `SHARED`, so that plugins which already use the name keep working.
     #[test]
     fn every_flag_beside_those_of_plugins_is_reserved() {
         let mut command = command(&Catalog::default());

@@ -19,6 +19,6 @@ pub mod spec_flags;
 pub mod unlock;
 
 pub(crate) use self::positionals::CHAIN_FLAG;
-// The former paths of the top-level parser.
+// Re-exports the top-level parser, so that its former import paths keep working.
 #[doc(hidden)]
 pub use crate::app::{Cli, Command, command, grouped, parse};

@@ -8,7 +8,7 @@ pub mod commands;
 pub mod logging;
 pub mod ui;
 
-// These modules were part of this crate, and keep their paths.
+// These modules have moved to their own crates. Re-export them, so that their former import paths keep working.
 pub use chain_cluster as cluster;
 pub use chain_engine::backup;
 pub use chain_model::{redact, spec, state};

@@ -13,7 +13,7 @@ use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 
 use crate::ui::{Printer, sanitize};
 
-/// Writes the events of `verbosity` and below to the printer's stderr, for the rest of the process.
+/// Enables logging to the printer's stderr for the rest of the process. Logs all events up to the level `verbosity`.
 pub fn install(verbosity: u8, printer: &Printer) {
     if is_enabled(STEP, verbosity) {
         let printer = printer.clone();
@@ -33,7 +33,7 @@ fn is_enabled(target: &str, verbosity: u8) -> bool {
     }
 }
 
-/// Shortens a body to kubectl's limit for the level.
+/// Truncates a request or response body to the length that kubectl logs at this verbosity.
 fn truncate(body: &mut String, verbosity: u8) {
     let limit = match verbosity {
         ..=8 => 1024,

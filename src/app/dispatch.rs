@@ -30,7 +30,7 @@ fn typed_timeout(matches: &ArgMatches) -> Option<Duration> {
 
 /// Runs one command line.
 ///
-/// Not generic, because all commands would be compiled again in the calling crate.
+/// This function is deliberately not generic. If it were, the calling crate would compile all commands again.
 pub fn main(args: Vec<OsString>) -> ExitCode {
     #[cfg(windows)]
     anstyle_query::windows::enable_ansi_colors();
@@ -52,7 +52,8 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         let words = args.get(2..).unwrap_or_default();
         return complete(words, &catalog, &plain);
     }
-    // Load the kept builds for a shared flag name. Otherwise the host's flag would hide a kept build's flag with that name.
+    // Existing chains may use older plugin builds that are stored on this computer. Load these builds if the command line has a flag name
+    // that both this program and a plugin may define. Without them, the program's own flag would hide the older plugin's flag.
     let mut flags = args
         .iter()
         .filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next());
@@ -61,7 +62,8 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         .then(|| catalog.with_kept_builds());
     let parsed =
         parse(&args, with_kept.as_ref().unwrap_or(&catalog)).or_else(|error| match error.kind() {
-            // The flag may belong to a kept build that the chain uses.
+            // Parse again with the older plugin builds that are stored on this computer. The chain may use such a build, and the unknown
+            // flag may belong to it.
             ErrorKind::UnknownArgument => parse(&args, &catalog.with_kept_builds()).or(Err(error)),
             _ => Err(error),
         });
@@ -91,7 +93,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         env!("CARGO_PKG_VERSION")
     );
     let mut connect = ConnectFlags::from(cli.connect);
-    // For this command, --user names an identity in the chain.
+    // In `connect`, `--user` names a blockchain identity, so the kubeconfig user comes from a separate flag.
     if let Command::Connect(command) = &cli.command {
         connect.user.clone_from(&command.kube_user);
     }

@@ -62,7 +62,7 @@ pub(super) fn fail(printer: &Printer, error: &anyhow::Error, code: ExitCode) -> 
     code
 }
 
-/// Returns the message of an error. A plugin's remedy comes before the general advice of the host.
+/// Builds the message for an error, with its hints. A plugin's specific hint comes before this program's general hint.
 fn with_hints(error: &anyhow::Error) -> Message {
     let message = Message::from_error(error.as_ref());
     match undo_hint(error) {
@@ -81,7 +81,7 @@ fn undo_hint(error: &anyhow::Error) -> Option<String> {
     Some(format!("to undo the change, run: {command}"))
 }
 
-/// Prints why a chain is halted, and the remedies.
+/// Prints why a chain is halted, and how to fix it.
 pub(super) fn print_halt(printer: &Printer, halt: &Halt, has_succeeded: bool) {
     printer.warning(&format!("chain {} cannot commit transactions", halt.chain));
     for cause in &halt.causes {
@@ -101,7 +101,7 @@ pub(super) fn print_halt(printer: &Printer, halt: &Halt, has_succeeded: bool) {
     }
 }
 
-/// Returns the message of an error that follows [`print_halt`], without the hints that need a working chain.
+/// Builds the message for an error that is printed after [`print_halt`]. Omits the hints that work only on a running chain.
 pub(super) fn after_halt(error: &anyhow::Error) -> Message {
     let hint = "first follow the hints above; then run this command again if it is still needed";
     let message = Message::from_error(error.as_ref()).hint(Some(hint));

@@ -47,7 +47,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ),
 ];
 
-/// Returns the visible commands of `root` by group title. The last group has all commands that no other group lists.
+/// Returns the visible subcommands of `root`, grouped under their titles. The last group holds all remaining subcommands.
 pub fn grouped(root: &Command) -> Vec<(&'static str, Vec<&Command>)> {
     let members = |names: &[&str]| -> Vec<&Command> {
         let found = names.iter().filter_map(|name| root.find_subcommand(name));

@@ -14,7 +14,7 @@ use crate::commands::{explain, run};
 use crate::ui::{definitions, program};
 use chain_runtime::Catalog;
 
-/// clap has no slot for a footer, so `before-help` holds it.
+/// The layout of the help. clap has no placeholder for a footer, so the footer is passed as `before-help`, which this layout puts last.
 const TEMPLATE: &str =
     "{about}{after-help}\n\n{usage-heading} {usage}\n\n{all-args}\n\n{before-help}";
 
@@ -23,7 +23,7 @@ const TOP_LEVEL_TEMPLATE: &str = "{about}{after-help}\n\n{usage-heading} {usage}
 const OPTIONS_HINT: &str =
     "Run `kubectl chain options` for global flags, such as -n and --context.";
 
-/// The flags that the short help of `create`, `apply`, `diff` and `join` lists without a description.
+/// Rarely used flags. The short help of `create`, `apply`, `diff` and `join` lists only their names.
 const ADVANCED_FLAGS: [&str; 19] = [
     "accept-plugin",
     "adopt",
@@ -46,7 +46,7 @@ const ADVANCED_FLAGS: [&str; 19] = [
     "unset",
 ];
 
-/// Renders the help of the command that `args` name.
+/// Renders the help for the subcommand in `args`.
 pub(crate) fn render(args: &[OsString], catalog: &Catalog) -> StyledStr {
     let stack = stack_of(args, catalog).or_else(|| {
         let named = catalog.all().find(|plugin| plugin.is_from_file());
@@ -191,7 +191,7 @@ fn with_details(arg: Arg) -> Arg {
 
 /// Renders a command with its full description and `footer`, and without the global flags.
 fn finish(mut command: Command, footer: &str) -> StyledStr {
-    // Hiding flags would remove `[OPTIONS]` from the usage line.
+    // Render the usage line first. After the flags are hidden, clap would omit `[OPTIONS]` from it.
     let usage = command.render_usage().to_string();
     if let Some(about) = command.get_long_about().cloned() {
         command = command.about(about);
@@ -202,7 +202,7 @@ fn finish(mut command: Command, footer: &str) -> StyledStr {
         .mut_args(|arg| match arg.get_help_heading() {
             _ if arg.is_global_set() => arg.hide(true),
             _ if arg.get_id() == "help" => arg.help("Print help"),
-            // clap would print this heading a second time.
+            // Clear the explicit heading "Options", because clap would print it in addition to its own heading with that name.
             Some("Options") => arg.help_heading(None::<&str>),
             _ => arg,
         })

@@ -15,7 +15,7 @@ use crate::commands::{built_in, plugin, wait};
 pub(super) fn catalog(args: &[OsString]) -> Result<(Catalog, Option<InstalledError>), PluginError> {
     let (mut catalog, unread) = match InstalledPlugins::of_user() {
         Ok(installed) => Catalog::with_installed(&installed)?,
-        // A user without a home has no installed plugins.
+        // A user without a home directory has no installed plugins.
         Err(_) => (Catalog::built_in()?, None),
     };
     // The words after `--` belong to another program.
@@ -52,8 +52,8 @@ pub(super) fn catalog(args: &[OsString]) -> Result<(Catalog, Option<InstalledErr
     Ok((catalog, unread))
 }
 
-/// Returns whether the command needs a warning about unreadable installed plugins: it may use them, and does not report the problem
-/// itself.
+/// Returns whether to warn that the installed plugins cannot be read. The warning is needed if the command may use these plugins and does
+/// not report the read error itself.
 pub(super) fn misses_installed(parsed: &Result<(Cli, ArgMatches), clap::Error>) -> bool {
     match parsed {
         Ok((cli, _)) => match &cli.command {
@@ -67,7 +67,8 @@ pub(super) fn misses_installed(parsed: &Result<(Cli, ArgMatches), clap::Error>) 
     }
 }
 
-/// Returns whether the command cannot run because the program was built without plugins and no stack was supplied in another way.
+/// Returns whether the command cannot run because no plugin is available. This happens if the program was built without plugins, and the
+/// user has not installed or passed a stack plugin.
 pub(super) fn lacks_plugins(
     parsed: &Result<(Cli, ArgMatches), clap::Error>,
     args: &[OsString],

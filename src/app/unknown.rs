@@ -69,7 +69,7 @@ pub(super) fn improve_suggestion(
     }
 }
 
-/// Returns the name of the command that has `word` as its subcommand, or `None` at the top level.
+/// Returns the name of the parent command under which the user typed the subcommand `word`. Returns `None` if `word` is at the top level.
 fn parent_of<'a>(word: &str, root: &'a Command, args: &[&str]) -> Option<&'a str> {
     let mut parent: Option<&Command> = None;
     for name in args.iter().take_while(|name| **name != word) {
@@ -81,8 +81,8 @@ fn parent_of<'a>(word: &str, root: &'a Command, args: &[&str]) -> Option<&'a str
     parent.map(Command::get_name)
 }
 
-/// Returns whether `typed` is a typo of the flag `known`, or a shorter or longer form. clap also suggests flags that only share
-/// letters.
+/// Returns whether the user's flag (`typed`) resembles an existing flag (`known`): it is a typo, or a shorter or longer form. This filters
+/// clap's suggestions, which include flags that merely share some letters.
 fn is_similar(typed: &str, known: &str) -> bool {
     let [typed, known] = [typed, known].map(|flag| flag.trim_start_matches('-'));
     known.starts_with(typed)
@@ -90,7 +90,7 @@ fn is_similar(typed: &str, known: &str) -> bool {
         || nearest(typed, std::iter::once(known)).is_some()
 }
 
-/// Returns the suggestion for an option that was typed without its role, such as `--block-period`.
+/// Suggests full flag names if the user omitted the role prefix of a flag. For example, `--block-period` matches `--ROLE-block-period`.
 fn flags_with_prefix(flag: &str, verb: &Command) -> Option<String> {
     let suffix = format!("-{flag}");
     let known = || verb.get_arguments().filter_map(clap::Arg::get_long);
@@ -104,8 +104,8 @@ fn flags_with_prefix(flag: &str, verb: &Command) -> Option<String> {
         .then(|| format!("did you mean '--{}'?", matching.join("' or '--")))
 }
 
-/// Returns the suggestion for a setting that the selected plugins have under another name. Without `--stack`, it covers every stack,
-/// because the stored chain is not known yet.
+/// Suggests a synonym for an unknown flag, if the selected plugins offer the same setting under another name. Without `--stack`, searches
+/// every stack, because the chain's stack has not been read yet.
 fn same_setting(
     flag: &str,
     args: &[&str],
@@ -144,7 +144,8 @@ fn suggest(fault: &mut clap::Error, suggestion: String) {
     fault.insert(ContextKind::Suggested, ContextValue::StyledStrs(suggestion));
 }
 
-/// Returns the suggestion if `--stack` names a stack that is only in an index, so that its flags are unknown.
+/// Suggests installing the stack in `--stack`, if a plugin index lists the stack but it is not installed. The stack's flags are unknown
+/// until it is installed.
 fn stack_to_install(args: &[&str], catalog: &Catalog) -> Option<String> {
     let attached = args.iter().find_map(|word| word.strip_prefix("--stack="));
     let separate = || {

@@ -1,4 +1,4 @@
-//! `--accept-plugin` for the commands that run the plugins of a chain, but cannot switch their builds.
+//! Adds `--accept-plugin` to the commands that run a chain's plugins but cannot change which plugin builds the chain uses.
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 

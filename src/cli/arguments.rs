@@ -9,7 +9,8 @@ use chain_render::options::{describe_violation, from_text, validator};
 
 /// Parses `words` according to the operation's JSON schema.
 ///
-/// Fails if a word lacks a required name or a value violates the schema. The error lists all arguments of the operation.
+/// Fails if a word needs the form `NAME=VALUE` but has no name, or if a value violates the schema. The error lists all arguments of the
+/// operation.
 pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
     let properties = schema.get("properties").and_then(Value::as_object);
     let mut values = Map::new();
@@ -63,7 +64,8 @@ fn split_name(word: &str, is_known: impl Fn(&str) -> bool) -> Option<(&str, &str
     (is_word || is_known(name)).then_some((name, text))
 }
 
-/// Returns the argument whose name may be omitted: the argument in `x-chain-positional`, or else the only required argument.
+/// Returns the argument that the user may pass without `NAME=`. The schema can specify it in `x-chain-positional`. By default, it is the
+/// required argument, if there is exactly one.
 pub fn positional(schema: &Value) -> Option<&str> {
     if let Some(name) = schema.get("x-chain-positional") {
         return name.as_str();

@@ -106,7 +106,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Returns the settings of a command that changes a chain in its cluster, and prints only the objects that change.
+    /// Returns the default settings: the command changes the chain in its cluster, and prints only the changed objects.
     pub fn new(mut options: Options, dry_run: DryRun) -> Self {
         options.dry_run = dry_run != DryRun::None;
         Self {

@@ -1,4 +1,4 @@
-//! Parsers for the enums of the host's crates, which do not depend on clap and so cannot derive `ValueEnum`.
+//! Parses flag values into enums of the library crates. Those crates do not depend on clap, so their enums cannot derive `ValueEnum`.
 
 use chain_authoring::single_call::Function;
 use chain_cluster::addresses::Reach;

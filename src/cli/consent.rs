@@ -1,11 +1,11 @@
-//! The flags that confirm a refused action: `--yes`, `--allow-data-loss` and `--grant`.
+//! The flags with which the user allows a risky action: `--yes`, `--allow-data-loss` and `--grant`.
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
 const YES: &str = "yes";
 const ALLOW_DATA_LOSS: &str = "allow-data-loss";
 const GRANT: &str = "grant";
-/// Distinguishes the added flags from a plugin's flag or option of the same name.
+/// The prefix for the clap IDs of these flags. It prevents a clash with a plugin's flag or option that has the same name.
 const PREFIX: &str = "host.";
 
 /// The commands that stop or replace pods.
@@ -25,10 +25,11 @@ const COMMANDS: [&str; 13] = [
     "take-over",
 ];
 
-/// Adds the flags that a command lacks. They are hidden, because these commands need them only for a node whose ledger is outside
-/// its volume, or for a privileged patch. The refusal then names the flag.
+/// Adds the confirmation flags that a command does not already have. The added flags are hidden, because they are rarely needed: only if a
+/// node's ledger is outside its volume, or for a privileged patch. In those cases, the error message tells the user which flag to pass.
 pub(crate) fn with_flags(mut command: Command) -> Command {
-    // These commands apply an earlier spec, whose patches may need a permission again.
+    // Add `--grant` to these commands. They apply an earlier spec, and the user may need to grant permissions for the patches in that spec
+    // again.
     if ["restore", "rollback"].contains(&command.get_name()) {
         let permission = |value: &str| {
             let permission = value.strip_prefix("patches=").map(str::to_owned);

@@ -23,7 +23,7 @@ use chain_runtime::Catalog;
 
 /// Reads the chain that the files describe. `stack` is the value of `--stack`.
 ///
-/// Fails if the files describe no chain, several chains, or another party.
+/// Fails if the files describe no chain or several chains, or if they are an export from another party.
 pub fn chain(
     files: &[PathBuf],
     stack: Option<&str>,
@@ -33,7 +33,8 @@ pub fn chain(
     chain_for(Verb::Create, files, stack, engine, printer)
 }
 
-/// Like [`chain`], but for a specific verb. `apply` refuses a partial file, because it would reset all other settings.
+/// Like [`chain`], but also checks the file against the command (`verb`). `apply` refuses a partial file, because applying it would reset
+/// all other settings.
 pub(crate) fn chain_for(
     verb: Verb,
     files: &[PathBuf],
@@ -66,7 +67,7 @@ pub(crate) struct PartyFiles {
     pub bundle: Bundle,
     /// The chain file that describes this party's nodes.
     pub own: Option<LoadedSpec>,
-    /// The files that came with a node list, such as a genesis file.
+    /// The files that the user passed together with a list of nodes, such as a genesis file.
     pub companions: Vec<RawFile>,
 }
 
@@ -123,16 +124,17 @@ fn file_flags(files: &[PathBuf]) -> impl Iterator<Item = String> {
 struct SortedDocuments<'a> {
     chains: Vec<RawFile>,
     bundles: Vec<RawFile>,
-    /// Other tools' files, each with the plugin that reads it.
+    /// The files in other tools' formats. Each is paired with the plugin that can read it.
     others: Vec<(Reader<'a>, RawFile)>,
-    /// Other tools' files that were found in a folder, and that the user did not name.
+    /// The files in other tools' formats that were found by listing a folder. The user did not name them explicitly.
     found: Vec<(Reader<'a>, RawFile)>,
     /// Unrecognized files, each with whether the user named it explicitly.
     unknown: Vec<(RawFile, bool)>,
     needs_whole_chain: bool,
 }
 
-/// Reads the files as a chain or a bundle. `format` overrides format detection. If several stacks read a format, `stack` selects one.
+/// Reads the files as a chain or a bundle. `format` overrides format detection. If several stacks can read a format, the argument `stack`
+/// selects which stack to use.
 ///
 /// Fails if a file cannot be read or the files do not belong together.
 pub fn read(
@@ -160,7 +162,8 @@ fn sort<'a>(
         |reader| stack.map_or(reader, |name| convert::prefer_stack(reader, name, catalog));
     for Place { path, named } in places(files, catalog)? {
         let raw = RawFile::read(&path)?;
-        // In `convert DIR > DIR/chain.yaml`, the shell creates the file first.
+        // Skip an empty file that was found in a folder. With `convert DIR > DIR/chain.yaml`, the shell creates the empty output file
+        // before this command reads the folder.
         if !named && raw.text.is_empty() {
             continue;
         }
@@ -194,7 +197,7 @@ fn sort<'a>(
     Ok(sorted)
 }
 
-/// Returns whether a file has the header of a bundle, but can no longer be parsed as one.
+/// Returns whether a file starts like a bundle that another party exported, but cannot be parsed.
 fn is_damaged_bundle(raw: &RawFile, catalog: &Catalog) -> bool {
     let has_line = |wanted: &str| {
         let mut lines = raw.text.lines();
@@ -215,7 +218,8 @@ fn is_damaged_bundle(raw: &RawFile, catalog: &Catalog) -> bool {
 }
 
 impl<'a> SortedDocuments<'a> {
-    /// If the files include a node list but no bundle, assigns all other tools' files to that list's reader. Returns those files.
+    /// Handles input that has a plain list of nodes instead of an exported bundle. The plugin that reads this list also gets all files in
+    /// other tools' formats. Returns the files that accompany the list.
     fn select_node_list(&mut self, catalog: &'a Catalog) -> Vec<RawFile> {
         let mut unknown = self.unknown.iter().enumerate();
         let list = unknown.find_map(|(index, (raw, _))| Some((index, list_reader(raw, catalog)?)));
@@ -233,8 +237,9 @@ impl<'a> SortedDocuments<'a> {
             .collect()
     }
 
-    /// Selects which of the other tools' files in a folder to use. A chain file takes precedence, because users save it next to the
-    /// files that they converted. Next come the formats that are detected by file name, and then the first of the remaining formats.
+    /// Decides which files to convert when a folder has files in other tools' formats. If there is also a chain file, converts none of
+    /// them, because users save the chain file next to the files that they converted. Without a chain file, prefers the formats that are
+    /// detected by file name. If there is no such format, uses the first format that matches.
     fn select_found(&mut self, catalog: &Catalog, printer: &Printer) {
         let candidates = self.others.iter().chain(&self.found);
         let formats: Vec<_> = candidates.map(|((_, format), _)| *format).collect();
@@ -267,7 +272,8 @@ impl<'a> SortedDocuments<'a> {
         engine: &Engine,
         printer: &Printer,
     ) -> anyhow::Result<ConvertedFile> {
-        // Ignore unrecognized files found in a folder. Unrecognized files that the user named must belong with the other inputs.
+        // If any input was recognized, ignore the unrecognized files that were found in a folder. Keep the unrecognized files that the user
+        // named explicitly, because they must be used together with the other inputs.
         let known = !(self.chains.is_empty() && self.bundles.is_empty() && self.others.is_empty());
         if known {
             for (raw, _) in self.unknown.iter().filter(|(_, named)| !named) {
@@ -353,7 +359,7 @@ impl<'a> SortedDocuments<'a> {
         }
     }
 
-    /// Returns the error for files that describe more than a single command can create.
+    /// Returns the error for input files that describe too much for one command, such as several chains.
     fn too_many(&self) -> anyhow::Error {
         let others = self.others.iter().map(|(_, raw)| raw);
         let documents: Vec<&RawFile> = self
@@ -393,7 +399,8 @@ impl<'a> SortedDocuments<'a> {
 
 /// Returns the error for unrecognized files, which lists the supported kinds.
 fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
-    // For a Kubernetes object, prefer the parse error, which points at the line that is invalid in a chain file.
+    // If the file is a Kubernetes object, parse it as a chain file and return that parse error. It is more helpful, because it points at
+    // the invalid line.
     for (raw, _) in files.iter().filter(|(_, named)| *named) {
         if list_reader(raw, catalog).is_some() {
             let join = suggest!("join").with(file_flags(std::slice::from_ref(&raw.path)));

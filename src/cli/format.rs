@@ -60,9 +60,9 @@ pub struct Formats(&'static [&'static str]);
 impl Formats {
     /// JSON, YAML and `jsonpath`.
     pub const DOCUMENT: Self = Self(&["json", "yaml", "jsonpath="]);
-    /// The formats of a document, and `wide`.
+    /// All document formats (JSON, YAML and `jsonpath`), plus `wide`.
     pub const TABLE: Self = Self(&["wide", "json", "yaml", "jsonpath="]);
-    /// The formats of a table, and `name`.
+    /// All document formats (JSON, YAML and `jsonpath`), plus `wide` and `name`.
     pub const LIST: Self = Self(&["wide", "json", "yaml", "name", "jsonpath="]);
 
     fn values(self) -> impl Iterator<Item = PossibleValue> {

@@ -1,4 +1,4 @@
-//! Reads the files that flags name. Windows programs save text with a byte order mark, and often as UTF-16.
+//! Reads the files that the user passes in flags. Handles byte order marks and UTF-16, because Windows programs often save text that way.
 
 use std::path::Path;
 
@@ -31,7 +31,8 @@ pub(crate) fn text(path: &Path) -> anyhow::Result<String> {
 /// Reads a file that may be binary. Text becomes UTF-8 without a byte order mark.
 pub(crate) fn text_or_binary(path: &Path) -> anyhow::Result<Vec<u8>> {
     let bytes = read(path)?;
-    // Binary data can start like UTF-16 by chance, but it then contains almost no ASCII characters.
+    // Treat the file as text only if the decoded content has enough ASCII characters. Binary data can start with a UTF-16 byte order mark
+    // by chance, but it then decodes to almost no ASCII.
     let is_text = |text: &String| {
         text.matches(|c: char| c.is_ascii_graphic()).count() * 4 > text.chars().count()
     };
@@ -40,7 +41,7 @@ pub(crate) fn text_or_binary(path: &Path) -> anyhow::Result<Vec<u8>> {
         .map_or(bytes, String::into_bytes))
 }
 
-/// Reads the value of `--key`, which is a public key or its file.
+/// Reads the value of `--key`, which is either a public key or the path of a public key file.
 pub(crate) fn signer(key: &str) -> Result<Signer, SignatureError> {
     let path = Path::new(key);
     let decoded = || Signer::parse(&marked_text(&read(path).ok()?)?).ok();

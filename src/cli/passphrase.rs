@@ -11,8 +11,8 @@ use crate::ui::{Printer, question, sanitize};
 
 const NO_TERMINAL: &str = "standard input is not a terminal";
 
-/// Reads a passphrase from the first line of `file`, or else from the terminal. With `confirm`, the user types it twice.
-/// `hint` says what to do without a terminal.
+/// Reads a passphrase from the first line of `file`. If `file` is `None`, prompts at the terminal. If `confirm` is true, the user must type
+/// the passphrase twice. `hint` is the advice to show if there is no terminal.
 ///
 /// Fails if the file cannot be read, there is no terminal, or the passphrase is empty or was not confirmed.
 pub fn read(file: Option<&Path>, confirm: bool, hint: &str) -> anyhow::Result<SecretString> {
@@ -43,12 +43,13 @@ fn prompt(label: &str) -> anyhow::Result<SecretString> {
     Ok(typed.context("cannot read the passphrase")?.into())
 }
 
-/// Shows the messages and questions of encrypted keys and age plugins on the terminal.
+/// Shows prompts and messages on the terminal for the `age` encryption library, such as the request for the passphrase of an encrypted key.
 #[derive(Clone)]
 pub struct KeyPrompts(pub Printer);
 
 impl KeyPrompts {
-    /// The `age` crate accepts no error from a prompt, so the reason is printed as a warning.
+    /// Prints the error of a failed prompt as a warning, and returns `None`. The `age` crate offers no way to return an error from a
+    /// prompt.
     fn or_warn<T>(&self, answer: anyhow::Result<T>) -> Option<T> {
         answer
             .inspect_err(|error| self.0.warning(&compose!("{error:#}")))

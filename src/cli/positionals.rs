@@ -83,7 +83,8 @@ pub(crate) fn get_matches(
     }
 }
 
-/// Parses a command whose chain has the name of a subcommand, as in `backup verify -o FILE`.
+/// Parses a command line in which the chain has the same name as a subcommand. For example, `backup verify -o FILE` backs up a chain named
+/// `verify`.
 fn chain_named_as_subcommand(command: Command, args: &[OsString]) -> Option<ArgMatches> {
     let verbs = command
         .get_subcommands()
@@ -97,7 +98,7 @@ fn chain_named_as_subcommand(command: Command, args: &[OsString]) -> Option<ArgM
     command.try_get_matches_from(args).ok()
 }
 
-/// Gives the positional chain the value of `--chain`.
+/// Uses the value of `--chain` as the positional chain argument.
 fn resolve_chain_flag(
     matches: ArgMatches,
     command: &mut Command,
@@ -118,7 +119,8 @@ fn resolve_chain_flag(
     let Some(name) = flag.filter(|name| first != Some(*name)) else {
         return Ok(matches);
     };
-    // The argument stops being positional, so the first word goes to the next argument, as in `rollback --chain demo 3`.
+    // Turn the positional chain argument into a flag with a default value. The first positional word then fills the next argument: in
+    // `rollback --chain demo 3`, `3` is the revision.
     let fill = |arg: Arg| {
         if *arg.get_id() == id {
             arg.long("chain name").default_value(name.clone())
@@ -148,8 +150,8 @@ fn minimum_values(arg: &Arg) -> Option<usize> {
     (arg.is_positional() && minimum > 1).then_some(minimum)
 }
 
-/// Parses `args` and counts the values of a positional argument across flags. By default, clap requires the minimum count in each run
-/// of values between two flags. Returns `None` if the total is also too low.
+/// Parses `args` when flags appear between the values of a positional argument. By default, clap requires the minimum number of values in
+/// each uninterrupted sequence. This function checks only the total number. Returns `None` if the total is too low.
 fn across_flags(
     strict: &Command,
     copy: Command,

@@ -7,7 +7,8 @@ use crate::ui::Printer;
 /// The exit code that shells use for a process that was ended by Ctrl-C.
 const INTERRUPTED: i32 = 130;
 
-/// Returns a token that the first signal triggers, with the note `cleanup`. The second signal prints `consequence` and exits.
+/// Starts listening for signals, and returns a cancellation token. The first signal triggers the token and prints the message `cleanup`.
+/// The second signal prints the message `consequence` and exits the process.
 pub fn listen(printer: &Printer, cleanup: &'static str, consequence: &'static str) -> Interrupt {
     let interrupt = Interrupt::default();
     let (printer, token) = (printer.clone(), interrupt.clone());

@@ -1,8 +1,8 @@
-//! Flags that set fields of the chain's spec. The host defines a few, and plugin descriptors define the rest.
+//! Flags that set fields of the chain's spec. This program defines a few, and plugin descriptors define the rest.
 //!
-//! Plugins add `--<role> PLUGIN`, `--<role>-<option> VALUE`, `--<option> VALUE` for stack options, and one flag for each kind that a
-//! stack counts. A secret option takes its value from `--<role>-<option>-file`, from the environment (`CHAIN_<ROLE>_<OPTION>`), or,
-//! with a warning, from the flag itself.
+//! Plugins add `--<role> PLUGIN`, `--<role>-<option> VALUE`, `--<option> VALUE` for stack options, and one flag for each kind of node or
+//! organization whose number the user can set. A secret option takes its value from `--<role>-<option>-file`, from the environment
+//! (`CHAIN_<ROLE>_<OPTION>`), or, with a warning, from the flag itself.
 
 mod addons;
 mod chosen;
@@ -91,7 +91,7 @@ fn reserved_flags(command: &Command) -> BTreeSet<String> {
     let own = command
         .get_arguments()
         .filter_map(|arg| arg.get_long().map(ToOwned::to_owned));
-    // `--v` is global, and clap adds global flags to a subcommand only when it parses.
+    // Add `--v` explicitly. It is a global flag, and clap copies global flags to a subcommand only during parsing.
     own.chain(RESERVED.into_iter().chain(["v"]).map(ToOwned::to_owned))
         .collect()
 }
@@ -157,7 +157,7 @@ impl Overlay {
         self.own.stack.as_deref()
     }
 
-    /// Combines the host's flags with the flags of plugins in the parsed command line.
+    /// Combines this program's own flags (`own`) with the plugin flags in the parsed command line.
     pub fn new(own: SpecFlags, matches: &ArgMatches) -> Self {
         let matches = matches.subcommand().map_or(matches, |(_, command)| command);
         let values = matches.ids().filter_map(|id| {
@@ -169,7 +169,7 @@ impl Overlay {
         Self { own, of_plugins }
     }
 
-    /// Like [`Self::new`], for a command that accepts only counts.
+    /// Like [`Self::new`], for a command that accepts only the flags that set a count, such as `--nodes`.
     pub fn of_counts(nodes: Option<u64>, matches: &ArgMatches) -> Self {
         let mut overlay = Self::new(SpecFlags::default(), matches);
         overlay.own.nodes = nodes;
@@ -225,8 +225,8 @@ impl SpecFlags {
     ) -> anyhow::Result<Vec<String>> {
         let stack = stack_of(&loaded.file.spec, catalog)?;
         if self.stack.is_some() {
-            // If `--stack` extends the file's stack, the file names a release of the base stack. Drop that release unless the new stack
-            // has it.
+            // `--stack` may select a stack that extends the stack in the file. The release in the file then belongs to the base stack.
+            // Remove that release, unless the selected stack has it too.
             let is_extended = |release: &String| {
                 stack
                     .extends
@@ -287,7 +287,8 @@ impl SpecFlags {
             let removed = counted::nodes(&mut spec.nodes, count);
             warnings.extend(removal_warning("nodes", count, &removed));
         }
-        // The release decides which plugins the flags belong to. An existing chain may still keep its own release.
+        // Determine the release now, because it decides which plugins the flags belong to. This choice is provisional: an existing chain
+        // may keep its stored release.
         let release = spec.release.clone();
         if release.is_none() {
             let flag = typed
@@ -314,7 +315,8 @@ fn removal_warning(
     (!removed.is_empty()).then(|| format!("--{flag} {value} removes {}", removed.join(", ")))
 }
 
-/// Returns the stacks that have the flag `name`. Omits a stack that extends another stack in the result.
+/// Returns the stacks that define a flag called `name`. If both a base stack and a stack that extends it define the flag, returns only the
+/// base stack.
 pub fn stacks_with<'c>(name: &str, catalog: &'c Catalog) -> Vec<&'c str> {
     let has =
         |stack: &&str| plugin_flags(catalog, &BTreeSet::new(), Some(stack)).contains_key(name);

@@ -23,7 +23,8 @@ pub struct UnlockArgs {
 }
 
 impl UnlockArgs {
-    /// Returns the identities from `-i`, or else a passphrase. Asks for a passphrase only if the backup has one.
+    /// Returns the credentials that decrypt a backup: the age identities from `-i`, or a passphrase if `-i` is not set. Prompts only if the
+    /// backup is encrypted with a passphrase.
     pub fn read(&self, backup: &Path, printer: &Printer) -> anyhow::Result<Unlock> {
         let prompts = KeyPrompts(printer.clone());
         let mut keys = Vec::new();

@@ -77,9 +77,10 @@ impl Apply {
         context
             .printer
             .note(&format!("rolling back to revision {target}"));
-        // The file may have named the namespace.
+        // Roll back in the namespace of the failed change. That namespace may have come from the chain file instead of a flag.
         context.engine.connect.namespace = Some(failed.namespace.clone());
-        // The rollback returns to the previous build of an upgraded plugin, if this computer has it.
+        // If the failed change upgraded a plugin, roll back to the plugin's previous build too. This works only if that build is stored on
+        // this computer.
         let catalog = &context.engine.catalog;
         let earlier = chain_engine::revision::earlier(
             &context.engine,

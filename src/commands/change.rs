@@ -1,4 +1,5 @@
-//! Turns files and flags into a request, and applies, previews or writes it. All commands that change a spec use this.
+//! Turns files and flags into a change request. Then applies the request, previews it, or writes its manifests to a folder. All commands
+//! that change a spec use this module.
 
 mod target;
 
@@ -65,7 +66,7 @@ pub(super) async fn run_file(
     .await
 }
 
-/// Changes an existing chain to `file`, which derives from one of its revisions.
+/// Updates an existing chain to match the chain file `file`. The caller has built this file from a stored revision of the chain.
 pub async fn run_stored(
     file: ChainFile,
     settings: &Settings,
@@ -79,7 +80,7 @@ pub async fn run_stored(
     .await
 }
 
-/// Like [`run_stored`], for a request with the options of `settings`.
+/// Like [`run_stored`], but takes a complete request. The request must have the same options as `settings`.
 pub(super) async fn run_request(
     request: Request,
     settings: &Settings,
@@ -136,10 +137,11 @@ async fn resolve_file(
         target.namespace,
         &engine.connect,
     )?;
-    // `create` rarely finds an existing chain, so it takes the lock with its first write instead.
+    // Lock the chain early only for `apply`. For `create`, the chain rarely exists yet, so the first write takes the lock instead.
     if !files.is_empty() && options.verb == Verb::Apply && settings.changes_cluster() {
         match engine.lock_for(&loaded.file, progress).await {
-            // Ignore a kubeconfig error for now, so that errors in the file are reported first. It recurs when the request is planned.
+            // Ignore a kubeconfig error for now, so that errors in the chain file are reported first. The kubeconfig error occurs again
+            // when the request is planned.
             Err(Error::Cluster(_)) => {}
             result => result?,
         }
@@ -203,7 +205,8 @@ async fn resolve_file(
     Ok((request, target.is_stored))
 }
 
-/// Sets the `name` from the command line, and returns the namespace. Fails if the file and the command line disagree.
+/// Sets the chain's name to the name from the command line, and returns the chain's namespace. Fails if the chain file and the command line
+/// disagree.
 fn identify(
     metadata: &mut Metadata,
     name: Option<String>,

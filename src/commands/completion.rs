@@ -1,7 +1,7 @@
 //! `kubectl chain completion`: completion for shells and for kubectl.
 //!
-//! kubectl's own completion also covers plugins: for `kubectl chain …` it runs `kubectl_complete-chain` from PATH. `script` generates
-//! that file, `install` installs it, and `answer` handles its requests.
+//! kubectl's own completion also covers plugins: for `kubectl chain …` it runs `kubectl_complete-chain` from PATH. The module `script`
+//! generates that file, the module `install` installs it, and the module `answer` computes the completions.
 
 pub mod answer;
 pub mod install;

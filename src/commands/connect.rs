@@ -111,9 +111,9 @@ pub enum Addresses {
 }
 
 impl Connect {
-    /// Runs the form of the command that the flags select.
+    /// Prints, saves or forwards the connection settings, depending on the flags.
     ///
-    /// If the user's command fails, returns an [`Exit`](super::Exit) error.
+    /// If the user passed a command to run and that command fails, returns an [`Exit`](super::Exit) error.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
             context.engine.catalog.add_file(path)?;
@@ -178,12 +178,13 @@ impl Connect {
         Ok(())
     }
 
-    /// Forwards ports until the user's command ends, or without a command until a signal arrives.
+    /// Forwards ports until the user's command exits. If the user passed no command, forwards until a signal arrives.
     async fn forward(&self, chain: &ChainContext, context: &Context) -> anyhow::Result<()> {
         let (engine, printer, progress) = (&context.engine, &context.printer, &context.progress);
         let endpoints = engine.endpoints(chain, self.user.as_deref()).await?;
         let forwarder = Forwarder::open(chain, endpoints, self.timeout, progress).await?;
-        // Listen for signals now, so that a signal cannot end the process before the folder is deleted.
+        // Catch signals before the folder with the credentials is created. A signal could otherwise end the process without deleting that
+        // folder.
         let mut signals = Signals::listen()?;
         let folder = self.dir.as_deref();
         let folder = folder.map_or_else(Folder::temporary, Folder::at)?;

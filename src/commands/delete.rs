@@ -194,7 +194,7 @@ impl Delete {
         Ok(printer.line(&format!("{} ({mode})", self.summary(plan)))?)
     }
 
-    /// Returns the last line of the output, which names the objects that a purge leaves behind.
+    /// Returns the last line of the output. After a purge, this line lists the objects that were not deleted.
     fn summary(&self, plan: &Plan) -> String {
         let name = &self.name;
         let kept = plan

@@ -34,7 +34,7 @@ use chain_render::manifest::yaml;
 
   # Check whether the chain is ready for production
   kubectl chain doctor test-chain --profile production")]
-// A new field would break callers that write this struct as a literal.
+// Define this flag here instead of as a struct field. A new field would break callers that construct this struct with a literal.
 #[command(arg = Arg::new("profile").long("profile").value_name("NAME")
     .help("Also check the chain against a profile, e.g. production"))]
 pub struct Doctor {

@@ -154,7 +154,7 @@ pub(super) async fn recent(
 }
 
 impl Watched {
-    /// Finds the objects of a chain. `words` name the requested nodes or groups of nodes.
+    /// Finds the objects of a chain. `words` holds the command-line arguments, which select nodes or groups of nodes.
     async fn new(
         context: &Context,
         home: &Connection,

@@ -95,7 +95,8 @@ pub(crate) fn completions(typed: &str, catalog: &Catalog) -> Vec<(String, String
     nested.map(|field| entry(&prefix, field)).collect()
 }
 
-/// Returns the fields at a dotted path. There are several if the plugins of a role define an option differently.
+/// Returns the fields at a dotted path. A path can match several fields, because different plugins for one role may define the same option
+/// differently.
 fn find<'a>(roots: &'a [Field], path: &str) -> anyhow::Result<Vec<&'a Field>> {
     let mut candidates: Vec<&Field> = roots.iter().collect();
     let mut found = Vec::new();

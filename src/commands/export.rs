@@ -20,7 +20,7 @@ use chain_render::manifest::yaml;
 use chain_render::parties::update::MAX_NAME;
 use chain_runtime::contract::Subject;
 
-/// The name of the pseudo-file in which a stack returns a warning about the exported files.
+/// A special file name. A stack returns a file with this name to pass a warning about the export. Its content is the warning's text.
 const WARNING_FILE: &str = ".warning";
 
 /// Export the data that another party needs to join a chain
@@ -126,7 +126,8 @@ impl Export {
         Ok(true)
     }
 
-    /// Returns the settings of the last export, with the flags applied. `--host` and `--reach` replace the address as a whole.
+    /// Returns the export settings. Starts from the settings of the last export, and overrides them with the flags. If the user passes
+    /// `--host` or `--reach`, both stored values are replaced.
     fn settings(&self, chain: &ChainContext, context: &Context) -> Settings {
         let mut settings = Settings::of(chain);
         if let Some(party) = &self.party {
@@ -151,8 +152,8 @@ impl Export {
     }
 }
 
-/// Explains how to give the peer ports an external address. If the stack needs an option for such an address, `of_option` is the
-/// stack's hint.
+/// Returns a hint on how to expose the nodes' peer-to-peer ports outside the cluster. Some stacks need an option for this; `of_option` then
+/// holds the stack's own hint.
 fn publish_hint(chain: &ChainContext, of_option: Option<&str>) -> String {
     let stack = &chain.resolved.stack.plugin;
     if stack.is_template() {
@@ -169,7 +170,8 @@ fn publish_hint(chain: &ChainContext, of_option: Option<&str>) -> String {
     compose!("{expose}{HINT}for node ports, pass --host or set `host` for each node in chain.yaml")
 }
 
-/// Rejects an address that peers cannot connect to. Warns about a loopback address, and about a host that differs from `last`.
+/// Rejects a host that other parties cannot connect to. Warns if the host is a loopback address, or if it differs from the host of the
+/// previous export (`last`).
 fn check_host(host: &str, last: Option<&str>, context: &Context) -> anyhow::Result<()> {
     let host = host.trim_matches(['[', ']']);
     let address = host.parse::<std::net::IpAddr>().ok();

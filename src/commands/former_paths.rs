@@ -1,4 +1,4 @@
-//! The former paths below `commands::shared`. Use the new paths in new code.
+//! Keeps the former import paths under `commands::shared` working. Use the new paths in new code.
 
 pub use chain_engine::operate::{hooks, observed_chain};
 pub use chain_engine::stored::{
@@ -20,12 +20,12 @@ pub mod change {
     pub use crate::cli::change::{Change, DryRun, Output};
 }
 
-/// The interruption of a command.
+/// Former import paths for handling the interruption of a command.
 pub mod interrupt {
     pub use chain_engine::Interrupt;
 }
 
-/// The nodes that have volumes.
+/// Former import paths for finding the nodes that have volumes.
 pub mod node_volumes {
     pub use chain_engine::backup::volumes::NodeVolumes;
 
@@ -38,7 +38,7 @@ pub mod node_volumes {
     }
 }
 
-/// Copies of volumes.
+/// Former import paths for copying volumes.
 pub mod volume_copy {
     use chain_cluster::copy::CopyError;
     pub use chain_engine::backup::volumes::remove_left_pods;

@@ -119,7 +119,7 @@ impl Get {
         Ok(true)
     }
 
-    /// Reads the chains that the name or the label selector selects.
+    /// Reads the chains that match the given name or label selector.
     async fn read(&self, connection: &Connection, printer: &Printer) -> anyhow::Result<Vec<Row>> {
         let namespace = (!self.all_namespaces).then_some(connection.namespace.as_str());
         let mut found = records(connection, namespace).await?;
@@ -138,7 +138,8 @@ impl Get {
         Ok(selected)
     }
 
-    /// In a list, turns the error about an unreachable primary namespace into a warning, so that the other chains are shown.
+    /// Converts the error to a warning if a chain's primary namespace is unreachable, so that the other chains are still listed. If the
+    /// user asked for one specific chain, returns the error.
     fn skip_unreachable<T>(
         &self,
         result: anyhow::Result<T>,
@@ -184,7 +185,7 @@ struct Row {
     source: Source,
 }
 
-/// The record of a chain that a namespace holds.
+/// What a namespace stores about a chain: either the chain's state, or only a reference to that state.
 enum Source {
     /// The chain's state, which is in its primary namespace.
     Home(Box<Head>),
@@ -192,7 +193,8 @@ enum Source {
     Reference(HomeReference),
 }
 
-/// Returns one row per chain. Uses the primary namespace if it was listed, or else the first namespace that refers to it.
+/// Returns one row per chain. A chain can appear in several namespaces, and the row shows its primary namespace. If the primary namespace
+/// was not listed, the row shows the first namespace that refers to it.
 fn rows(found: Records) -> Vec<Row> {
     let mut seen: BTreeSet<String> = found
         .heads
@@ -222,7 +224,8 @@ impl Row {
         }
     }
 
-    /// Returns a note with the command that completes an interrupted change or undoes a failed change, if the chain has either.
+    /// Returns a note if the chain's last change was interrupted or failed. The note suggests a command that completes the interrupted
+    /// change, or undoes the failed change.
     fn interruption_note(&self, now_ms: u64) -> Option<String> {
         let Source::Home(head) = &self.source else {
             return None;
@@ -339,7 +342,8 @@ async fn document(connection: &Connection, row: &Row, context: &Context) -> anyh
             metadata.extend(more);
         }
         spec = revision.spec;
-        // Only `stop` and `start` should change this field. Applying an old file must not stop nodes by accident.
+        // Omit the list of stopped nodes, which only `stop` and `start` should change. Applying an old file could otherwise stop nodes by
+        // accident.
         if let Value::Object(spec) = &mut spec {
             spec.remove("stopped");
         }

@@ -124,8 +124,8 @@ impl Join {
         flags.release = flags.release.or(spec.and_then(|spec| spec.release.clone()));
         settings.options.verb = Verb::Create;
         let stored = locked_file(&chain, &settings, context).await?;
-        // Drop the file options for an existing chain in a folder. That chain keeps its stored spec, and only the fingerprint is
-        // compared.
+        // If the chain already exists in an output folder, ignore the options that come from input files. That chain keeps its stored spec,
+        // and only its fingerprint is compared.
         file_options.retain(|_| stored.is_none() || settings.folder.is_none());
         if let Some(file) = stored {
             if let Some(stack) = &file.spec.stack {
@@ -156,7 +156,8 @@ impl Join {
         {
             *typed = stack_name(typed, &context.engine.catalog);
         } else {
-            // The other party's file names the source from which to install its stack.
+            // Check that the other party's stack is available. If it is not, the error can use the installation source in the other party's
+            // file.
             outside::stack(
                 &bundle.spec.stack,
                 &bundle.spec.plugins,
@@ -174,7 +175,8 @@ impl Join {
         ) {
             flags.release.get_or_insert(bundle.spec.release.clone());
         }
-        // Resolve a stack path in the file relative to that file.
+        // If the chain file names a stack, use the file's value instead of the flag. A relative path to the stack is then resolved from the
+        // file's folder.
         flags.stack.take_if(|_| file_stack.is_some());
         settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
         let input = Input {
@@ -193,7 +195,8 @@ struct FileOption {
     text: String,
 }
 
-/// Returns the options that the converter assigned to the user's `files`, and removes the fact `chain.dev/files` from the bundle.
+/// Turns the user's input files into service options. The converter plugin records in the bundle which file belongs to which option, under
+/// `chain.dev/files`. This function removes that record, and returns each option with the text of its file.
 fn take_file_options(bundle: &mut Bundle, files: &[RawFile]) -> Vec<FileOption> {
     let first = bundle.spec.subjects.first_mut();
     let fact = first.and_then(|subject| subject.facts.remove("chain.dev/files"));
@@ -233,7 +236,8 @@ fn with_options(
     Ok(own)
 }
 
-/// Returns the chain that the bundle names, or else the only chain, or else the default name of a new chain.
+/// Returns the name of the chain to use if the user gave none. The first choice is the name in the bundle. The second is the existing
+/// chain, if there is exactly one. The last is the default name for a new chain.
 async fn default_chain(
     bundle: &Bundle,
     settings: &Settings,
@@ -301,7 +305,7 @@ async fn remove(
     change::run(input, &settings, context).await
 }
 
-/// Locks an existing chain if the command changes it, and returns its file.
+/// Returns the stored chain file of an existing chain. Locks the chain first if the command will change it.
 async fn locked_file(
     chain: &str,
     settings: &Settings,
@@ -325,8 +329,9 @@ async fn locked_file(
     Ok(stored_file(engine, chain).await?)
 }
 
-/// Assigns a bundle to our stack if one of the two stacks extends the other, because they share roles and facts. Returns whether
-/// the bundle belongs to our stack afterwards. An unknown stack is reported when the spec is resolved.
+/// Relabels another party's bundle with this party's stack, if one of the two stacks extends the other. Such stacks are compatible, because
+/// they have the same roles and publish the same data. Returns whether the bundle now has this party's stack. An unknown stack is reported
+/// later, when the spec is resolved.
 fn adopt_stack(
     bundle: &mut Bundle,
     (stack, is_typed): (&str, bool),

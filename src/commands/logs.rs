@@ -192,7 +192,7 @@ impl Logs {
         connection: &Connection,
         printer: &Printer,
     ) -> anyhow::Result<FoundNodes> {
-        // Without permission to read the chains, the pods of this namespace can still be found.
+        // Ignore errors here. Even if the user may not read the chains' state, the pods in this namespace can still be found.
         let found = records(connection, Some(&connection.namespace))
             .await
             .unwrap_or_default();
@@ -250,7 +250,7 @@ impl Logs {
         here
     }
 
-    /// Finds the nodes in the connection's namespace, and in the other namespaces that `heads` list.
+    /// Finds the nodes in the connection's namespace. Also searches the other namespaces of the chains whose states are in `heads`.
     async fn find_from(
         &self,
         flags: &ConnectFlags,

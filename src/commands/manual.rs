@@ -16,7 +16,8 @@ use crate::ui::{Printer, program};
 /// The man page section for user commands.
 const SECTION: &str = "1";
 
-/// An empty roff argument. An empty string would be omitted, and roff would read the next argument as the date.
+/// The date of a man page, as a quoted empty roff argument. An unquoted empty string would be omitted, and roff would read the next
+/// argument as the date.
 const NO_DATE: &str = "\"\"";
 
 /// Write the man pages to a directory

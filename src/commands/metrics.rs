@@ -1,5 +1,5 @@
-//! `kubectl chain metrics`: prints Prometheus and Grafana manifests for a chain. The user applies them separately from the chain, so
-//! they restart no pods, and a chain runs without the Prometheus Operator's CRDs.
+//! `kubectl chain metrics`: prints Prometheus and Grafana manifests for a chain. The user applies these manifests separately from the
+//! chain. Applying them therefore restarts no pods, and the chain itself does not need the Prometheus Operator's CRDs.
 
 mod alerts;
 mod matchers;
@@ -62,7 +62,7 @@ pub enum Scrape {
     Annotations,
 }
 
-/// The identifiers of the monitored chain that manifests and queries use.
+/// Identifies the monitored chain in the generated manifests and queries.
 struct Watched<'a> {
     name: &'a str,
     uid: &'a str,
@@ -181,7 +181,7 @@ impl Metrics {
     }
 }
 
-/// Selects the Prometheus Operator if the cluster has its CRDs, or else annotations.
+/// Chooses how Prometheus discovers the pods. Uses the Prometheus Operator if the cluster has its CRDs. Falls back to scrape annotations.
 async fn scrape_of(connection: &Connection) -> Result<Scrape, ClusterError> {
     match connection.kind_of(OPERATOR, "PodMonitor").await {
         Ok(_) => Ok(Scrape::Operator),

@@ -60,7 +60,7 @@ use clap::ArgMatches;
 
 use crate::ui::{Level, Message, Printer};
 
-// The former path of the entry point.
+// Re-exports the entry point, so that its former import path keeps working.
 #[doc(hidden)]
 pub use crate::app::main;
 pub use exit::Exit;
@@ -78,8 +78,8 @@ pub struct Context {
 }
 
 impl Context {
-    /// Returns the engine's intent, combined with a command's own `--yes`. Confirmations use the terminal, unless the caller has set
-    /// another prompt.
+    /// Returns the settings that decide how risky steps are confirmed. `yes` is the value of the command's own `--yes` flag. Confirmation
+    /// prompts use the terminal, unless the caller has set another prompt.
     fn intent(&self, yes: bool) -> chain_engine::Intent {
         let mut intent = self.engine.intent.clone();
         intent.yes |= yes;
@@ -88,7 +88,7 @@ impl Context {
         intent
     }
 
-    /// Warns about each add-on that the command omits because its build is not accepted.
+    /// Warns about each add-on that the command skips because the user has not accepted the build of its plugin.
     fn warn_of_unavailable(&self, chain: &ChainContext, effect: &str) {
         for warning in chain.unavailable_addons(effect) {
             self.printer
@@ -105,7 +105,8 @@ impl Context {
         self.read_chain_for(connection, name, &[]).await
     }
 
-    /// Reads the chain that `flag` names. Without it, the first of `words` may name the chain: `CHAIN NODE...`.
+    /// Reads the chain that the user selected. `flag` is the value of `--chain`. If it is not set, the first element of `words` may be the
+    /// chain's name, as in `CHAIN NODE...`.
     async fn read_chain_for(
         &mut self,
         connection: &Connection,
@@ -139,7 +140,7 @@ pub(crate) fn leave_to_exit<T>(value: T) {
     std::mem::forget(value);
 }
 
-/// Returns the hint of the first cause that has one.
+/// Searches an error and its causes, and returns the first hint that it finds.
 pub(crate) fn hint(error: &anyhow::Error) -> Option<String> {
     chain_engine::hint_of(error.as_ref())
 }

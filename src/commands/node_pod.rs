@@ -20,8 +20,8 @@ pub struct ReachedPod {
     pub pod: NodePod,
 }
 
-/// Finds the node that `words` name, as `NODE` or `CHAIN NODE`. If the namespace holds only part of a chain, finds the other nodes
-/// through the chain's primary namespace.
+/// Finds a node from the command-line arguments in `words`, which are either `NODE` or `CHAIN NODE`. If the namespace holds only part of a
+/// chain, finds the other nodes through the chain's primary namespace.
 ///
 /// Fails if no node or several nodes have the name, or if the user may not list pods.
 pub async fn find(
@@ -30,7 +30,7 @@ pub async fn find(
     words: &[String],
 ) -> anyhow::Result<ReachedPod> {
     let connection = Connection::open(&context.engine.connect).await?;
-    // Without permission to read the chains, the pods of this namespace can still be found.
+    // Ignore errors here. Even if the user may not read the chains' state, the pods in this namespace can still be found.
     let found = records(&connection, Some(&connection.namespace)).await;
     let mut found = found.unwrap_or_default();
     let (chain, node) = read(chain, words, &found)?;
@@ -133,7 +133,8 @@ async fn find_from(
 }
 
 impl ReachedPod {
-    /// Returns the named container, or the default container of `logs` and kubectl. Fails if the pod has no such container.
+    /// Returns the name of the container to use. If the user named none, uses the same default container as `logs` and kubectl. Fails if
+    /// the pod has no such container.
     pub fn container(&self, named: Option<&str>) -> anyhow::Result<String> {
         let NodePod {
             node,

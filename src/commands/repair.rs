@@ -117,7 +117,7 @@ impl Operator for User<'_> {
                 self.printer.line(&format!("{node}: {label}: {entry}"))?;
             }
         }
-        // The engine's guard asks the user to confirm any data loss.
+        // Continue without asking here. The engine asks the user for confirmation before any step that loses data.
         Ok(true)
     }
 

@@ -126,7 +126,8 @@ impl Restart {
                 Stopped::Some(ids)
             }
         };
-        // Restart the descendants of each subject too, in the same way that `stop` stops them.
+        // Also restart everything that belongs to a selected subject, such as the nodes of an organization. `stop` selects nodes in the
+        // same way.
         let subjects = stopped(&wanted, subjects)?;
         let request = Request::new(stored.file().await?, options);
         context

@@ -115,7 +115,7 @@ pub(super) async fn roll_back(
     run_stored(earlier.file, &settings, context).await
 }
 
-/// Prints what a rollback does not restore.
+/// Prints the parts of the chain that a rollback does not restore.
 pub(super) fn print_kept(earlier: &EarlierRevision, context: &Context) {
     for line in &earlier.stays {
         context.printer.note(&format!("plan: keep {line}"));

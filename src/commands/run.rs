@@ -92,7 +92,8 @@ impl Run {
         context.warn_of_unavailable(&chain, "its operations are omitted");
         let (printer, chain_name) = (&context.printer, &chain.head.chain);
         let known: Vec<ServiceOperation<'_>> = operations(&chain.services).collect();
-        // The chain's name may also be an operation's name or its first word. In that case, the word means the operation.
+        // The first word is ambiguous if a chain's name equals an operation's name, or the first word of an operation's name. In that case,
+        // treat the word as the operation.
         let is_operation = |word: &String| {
             let begins = |name: &str, with: char| {
                 let rest = name.strip_prefix(word.as_str());
@@ -172,7 +173,7 @@ fn find<'a, 'w>(
 
 /// Returns the hint for an unknown operation: a similar name, or else the command that lists the operations.
 fn unknown_hint(known: &[ServiceOperation<'_>], name: &str, list: &Suggestion) -> String {
-    // Match by verb, because stacks use different nouns but the same verb for a task.
+    // Suggest operations with the same verb (`add` or `remove`). Different stacks use different nouns for the same task, but the same verb.
     let same_task = || {
         let verb = name
             .split('-')

@@ -59,7 +59,7 @@ pub struct Scale {
     pub plugins: Vec<std::path::PathBuf>,
 }
 
-/// Adds a flag for each kind of node that a stack counts. `apply` uses the same argument IDs.
+/// Adds a count flag for each kind of node whose number a stack lets the user set. These flags have the same clap IDs as in `apply`.
 pub fn with_count_flags(mut command: Command, catalog: &Catalog) -> Command {
     for stack in catalog.stacks().map(|plugin| &plugin.descriptor) {
         let has_pods = |name: &String| stack.rollout.iter().any(|group| group.kinds.contains(name));
@@ -90,7 +90,8 @@ pub fn with_count_flags(mut command: Command, catalog: &Catalog) -> Command {
 impl Scale {
     /// Applies the new counts.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        // Check this here, because a required clap group would list the flags of all stacks in the usage line.
+        // Check manually that the user passed a count flag. A required clap group could do this, but it would list the flags of all stacks
+        // in the usage line.
         let typed = context.matches.subcommand();
         if !typed.is_some_and(|(_, flags)| flags.contains_id(COUNTS)) {
             bail!(compose!(

@@ -44,7 +44,7 @@ pub enum Set {
 
   # Change two images of the chain demo
   kubectl chain set image demo kms=mirror/kms:v2 network=mirror/net:v2")]
-// A new field would break callers that write this struct as a literal.
+// Define this flag here instead of as a struct field. A new field would break callers that construct this struct with a literal.
 #[command(arg = Arg::new(DRY_RUN).long(DRY_RUN).value_name("WHERE").value_parser(value_parser!(DryRun))
     .default_value("none").num_args(0..=1).default_missing_value("client").require_equals(true)
     .help("Preview the changes without applying them"))]
@@ -108,7 +108,7 @@ impl SetImage {
         let mut file = stored.file().await?;
         let mut services: Map<String, Value> =
             serde_json::from_value(serde_json::to_value(&file.spec.services)?)?;
-        // The changed entries are marked as set by the user, so that an upgrade keeps their images.
+        // Mark the changed entries as set by the user, so that an upgrade keeps their images.
         let (mut roles, mut entries) = (Vec::new(), Vec::new());
         for word in words {
             let Some((name, image)) = word.split_once('=').filter(|(_, image)| !image.is_empty())

@@ -96,7 +96,7 @@ pub(super) async fn print_chain(
     run(command, context).await
 }
 
-/// Prints the notices of the plugins that these chains use.
+/// Prints the notices that the plugins of these chains have for users, such as caveats about the node software.
 pub(super) fn show_notices(chains: &[ChainStatus], context: &Context) {
     let plugins: BTreeSet<&String> = chains.iter().flat_map(|chain| &chain.plugins).collect();
     let known = plugins

@@ -13,7 +13,8 @@ use chain_process::text::{Lines, Text};
 
 use super::{color, sanitize};
 
-/// Longer lines and messages are shortened in the middle, so that no message repeats a large input.
+/// The maximum length of a line, in characters. Longer text is shortened in the middle, so that an error never repeats a large input in
+/// full.
 const MAX_LINE_CHARS: usize = 2000;
 const MAX_MESSAGE_CHARS: usize = 8000;
 
@@ -138,7 +139,7 @@ impl Message {
     }
 }
 
-/// Returns a line for each hint, each after a line break.
+/// Formats the hints of a message. Each hint starts with a line break, so that it appears on its own line.
 fn hint_lines(text: &Text, colored: bool) -> String {
     let prefix = color::paint("hint:", color::CYAN, colored);
     // A hint can be a long command, which must stay complete.
@@ -175,7 +176,8 @@ pub(super) fn printable(lines: &Lines, limit: usize) -> String {
     text.trim_end().to_owned()
 }
 
-/// Keeps only both ends of a text with more than `limit` characters. The ends name the object and the problem.
+/// Shortens a text that has more than `limit` characters by removing its middle. The start and the end are kept, because they usually name
+/// the object and say what is wrong.
 fn shorten(text: &str, limit: usize) -> String {
     let (length, kept) = (text.chars().count(), limit / 8);
     if length <= limit {

@@ -25,7 +25,7 @@ pub fn to(printer: &Printer) -> Progress {
     styled(printer, Style::default())
 }
 
-/// Like [`to`], with another style for changes.
+/// Like [`to`], but `style` selects which details of a change are printed.
 pub fn styled(printer: &Printer, style: Style) -> Progress {
     let changes = Mutex::new(ChangeDisplay::new(style));
     let (printer, probe) = (printer.clone(), Mutex::default());

@@ -31,7 +31,7 @@ pub fn show(files: &[ChangedFile], printer: &Printer) -> anyhow::Result<Option<b
     for file in files {
         for (folder, text) in [(&live, &file.live), (&merged, &file.merged)] {
             if !text.is_empty() {
-                // Parts of the name come from plugins and from the cluster.
+                // Replace path separators, because parts of the file name come from plugins and from the cluster and are not trusted.
                 let path = folder.0.join(file.name.replace(['/', '\\', ':'], "_"));
                 std::fs::write(&path, text)
                     .with_context(|| format!("cannot write {}", path.display()))?;

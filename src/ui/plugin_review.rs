@@ -19,7 +19,8 @@ pub fn show_line(label: &str, value: &str, printer: &Printer) {
 /// One capability of a plugin, shown as a line of the review.
 struct Access {
     label: &'static str,
-    /// The key for comparing builds. A line counts as new if the earlier build has no line with this key.
+    /// The value by which this line is compared between two builds of a plugin. The line is marked as new if the earlier build has no line
+    /// with the same value.
     identity: String,
     text: String,
 }
@@ -87,7 +88,7 @@ pub(crate) fn show_changes(plugin: &Plugin, before: Option<&Plugin>, printer: &P
     has_news
 }
 
-/// Shows a stored build, and returns whether the user accepts it.
+/// Shows a plugin build that is stored on this computer, and asks whether the user accepts it. Returns the answer.
 pub fn review(offer: &Offer<'_>, printer: &Printer) -> bool {
     let (plugin, name) = (offer.plugin, offer.plugin.name());
     let signer = offer
@@ -117,7 +118,8 @@ pub fn review(offer: &Offer<'_>, printer: &Printer) -> bool {
     is_accepted
 }
 
-/// Asks for confirmation at a terminal if a change has effects that the user has not granted. The plan has already listed the effects.
+/// Asks the user at the terminal to confirm a change that has side effects which the user has not yet allowed. The printed plan has already
+/// listed these effects.
 pub(crate) fn confirm_effects(prepared: &Prepared, printer: &Printer) -> anyhow::Result<()> {
     let mut notes = prepared.outcome.notes.iter();
     if prepared.changed

@@ -82,7 +82,7 @@ impl Printer {
         )
     }
 
-    /// Returns a printer that also writes data to this printer's stderr, which keeps stdout free for a document.
+    /// Returns a printer that sends all output to stderr, including data. This keeps stdout free for a JSON or YAML document.
     #[must_use]
     pub fn redirected_to_stderr(&self) -> Self {
         let stream = || Box::new(ErrorStream(self.clone()));
@@ -95,7 +95,8 @@ impl Printer {
         redirected
     }
 
-    /// Returns true for the first call with this text. A command may compute the same notice several times.
+    /// Returns true the first time it is called with this text, and false afterward. Use it to print a notice only once, even if a command
+    /// computes the notice several times.
     pub fn is_first(&self, text: &str) -> bool {
         lock(&self.shared.shown).insert(text.to_owned())
     }

@@ -79,7 +79,8 @@ pub fn renamed(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Prepares a message for the terminal: its suggested commands get the connection flags and this program's name.
+/// Adapts the suggested commands in a message. Adds the user's connection flags to them, and uses the name under which this program was
+/// invoked.
 pub fn localized(text: &str) -> String {
     renamed(&chain_process::suggestion::complete(text)).into_owned()
 }

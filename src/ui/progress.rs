@@ -35,11 +35,11 @@ struct Live {
 struct State {
     names: BTreeMap<String, Step>,
     order: Vec<String>,
-    /// On a pipe: the names whose step has changed since the last update.
+    /// Used when stderr is a pipe: the items whose state has changed since the last update.
     changed: BTreeSet<String>,
-    /// On a pipe: the steps that were printed, by name.
+    /// Used when stderr is a pipe: the states that were already printed, for each item.
     printed: BTreeMap<String, BTreeSet<String>>,
-    /// On a pipe: the earliest time of the next update.
+    /// Used when stderr is a pipe: the earliest time of the next update.
     next: Instant,
 }
 

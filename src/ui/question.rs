@@ -29,11 +29,12 @@ pub fn ask(printer: &Printer, question: &str, without_terminal: &str) -> anyhow:
     Ok(answer.trim().to_owned())
 }
 
-/// Returns the prompt that asks the user to confirm the guard's steps.
+/// Returns a callback that asks the user at the terminal to confirm each risky step.
 pub(crate) fn confirm_steps(printer: &Printer) -> Confirm {
     let printer = printer.clone();
     Arc::new(move |step| {
-        // An optional question must not block a command whose messages go to a file.
+        // Do not ask if stdin is not a terminal. Also skip an optional question if stderr goes to a file, because the command would wait
+        // for an answer to a question that the user cannot see.
         if !std::io::stdin().is_terminal() || (step.is_optional() && !printer.err_is_terminal()) {
             return Ok(Answer::Unavailable);
         }

@@ -81,7 +81,7 @@ fn scan(text: &str, colors: bool, keep: impl Fn(char) -> bool) -> (String, bool)
     while let Some(character) = rest.next() {
         let sequence = match character {
             ESC => rest.next(),
-            // The single-character C1 forms of the same introducers.
+            // These single C1 control characters are equivalent to the two-character forms that start with ESC.
             '\u{9b}' => Some('['),
             '\u{9d}' => Some(']'),
             '\u{90}' => Some('P'),
@@ -127,7 +127,7 @@ fn scan(text: &str, colors: bool, keep: impl Fn(char) -> bool) -> (String, bool)
                     escape = next == ESC;
                 }
             }
-            // Two-character sequences, with intermediates as in `ESC ( B`.
+            // An escape sequence with intermediate characters before its final character, such as `ESC ( B`.
             Some(' '..='/') => {
                 for next in rest.by_ref() {
                     if !(' '..='/').contains(&next) {

@@ -27,7 +27,8 @@ pub fn render(
     render_with_surveys(chains, extra, (&Surveys::new(), false), wide, headers, now)
 }
 
-/// Like [`render`], with the survey of each chain, and whether it includes a probe.
+/// Like [`render`], but also shows the result of each chain's network health check (`surveys`). `is_probed` is true if the user passed
+/// `--probe`.
 pub(crate) fn render_with_surveys(
     chains: &[ChainStatus],
     extra: &ChainColumns,
@@ -311,7 +312,7 @@ mod tests {
         let now = "2026-01-01T00:03:12Z".parse().unwrap();
         let heights = BTreeMap::from([("node0".to_owned(), "12".to_owned())]);
         let extra = ChainColumns::from([("c".to_owned(), vec![("height".to_owned(), heights)])]);
-        // A node with the same name in another chain must not get the height.
+        // Another chain has a node with the same name. That node must not show this chain's block height.
         let mut other = chain();
         other.name = "d".to_owned();
         other.nodes.truncate(1);

@@ -1,4 +1,4 @@
-//! The part of a status that says whether a chain commits, which failures it survives, and what was not checked.
+//! Formats the network health in a status: whether the chain commits blocks, which failures it tolerates, and which checks were skipped.
 
 use std::fmt::Write as _;
 
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::sanitize;
 
-/// Returns the survey of a chain.
+/// Returns the result of a chain's network health check.
 pub(crate) fn of<'a>(surveys: &'a Surveys, chain: &ChainStatus) -> Option<&'a Survey> {
     surveys.get(&(chain.namespace.clone(), chain.name.clone()))
 }
@@ -30,7 +30,7 @@ fn not_checked(survey: &Survey, is_probed: bool) -> Vec<&'static str> {
         .collect()
 }
 
-/// Returns the fields that a survey adds to the document of a chain.
+/// Returns the fields about network health that are added to a chain's JSON or YAML status.
 pub(crate) fn fields(survey: &Survey, is_probed: bool) -> Vec<(String, Value)> {
     let omitted = not_checked(survey, is_probed);
     let fields = [

@@ -3,7 +3,7 @@
 use super::Printer;
 use super::definitions::wrap_at;
 
-/// The last column of a table gets its own lines if it would be narrower than this.
+/// The minimum width of a table's last column. If less space is left, the text of that column moves to separate lines.
 const MIN_COLUMN: usize = 24;
 
 fn terminal_width(printer: &Printer) -> Option<usize> {

@@ -64,7 +64,8 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
         return Ok(files.into_iter().map(place(false)).collect());
     }
     if path.exists() {
-        // Treat a file at the top of a tool's output folder as the whole folder.
+        // Another tool may have written this file at the top of its output folder. In that case, also read the related files in the
+        // subfolders.
         let is_named = |name: &String| path.file_name().is_some_and(|file| file == name.as_str());
         let folder = path.parent().unwrap_or(Path::new(""));
         let nested = readers(catalog)
@@ -109,7 +110,7 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
     Ok(vec![place(true)(path.to_path_buf())])
 }
 
-/// Lists the files of a folder that may describe a chain, including the files that a format keeps in subfolders.
+/// Lists the files in a folder that may describe a chain. Also lists files in subfolders if another tool's format stores them there.
 fn folder_files(folder: &Path, catalog: &Catalog) -> Result<Vec<PathBuf>, SpecError> {
     let endings = endings(catalog);
     let known = |name: &str| {
@@ -128,7 +129,7 @@ fn folder_files(folder: &Path, catalog: &Catalog) -> Result<Vec<PathBuf>, SpecEr
     if !files.is_empty() {
         return Ok(files);
     }
-    // Some tools write each run into a new subfolder.
+    // Look in the subfolders, because some tools create a new output subfolder each time they run.
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let subfolders = entries.map(|entry| entry.path());
     let runs: BTreeSet<PathBuf> = subfolders
@@ -149,7 +150,7 @@ fn folder_files(folder: &Path, catalog: &Catalog) -> Result<Vec<PathBuf>, SpecEr
     Err(refused(folder, &cause))
 }
 
-/// Lists the files in `folder` whose names pass `wanted`, sorted by name. Skips hidden files.
+/// Lists the files in `folder`, sorted by name. Skips hidden files, and files whose name the filter `wanted` rejects.
 fn files_in(folder: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<PathBuf>, SpecError> {
     let read = |source| SpecError::Read {
         path: folder.display().to_string(),

@@ -60,7 +60,7 @@ impl AddonFlags {
     }
 }
 
-/// Returns the name of an entry. An unknown plugin is reported later, when the spec is resolved.
+/// Returns the name of an add-on entry in the spec. An unknown plugin is not an error here; it is reported when the spec is resolved.
 fn name_of(
     entry: &Addon,
     find: impl FnOnce(&str) -> Result<chain_runtime::SharedPlugin, PluginError>,

@@ -59,8 +59,9 @@ pub(super) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Resul
     Ok(plugin.descriptor.clone())
 }
 
-/// Resolves `typed` to a stack name. The name of a default plugin selects its stack, unless a stack in the catalog or in an index has
-/// that name. Names in files are never translated, because they may refer to a stack that is not installed.
+/// Converts the user's input (`typed`) to a stack name. The user may type the name of a stack's default plugin instead of the stack's name.
+/// However, a stack with exactly that name takes precedence, whether it is in the catalog or in a plugin index. This conversion is never
+/// used for names in files, because a file may refer to a stack that is not installed.
 pub fn stack_name(typed: &str, catalog: &Catalog) -> String {
     catalog
         .stack_with_default(typed)
@@ -84,8 +85,8 @@ pub fn install_hint(name: &str) -> Option<String> {
     }
 }
 
-/// Returns the plugin that fills `role`, for the option that `flag` sets. Returns `None` if the plugin is not in the catalog: resolving
-/// the spec later reports the missing plugin and where it was named.
+/// Returns the plugin that is selected for `role`. `flag` is the flag that sets an option of this plugin. Returns `None` if the plugin is
+/// not in the catalog. That error is reported later, when the spec is resolved, together with the place that named the plugin.
 pub(super) fn plugin_of(
     spec: &ChainSpec,
     stack: &Descriptor,

@@ -13,10 +13,11 @@ use serde_json::{Map, Value, json};
 use chain_model::spec::{NodeEntry, Nodes};
 use chain_plugin_sdk::folder::KindPaths;
 
-/// The maximum length to which a flag extends a list. A chain's state cannot hold this many entries with keys anyway.
+/// The maximum number of entries that a flag can create in a list. A chain's state could not hold this many entries with their key records
+/// anyway.
 const MAX_ENTRIES: usize = 20_000;
 
-/// Merges the value of a kind's flag, a number or a list, into the spec. Returns the names of the removed entries.
+/// Merges the value of a flag such as `--orgs` into the spec. The value is a number or a list. Returns the names of the removed entries.
 ///
 /// Fails if entries must be added and the stack has no pattern for their names.
 pub(super) fn merge_into_spec(
@@ -40,7 +41,8 @@ pub(super) fn merge_into_spec(
     if let (Some(above), true) = (above, value.is_u64()) {
         for entry in above {
             let name = name(entry).to_owned();
-            // An entry without its own count inherits the flag's value. An explicit 0 is deliberate, so keep it.
+            // Update the entry's own count or list, if it has one. An entry without its own value inherits the flag's value. Do not change
+            // an explicit 0, because the user set it deliberately.
             match entry.get_mut(&kind.key).filter(|own| !is_nothing(own)) {
                 Some(Value::Array(own)) => {
                     let left = merge(own, kind, &path_key, value)?;
@@ -181,13 +183,14 @@ pub(super) fn name(entry: &Value) -> &str {
     named.or(entry.as_str()).unwrap_or("an unnamed entry")
 }
 
-/// Returns the spec's entry `there`, overlaid with the fields of the flag's entry `value`.
+/// Merges an entry from a flag (`value`) into the existing entry in the spec (`there`), and returns the result. The flag's fields take
+/// precedence.
 fn merged(there: &Value, value: &Value, exclusive: [&str; 2]) -> Value {
     let Some(value) = value.as_object().filter(|fields| fields.len() > 1) else {
         return there.clone();
     };
     let mut all: Map<String, Value> = there.as_object().cloned().unwrap_or_default();
-    // These two keys exclude each other.
+    // The two fields in `exclusive` cannot both be set. If the flag sets either field, remove both from the existing entry.
     if exclusive.iter().any(|key| value.contains_key(*key)) {
         all.retain(|key, _| !exclusive.contains(&key.as_str()));
     }

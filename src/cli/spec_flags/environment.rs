@@ -54,7 +54,7 @@ pub(super) fn from_environment(
     Ok(())
 }
 
-/// Returns whether the options set a secret in any of its three forms.
+/// Returns whether a secret option is already set in any of its three forms: `OPTION`, `OPTIONFile` or `OPTIONEnv`.
 fn has_secret(options: &serde_json::Map<String, serde_json::Value>, option: &str) -> bool {
     ["", "File", "Env"]
         .iter()

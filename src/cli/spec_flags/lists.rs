@@ -1,4 +1,4 @@
-//! Protects the existing entries of a stored chain from a flag such as `--orgs`.
+//! Prevents a flag such as `--orgs` from accidentally removing or changing the existing entries of a chain.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,14 +15,16 @@ use serde_json::{Value, json};
 
 use super::counted::{NamePattern, matches, name};
 
-/// The counts and lists of a spec, by the key of their kind.
+/// The counts and lists in a spec, such as its organizations, by their field name.
 type Kinds = BTreeMap<String, Value>;
 
-/// The keyword of a stack's options that maps the key of a list to a kind. An entry of the list names a subject of that kind,
-/// and may omit the name while there is only one.
+/// A keyword in a stack's options schema. It declares that the entries of a list refer to a kind of subject, such as organizations. An
+/// entry may omit the subject's name while the chain has only one subject of that kind.
 const REFERS_TO: &str = "x-chain-refers-to";
 
-/// If a flag has made the implicit references of `stored` entries ambiguous, makes those references explicit.
+/// Keeps existing entries pointing to the same subject, such as an organization. An entry may omit the subject's name while the chain has
+/// only one subject of that kind. If a flag adds more subjects, this function writes the original subject's name into the existing entries.
+/// `stored` holds the lists before the flag was applied.
 pub(super) fn pin_references(kinds: &mut Kinds, stored: &Kinds, stack: &Descriptor) {
     for (key, before) in stored {
         let target = text(&stack.options, &[REFERS_TO, key]);
@@ -53,7 +55,7 @@ pub(super) fn pin_references(kinds: &mut Kinds, stored: &Kinds, stack: &Descript
     }
 }
 
-/// Returns the name of a kind's entry, if the kind has exactly one.
+/// Returns the name of the only entry of a kind, such as the only organization. Returns `None` unless there is exactly one entry.
 fn only_name(kinds: &Kinds, kind: &Kind) -> Option<String> {
     match kinds.get(&kind.key)? {
         Value::Array(entries) if entries.len() == 1 => Some(name(entries.first()?).to_owned()),
@@ -62,8 +64,9 @@ fn only_name(kinds: &Kinds, kind: &Kind) -> Option<String> {
     }
 }
 
-/// Refuses a flag that would remove `stored` entries when the user probably meant to add or change one. That is a list that keeps no
-/// existing entry, or `NAME=VALUE` in place of a count.
+/// Refuses a flag that would remove existing entries (`stored`) by accident. The user probably meant to add or change an entry in two
+/// cases. In the first, the flag's list contains none of the existing entries. In the second, the flag has the form `NAME=VALUE` and the
+/// stored value is a count.
 pub(crate) fn check(stored: &Kinds, resolved: &Resolved, engine: &Engine) -> anyhow::Result<()> {
     for kind in &resolved.stack.plugin.descriptor.kinds {
         let wanted = listed(&resolved.spec.kinds, kind).unwrap_or_default();
@@ -129,7 +132,7 @@ pub(crate) fn check(stored: &Kinds, resolved: &Resolved, engine: &Engine) -> any
     Ok(())
 }
 
-/// Returns the counted entries of a kind, if the spec lists them.
+/// Returns the entries of a kind that count toward its total. Returns `None` if the spec has no list for the kind.
 fn listed<'a>(kinds: &'a Kinds, kind: &Kind) -> Option<Vec<&'a Value>> {
     let entries = kinds.get(&kind.key)?.as_array()?.iter();
     Some(
@@ -139,7 +142,8 @@ fn listed<'a>(kinds: &'a Kinds, kind: &Kind) -> Option<Vec<&'a Value>> {
     )
 }
 
-/// Returns the names that the stack generates for a stored count or a default. Excludes the subjects that the stack always adds.
+/// Returns the names of the existing entries when the stored spec has no list, but only a count or the default. The stack generates these
+/// names. Excludes the entries that the stack always adds by itself.
 fn generated_names(
     stored: &Kinds,
     kind: &Kind,
@@ -148,7 +152,7 @@ fn generated_names(
     is_wanted: impl Fn(&str) -> bool,
 ) -> Option<Vec<String>> {
     let (runtime, mut chain) = (engine.runtime().ok()?, resolved.clone());
-    // The new list may be invalid because it lacks some entries. The plan reports that error later.
+    // Ignore an error here. The new list may be invalid because it lacks some entries, and planning the change reports that later.
     let after = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;
     chain.spec.kinds.clone_from(stored);
     let before = expand(&chain, None, Vec::new(), 0, &runtime).ok()?;

@@ -53,13 +53,14 @@ impl PlatformFlags {
             }
         }
         if self.routes_gateway.is_some() {
-            // A stored type must not override the Gateway that the user names now.
+            // The user passed a Gateway, so reset the route type to the value of its flag. The stored type could otherwise cause the
+            // Gateway to be ignored.
             routes.kind = self.routes_type;
         }
     }
 }
 
-/// Replaces a field if the flag has a value. Returns whether it has one.
+/// Overwrites `field` with the flag's value, if the user passed the flag. Returns whether the user passed it.
 fn replace<T>(field: &mut Option<T>, flag: Option<T>) -> bool {
     flag.map(|value| field.replace(value)).is_some()
 }

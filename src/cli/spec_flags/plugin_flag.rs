@@ -23,16 +23,16 @@ pub(super) enum FlagEffect {
     RoleOption { role: String, option: String },
     /// An option of the stack itself.
     StackOption(String),
-    /// The count or the names of the subjects of a kind.
+    /// The number or the names of the nodes or organizations of one kind.
     Kind(CountedKind),
 }
 
-/// A kind of subject whose count or names a flag sets.
+/// A kind of node or organization, such as `orgs`. A flag sets how many there are, or lists their names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct CountedKind {
     /// The kind's key in the spec.
     pub(super) key: String,
-    /// The entry field that `NAME=VALUE` sets. Empty if the kind has no such field.
+    /// The name of the field that receives `VALUE` when the user passes `NAME=VALUE`. Empty if the kind has no such field.
     pub(super) value: String,
 }
 
@@ -44,7 +44,8 @@ pub(super) struct PluginFlag {
     help: String,
     /// The plugins that define this flag, if several plugins can share it.
     pub(super) plugins: Vec<String>,
-    /// The kind that shares this flag with a role. A value that is not a plugin applies to the kind.
+    /// Set if the same flag both selects a role's plugin and counts a kind of node. A value that is not a plugin name then sets the count
+    /// or the names of that kind.
     pub(super) kind: Option<CountedKind>,
     /// Whether the flag is a boolean. Passing it without a value means true.
     pub(super) is_switch: bool,
@@ -85,15 +86,16 @@ pub(super) fn plugin_flags(
                 is_switch: false,
                 is_list: false,
             });
-            // Each release of a stack lists its roles again.
+            // Skip plugins that are already listed. Duplicates occur because each release of a stack lists its roles again.
             let new = plugins.filter(|label| !flag.plugins.contains(label));
             flag.plugins.extend(new);
         };
     let mut kinds = Vec::new();
-    // By flag: whether the option is a boolean in all plugins, and whether it is a list in any plugin.
+    // For each flag, records two facts: whether its option is a boolean in all plugins, and whether it is a list in any plugin.
     let mut types: BTreeMap<String, (bool, bool)> = BTreeMap::new();
     let mut note = |flag: String, schema: &Value| {
-        // Another stack may have a boolean option `profile`, whose flag needs no value.
+        // Do not record the type of the option that selects a profile. Another stack may have a boolean option that is also named
+        // `profile`, and its flag must keep working without a value.
         if schema.get(chain_render::profile::KEYWORD).is_some() {
             return;
         }
@@ -144,7 +146,8 @@ pub(super) fn plugin_flags(
                     summary(schema),
                     None,
                 );
-                // An option of that name keeps its flag.
+                // Add a `--OPTION-file` flag for a secret option. Skip this if the plugin has its own option named `OPTIONFile`, which
+                // already uses that flag.
                 let file = format!("{option}File");
                 if is_secret(schema)
                     && properties(&descriptor.options).all(|(other, _)| *other != file)
@@ -256,7 +259,8 @@ pub(super) fn plugin_flags(
             flags.entry(longer(name)).or_insert(flag);
         }
     }
-    // Clap prints these texts unchanged, also in its errors.
+    // Remove flags with a reserved name. Also remove names that contain whitespace or control characters, because clap prints them
+    // unchanged in help and errors.
     flags.retain(|name, _| {
         !reserved.contains(name)
             && !name.contains(|letter: char| letter.is_control() || letter.is_whitespace())

@@ -1,4 +1,5 @@
-//! Flags for a role whose plugin is selected by a file. The file is read later, when the spec is resolved.
+//! Handles the flags of a role whose plugin depends on the content of an input file. That file is read only later, when the spec is
+//! resolved.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +10,9 @@ use chain_render::resolve::SELECTS;
 use chain_runtime::Catalog;
 use chain_runtime::flags::kebab;
 
-/// Returns a plugin of `role` that has `option`, if the spec names no plugin and a file in the spec or in `flags` selects it.
-/// That plugin only provides the type of the value. Resolving the spec checks the option against the selected plugin.
+/// Finds a plugin from which to take the type of `option`, while the actual plugin of `role` is still unknown. This applies if the spec
+/// names no plugin, and an input file in the spec or in `flags` will select it. Returns any plugin of the role that has the option. When
+/// the spec is resolved, the option is checked against the actual plugin.
 pub(super) fn plugin_with_option(
     spec: &ChainSpec,
     flags: &BTreeMap<String, Vec<String>>,

@@ -1,4 +1,5 @@
-//! Handles flag names that the host shares with a stack. The command line is parsed before the chain's stack is known.
+//! Handles flag names that both this program and a stack define. Such a flag is ambiguous at first, because the command line is parsed
+//! before the chain's stack is known.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,8 @@ use super::SpecFlags;
 use super::chosen::stack_of;
 use super::plugin_flag::plugin_flags;
 
-/// Moves each value that was parsed as the flag of another stack to the host's flag with that name.
+/// Reassigns flags whose name is defined both by this program and by some stack. The parser treats such a flag as a plugin flag. If the
+/// chain's own stack does not define the flag, moves the value to this program's flag (`own`).
 pub(super) fn return_to_host(
     own: &mut SpecFlags,
     of_plugins: &mut BTreeMap<String, Vec<String>>,

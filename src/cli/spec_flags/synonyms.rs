@@ -10,7 +10,7 @@ const SYNONYMS: [&[&str]; 2] = [
     &["log-level", "logging", "verbosity"],
 ];
 
-/// Returns whether two flags name the same setting, with or without a role before it.
+/// Returns whether two flags are synonyms for the same setting. Either flag may have a role prefix, as in `--ROLE-OPTION`.
 pub(crate) fn is_same_setting(one: &str, other: &str) -> bool {
     let setting = |flag: &str| {
         let flag = flag.trim_start_matches('-');

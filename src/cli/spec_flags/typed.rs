@@ -139,8 +139,8 @@ impl TypedFlags<'_> {
     }
 }
 
-/// Sets the plugin of a role if `flag` is a role flag. Returns the values that do not name a plugin. Those values apply to the kind of
-/// node that shares the flag with the role.
+/// If `flag` selects the plugin of a role, sets that plugin in the spec. The same flag may also set the count or names of a kind of node.
+/// Returns the values that are not plugin names, so that the caller can apply them to that kind.
 fn choose_plugin(
     spec: &mut ChainSpec,
     flag: &PluginFlag,
@@ -168,8 +168,8 @@ fn exposure_warning(flag: &str, role: &str, option: &str) -> String {
     format!("--{flag} exposes a secret on the command line; use --{flag}-file or ${variable}")
 }
 
-/// Sets an option of the plugin that fills a role. Returns `false` if it set the container image instead, which happens when only other
-/// plugins for the role have an `image` option.
+/// Sets an option of the plugin that is selected for `role`, and returns `true`. There is one exception: the option is `image`, and only
+/// other plugins for this role define it. The function then sets the container image instead, and returns `false`.
 fn set_option(
     spec: &mut ChainSpec,
     plugin: &Descriptor,

@@ -1,4 +1,4 @@
-//! Finds the flags of plugins that a command line does not select, which help and suggestions omit.
+//! Finds the flags that belong to plugins which the command line does not select. Help and suggestions omit these flags.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,8 @@ fn values<'a>(args: &[&'a str], flag: &str) -> Vec<&'a str> {
         .collect()
 }
 
-/// Returns the plugin of each role: the plugin in `args`, or else the default. Returns `None` for an unknown stack or release.
+/// Returns the selected plugin for each role. If `args` selects no plugin for a role, uses the role's default plugin. Returns `None` for an
+/// unknown stack or release.
 fn selected_plugins(
     args: &[&str],
     stack: &str,
@@ -51,7 +52,8 @@ fn selected_plugins(
     Some(selected.collect())
 }
 
-/// Returns the help of the selected plugins' flags. Plugins that share a flag can differ in its meaning and default.
+/// Returns the help text of each flag, as the selected plugins define it. Other plugins may define the same flag with a different meaning
+/// and default.
 pub(crate) fn selected_help(
     args: &[&str],
     stack: &str,
@@ -73,7 +75,8 @@ pub(crate) fn selected_help(
     help.collect()
 }
 
-/// Returns the flags of `stack` that belong neither to a plugin in `args`, nor to the default plugin of another role.
+/// Returns the flags of `stack` that no selected plugin uses. For each role, the selected plugin is the plugin in `args`, or the default if
+/// `args` has none.
 pub(crate) fn unselected_flags(args: &[&str], stack: &str, catalog: &Catalog) -> BTreeSet<String> {
     let Some(selected) = selected_plugins(args, stack, catalog) else {
         return BTreeSet::new();
@@ -89,7 +92,7 @@ pub(crate) fn unselected_flags(args: &[&str], stack: &str, catalog: &Catalog) ->
     flags.into_keys().collect()
 }
 
-/// Returns the flags of the selected plugins that name the same setting as `flag`.
+/// Returns the synonyms of `flag` among the flags of the selected plugins.
 pub(crate) fn selected_synonyms(
     flag: &str,
     args: &[&str],

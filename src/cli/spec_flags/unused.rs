@@ -49,7 +49,7 @@ pub(super) fn check(
     Ok(warnings.collect())
 }
 
-/// Returns the stack's flags that set the number of pods of a kind.
+/// Returns the stack's flags that set how many nodes of each kind run.
 fn count_flags(stack: &Descriptor) -> Vec<String> {
     let has_pods = |name: &String| stack.rollout.iter().any(|group| group.kinds.contains(name));
     let kinds = stack.kinds.iter().filter(|kind| !kind.flag.is_empty());

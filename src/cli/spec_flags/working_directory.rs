@@ -6,8 +6,8 @@ use chain_plugin_sdk::descriptor::{Descriptor, Kind};
 use chain_plugin_sdk::folder::KindPaths;
 use serde_json::Value;
 
-/// Makes the path from a flag absolute, if it exists in the working directory. Otherwise it stays relative to `folder`, the folder
-/// of the chain file, where earlier releases looked for it.
+/// Resolves a path from a flag. If the path exists in the working directory, returns it as an absolute path. If it does not exist there,
+/// leaves it relative to the chain file's folder (`folder`), because earlier releases looked for it in that folder.
 pub(super) fn locate(path: &str, folder: &Path) -> Value {
     let is_local = !folder.as_os_str().is_empty() && path != "-" && Path::new(path).exists();
     let absolute = std::path::absolute(path).ok().filter(|_| is_local);
@@ -15,7 +15,8 @@ pub(super) fn locate(path: &str, folder: &Path) -> Value {
     absolute.unwrap_or(path).into()
 }
 
-/// Moves each `VALUE` of a kind's flag that is a path from the key [`Kind::value`] to the key [`KindPaths::flag_key`].
+/// Finds the `NAME=VALUE` entries of a flag in which `VALUE` is a file path. Moves each such path from the field [`Kind::value`] to the
+/// field [`KindPaths::flag_key`].
 pub(super) fn separate_paths(entries: &mut Value, stack: &Descriptor, kind: &Kind, folder: &Path) {
     let path_key = KindPaths::of(stack, &kind.key).flag_key;
     let is_path = |text: &str| {

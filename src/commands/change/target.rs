@@ -12,10 +12,10 @@ use crate::cli::change::{DryRun, Settings};
 use crate::commands::Context;
 use crate::ui::{Level, Message, question};
 
-/// Finds the chain called `name`. With `names_stack`, the user means to create the chain if it is missing.
+/// Finds the chain called `name`. `names_stack` is true if the user passed a stack, which shows that a missing chain should be created.
 ///
-/// Fails if no name is given and none can be inferred, if the name is one typo away from an existing chain's name, or if the chain was
-/// deleted.
+/// Fails if no name is given and none can be inferred, or if the chain was deleted. Also fails if the name looks like a typo of an existing
+/// chain's name.
 pub(super) async fn find(
     name: Option<&str>,
     names_stack: bool,
@@ -57,7 +57,8 @@ pub(super) async fn find(
     Ok(target)
 }
 
-/// Returns the flag that keeps a suggested command a dry run. Other callers, such as `diff`, have no such flag.
+/// Returns the `--dry-run` flag to add to a suggested command, so that the suggestion is a dry run too. Returns `None` for commands without
+/// this flag, such as `diff`.
 fn dry_run_flag(command: &str, dry_run: DryRun) -> Option<&'static str> {
     match (command, dry_run) {
         ("apply", DryRun::Client) => Some("--dry-run=client"),
@@ -103,8 +104,8 @@ async fn confirm_new_chain(
     Ok(())
 }
 
-/// Finds the chain for a client dry run, because only the cluster has the settings that the flags omit. Continues with a warning if the
-/// cluster does not respond.
+/// Reads the chain from the cluster for `--dry-run=client`. This is needed because settings that the flags omit come from the stored chain.
+/// If the cluster does not respond, prints a warning and continues.
 async fn find_if_reachable(
     name: Option<&str>,
     names_stack: bool,

@@ -28,7 +28,8 @@ use chain_runtime::Catalog;
 /// The first argument of a completion request. Cobra programs such as kubectl use the same hidden command.
 pub const REQUEST: &str = "__complete";
 
-/// Prints the completions of the last of `words`, which may be empty. `root` is the parser of the whole command line.
+/// Prints the completions for the last element of `words`. That element may be an empty string. `root` is the parser of the whole command
+/// line.
 pub fn main(
     root: &Command,
     words: &[OsString],
@@ -91,7 +92,7 @@ fn commands(command: &Command) -> Candidates {
     names
 }
 
-/// Returns the flags that are unused so far or repeatable.
+/// Returns the flags that can still be added: flags that are not on the command line yet, and repeatable flags.
 fn flags(line: &CommandLine<'_>) -> Candidates {
     let mut names = Candidates::default();
     for flag in line.flags() {

@@ -1,6 +1,6 @@
 //! `kubectl chain completion install`: installs the completion script where kubectl finds it.
 //!
-//! The command never overwrites a file that this program did not write, or the target of a symlink.
+//! The command overwrites only files that this program wrote. It never overwrites the target of a symlink.
 
 #[cfg(windows)]
 pub(crate) mod link;

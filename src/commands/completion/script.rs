@@ -5,8 +5,8 @@ use super::answer::REQUEST;
 /// The comment that identifies a script written by this program, regardless of its version and name.
 const MARK: &str = "# chain.dev/completion";
 
-/// Returns the script for a program named `binary`, such as `kubectl-chain`. The script runs the program in its own folder, and falls
-/// back to PATH.
+/// Returns the completion script for an executable named `binary`, such as `kubectl-chain`. The script looks for the executable in the
+/// script's own folder first, and then on PATH.
 pub fn script(binary: &str) -> String {
     format!(
         "#!/bin/sh

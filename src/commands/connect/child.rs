@@ -10,12 +10,13 @@ use chain_plugin_sdk::connect::Variable;
 pub(super) use self::platform::Signals;
 use crate::commands::Exit;
 
-/// How often the command is checked. Only this task reaps it, so a signal never reaches a reused process ID.
+/// How often to check whether the child process has exited. Only the polling task reaps the child, so a signal is never sent to a reused
+/// process ID.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs a command with these additional variables until it ends.
 ///
-/// If the exit code is not 0, fails with an [`Exit`] that has the code that a shell would report.
+/// If the command fails, returns an [`Exit`] error. Its exit code is the same as a shell would report.
 pub(super) async fn run(
     program: &OsStr,
     args: &[OsString],
@@ -25,7 +26,7 @@ pub(super) async fn run(
     let variables = variables
         .iter()
         .map(|variable| (&variable.name, &variable.value));
-    // `Command` finds only `.exe` files on PATH, but `npm` and `npx` are `.cmd` files.
+    // Look up the program with `which`. `Command` finds only `.exe` files on PATH, but `npm` and `npx` are `.cmd` files.
     #[cfg(windows)]
     let program = &which::which(program).unwrap_or_else(|_| program.into());
     let spawned = Command::new(program).args(args).envs(variables).spawn();
@@ -98,7 +99,8 @@ mod platform {
     }
 
     pub fn pass_on(signal: Signal, child: &Child) {
-        // A terminal already sends Ctrl-C to the whole foreground process group. Many programs treat a second Ctrl-C as "quit now".
+        // Do not forward a signal from the keyboard. The terminal has already sent it to the whole foreground process group, and many
+        // programs treat a second Ctrl-C as "quit now".
         let is_from_keyboard = [Signal::INT, Signal::QUIT].contains(&signal) && is_in_foreground();
         if !is_from_keyboard {
             // The command may have ended already.
@@ -117,7 +119,7 @@ mod platform {
     use std::io;
     use std::process::Child;
 
-    /// Ctrl-C.
+    /// Listens for Ctrl-C on Windows.
     pub struct Signals(tokio::signal::windows::CtrlC);
 
     impl Signals {

@@ -62,7 +62,7 @@ impl Settings<'_> {
         Ok(printer.document(&serde_json::to_string_pretty(&document)?)?)
     }
 
-    /// Reports the files in a folder that the user named.
+    /// Tells the user which files were written to the requested output folder.
     pub fn note_written(&self, folder: &Folder, printer: &Printer) {
         let count = self.answer.files.len() + 1;
         let noun = if count == 1 { "file" } else { "files" };

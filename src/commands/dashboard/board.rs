@@ -1,4 +1,5 @@
-//! State shared by the server and the observer: the page's data, whether a page is open, and log requests.
+//! The state that the dashboard's HTTP server shares with the task that observes the chains. It holds the page's data, whether a page is
+//! open, and the pending log requests.
 
 use std::time::Duration;
 

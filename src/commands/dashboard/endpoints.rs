@@ -1,4 +1,4 @@
-//! The endpoints that the page offers to applications.
+//! The chain's endpoints for client applications, as the dashboard shows them.
 
 use chain_engine::operate::observed_chain::ObservedChain;
 use chain_plugin_sdk::connect::{Arguments, Endpoint};

@@ -44,8 +44,9 @@ impl Events {
         }
     }
 
-    /// Returns the most recent events of `chain`, newest first. `chains` lists the names of all chains. `is_local` selects the
-    /// nodes in the watched namespace, because workloads in other namespaces and clusters can have the same names.
+    /// Returns the most recent events of `chain`, newest first. `chains` lists the names of all chains. The predicate `is_local` must be
+    /// true only for nodes in the watched namespace. It is needed because workloads in other namespaces and clusters can have the same
+    /// names.
     pub fn of(
         &self,
         chain: &ChainStatus,

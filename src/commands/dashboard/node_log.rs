@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum number of logs to read concurrently.
 const AT_ONCE: usize = 8;
 
-/// Maps each chain's name to a connection to its primary namespace, and to its state.
+/// Maps each chain's name to a pair: a connection to the chain's primary namespace, and the chain's state.
 pub type Homes = Arc<Mutex<BTreeMap<String, (Connection, Head)>>>;
 
 /// Serves the page's log requests.

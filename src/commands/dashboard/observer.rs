@@ -1,7 +1,8 @@
 //! Keeps the page's state up to date while a page is open.
 //!
-//! The observer reads the status of the chains when a watch reports a change, and queries the nodes in rotation. The interval between
-//! status reads grows with their duration, so that the rolling restart of a large chain does not overload the API server.
+//! The observer reads the status of the chains when a watch reports a change, and queries the nodes in rotation. The longer a status read
+//! takes, the longer the observer waits before the next read, so that the rolling restart of a large chain does not overload the API
+//! server.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
@@ -43,7 +44,7 @@ const SHARE: u32 = 25;
 /// The delay before retrying nodes that could not be queried.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
-/// The time between two surveys of a network with few nodes.
+/// The interval between two health checks of the whole network, for a chain with few nodes.
 const SURVEY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Observes the chains of a namespace.
@@ -81,9 +82,9 @@ struct Observed {
     probes: Probes,
     /// Whether a cluster was unreachable when `nodes` was read.
     is_partial: bool,
-    /// When the last survey ran, or `None` if the status is newer than the survey.
+    /// When the health of the whole network was last checked. `None` if the status was read again after that check.
     surveyed_at: Option<Instant>,
-    /// When to retry, and why the nodes cannot be queried.
+    /// Set if the nodes cannot be queried. Holds the time of the next attempt, and the reason.
     refused: Option<(Instant, String)>,
 }
 
@@ -264,7 +265,7 @@ impl<'a> Observer<'a> {
             let transactions =
                 known.and_then(|known| Some(known.nodes.as_ref()?.transactions().to_vec()));
             let mut survey = known.map(|known| known.survey.clone()).unwrap_or_default();
-            // If no node is ready, the last survey result is outdated.
+            // If no node is ready, the result of the last network health check is outdated.
             if chain
                 .nodes
                 .iter()
@@ -276,7 +277,7 @@ impl<'a> Observer<'a> {
             let command = suggest!("connect", chain.name).in_namespace(&chain.namespace);
             let node_count = chain.nodes.iter().filter(|node| !node.is_addon).count();
             let mut graph = graph(chain, head.map(|(_, head)| head), observed);
-            // Omit failed checks, because the member table already shows which members are unknown.
+            // Omit the findings about checks that could not be run. The table of members already shows which members have an unknown state.
             graph.faults.extend(
                 survey
                     .findings
@@ -426,7 +427,7 @@ impl Observed {
         }
     }
 
-    /// Records why the nodes cannot be queried, such as a missing plugin or an unresponsive server.
+    /// Records why the nodes cannot be queried, for example because a plugin is missing or the server does not respond.
     fn refuse(&mut self, error: &chain_engine::Error) {
         let words = chain_engine::with_causes(error);
         let first = words.lines().next().unwrap_or_default();

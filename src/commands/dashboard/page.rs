@@ -31,7 +31,8 @@ const ASSETS: [Asset; 14] = assets![
     "words.js": SCRIPT,
 ];
 
-/// Allows the page only to load its own files and call this server. Trusted Types prevent text from being parsed as markup.
+/// The Content Security Policy. The page may load only its own files, and may send requests only to this server. Trusted Types prevent text
+/// from being parsed as markup.
 pub const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 
 /// Returns the content type and content of a file. The empty path selects `index.html`.

@@ -1,4 +1,4 @@
-//! Repeats the checks of `status --probe` in the background, because they can wait a minute for a block.
+//! Repeats the checks of `status --probe`. They run in the background, because a check can wait up to a minute for a new block.
 
 use std::time::Duration;
 

@@ -33,7 +33,7 @@ const JSON: &str = "application/json";
 const HEADERS: [(HeaderName, &str); 6] = [
     (CONTENT_SECURITY_POLICY, page::CONTENT_SECURITY_POLICY),
     (CACHE_CONTROL, "no-store"),
-    // The URL contains the token.
+    // Send no `Referer` header, because the page's URL contains the access token.
     (REFERRER_POLICY, "no-referrer"),
     (X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (

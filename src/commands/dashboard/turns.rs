@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The interval between turns.
+/// The interval between two batches of node queries.
 pub const PAUSE: Duration = Duration::from_secs(2);
 
-/// Returns how many nodes to query per turn. A large chain gets fewer, because its full rounds already load the API server.
+/// Returns how many nodes to query in each batch. A large chain gets smaller batches, because the periodic queries of all its nodes already
+/// load the API server.
 fn at_once(nodes: usize) -> usize {
     (150 / nodes.max(1)).clamp(1, 6).min(nodes)
 }
@@ -16,8 +17,8 @@ fn at_once(nodes: usize) -> usize {
 /// The minimum interval between two queries for peer connections.
 const CONNECTIONS_PAUSE: Duration = Duration::from_secs(15);
 
-/// Returns the interval between two passes over a whole chain, at least `shortest`. The interval grows with the chain to keep the load
-/// constant: three minutes for 100 nodes.
+/// Returns the interval between two queries of all nodes of a chain. The interval is never less than the argument `shortest`. It grows with
+/// the number of nodes, to keep the load constant: three minutes for 100 nodes.
 pub fn pause_for(nodes: usize, shortest: Duration) -> Duration {
     let count = u32::try_from(nodes).unwrap_or(u32::MAX);
     let pause = Duration::from_millis(1800).saturating_mul(count);
@@ -47,7 +48,7 @@ impl Turns {
         (next, false)
     }
 
-    /// Makes the next turn query peer connections. Call this when nodes were added or removed.
+    /// Makes the next batch of queries include the connections between nodes. Call this when nodes were added or removed.
     pub fn nodes_changed(&mut self) {
         self.connections_at = None;
     }

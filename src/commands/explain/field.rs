@@ -25,7 +25,7 @@ pub(super) struct Field {
     pub(super) values: String,
     pub(super) default: String,
     pub(super) example: String,
-    /// For an option of a role: the plugins that define the option this way.
+    /// For an option of a role: the plugins that share this definition of the option.
     pub(super) plugins: Vec<String>,
     /// For a role: the plugins that can fill it, with their summaries.
     pub(super) choices: Vec<(String, String)>,
@@ -119,7 +119,7 @@ fn stack(stack: &Descriptor, catalog: &Catalog) -> Field {
         default: stack.default_release.clone(),
         ..Field::default()
     }];
-    // The default release comes first, so that it decides the default plugin of a role.
+    // Put the default release first, so that each role shows the default plugin of that release.
     let default = stack.releases.get(&stack.default_release);
     let releases = default.into_iter().chain(stack.releases.values());
     let mut seen = BTreeSet::new();

@@ -64,7 +64,8 @@ fn rule(chain: &Watched<'_>, alert: &Alert, query: &str) -> Value {
     })
 }
 
-/// Returns a query for the time before which no certificate expires, based on the last success of each renewal schedule.
+/// Returns a query for the time until which all certificates are known to be valid. The query adds each renewal schedule's
+/// `days_before` period to the time of its last successful run.
 fn renewed_until(chain: &str, home: &str, schedules: &Schedules) -> String {
     let times = schedules.iter().filter_map(|(name, schedule)| {
         let (days, job) = (schedule.renew.as_ref()?.days_before, object_name(chain, name));
@@ -75,7 +76,8 @@ fn renewed_until(chain: &str, home: &str, schedules: &Schedules) -> String {
     format!("({}vector(0))", times.collect::<String>())
 }
 
-/// Returns the alerts of a schedule, based on kube-state-metrics. A `CronJob` that has never succeeded has no last-success series.
+/// Returns the alerts for a schedule, based on kube-state-metrics. The queries must allow for a `CronJob` that has never succeeded, which
+/// has no metric for its last success.
 fn of_schedule(chain: &str, home: &str, name: &str, schedule: &Schedule) -> [Alert; 2] {
     let selector = format!(
         "namespace=\"{home}\",cronjob=\"{}\"",

@@ -1,6 +1,7 @@
 //! Selects a chain's objects in Kubernetes metrics, which carry object names but not object labels.
 //!
-//! Matching only the chain's name would also select the pods of schedules and backups, and would confuse `demo` with `demo-2`.
+//! Matching only a prefix with the chain's name is not enough. It would also select the pods of schedules and backups, and would confuse
+//! the chains `demo` and `demo-2`.
 
 use std::collections::BTreeSet;
 
@@ -37,8 +38,9 @@ impl Watched<'_> {
     }
 }
 
-/// Returns a regular expression that matches `name` and the names of nodes that are added later. The first word after the chain's name
-/// may end in any number. Unless that word is only a number, any words may follow it.
+/// Returns a regular expression that matches the object name `name`, and the names of similar objects for nodes that are added later. In
+/// the first word after the chain's name, a trailing number matches any number. Any further words may follow, unless that first word
+/// consists only of digits.
 fn pattern(chain: &str, name: &str) -> String {
     let (prefix, own) = name.split_at(if name.starts_with(&format!("{chain}-")) {
         chain.len() + 1

@@ -1,7 +1,8 @@
 //! Opens the metrics ports of pods that a network policy already isolates.
 //!
-//! A policy isolates every pod that it selects, so each new policy selects only pods that existing policies already select. The
-//! existing policies own the new policy, and Kubernetes deletes it when the last of them is deleted.
+//! A policy isolates every pod that it selects. To avoid isolating more pods, each new policy selects only pods that are already isolated.
+//! The existing policies are set as the owners of the new policy. Kubernetes therefore deletes the new policy when its last owner is
+//! deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Formats a stack's facts for `kubectl chain plugin info`. Facts are the values that each role publishes to the other plugins, per
-//! kind of subject.
+//! Formats a stack's facts for `kubectl chain plugin info`. Facts are the values that the plugin of each role publishes to the other
+//! plugins. They are listed per kind of subject, such as nodes or organizations.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -17,7 +17,8 @@ const WIDTH: usize = 80;
 /// The maximum width of the name column. A longer name pushes its description to the right.
 const NAMES: usize = 26;
 
-/// The facts that a role publishes about one kind of subject, and the releases that they apply to.
+/// The values (facts) that a role publishes about one kind of subject, such as nodes. Also lists the releases in which the role publishes
+/// them.
 struct FactGroup<'a> {
     role: &'a str,
     kind: &'a str,
@@ -55,7 +56,7 @@ pub fn list(descriptor: &Descriptor) -> String {
     text
 }
 
-/// Lists what each role must provide in addition to its facts.
+/// Lists what the plugin of each role must provide, apart from the values that it publishes to other plugins (its facts).
 pub(super) fn requirements(stack: &Descriptor, catalog: &Catalog, runtime: &Runtime) -> String {
     let mut groups: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for (name, release) in &stack.releases {

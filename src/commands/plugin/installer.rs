@@ -52,7 +52,8 @@ impl<'c> Installer<'c> {
         self.replace(fetched, source, false)
     }
 
-    /// Like [`Self::install`], for a build from the source of the installed build. It keeps the grants of that build.
+    /// Like [`Self::install`], but for a new build that comes from the same source as the installed build. The new build keeps the
+    /// permissions that the user granted to the installed build.
     pub(super) fn update(&self, fetched: &FetchedPlugin, source: &str) -> anyhow::Result<()> {
         self.replace(fetched, source, true)
     }
@@ -156,7 +157,8 @@ impl<'c> Installer<'c> {
         self.report(plugin, before.as_ref(), is_known)
     }
 
-    /// Prints the result. `is_known` is true if `before` is the same build as `plugin`.
+    /// Prints the result of an installation. `is_known` is true if the previously installed build (`before`) is identical to the new build
+    /// (`plugin`).
     fn report(
         &self,
         plugin: &Plugin,
@@ -186,7 +188,8 @@ impl<'c> Installer<'c> {
         Ok(())
     }
 
-    /// Returns the permissions that the user grants out of `missing`, the requested permissions that the plugin does not have yet.
+    /// Returns the permissions that the user grants now. The candidates are in `missing`: the plugin requests them and does not have them
+    /// yet.
     fn granted(
         &self,
         plugin: &Plugin,
@@ -233,7 +236,8 @@ impl<'c> Installer<'c> {
         if missing.is_empty() && !must_ask {
             return Ok(missing);
         }
-        // The plugin also works without its variables, so a script can install it without granting them.
+        // Permissions to set environment variables are optional, because the plugin also works without them. A non-interactive installation
+        // can therefore continue without granting them.
         let only_variables = missing
             .iter()
             .all(|permission| permission.starts_with(chain_render::connect::variables::PERMISSION));

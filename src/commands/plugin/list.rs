@@ -147,8 +147,8 @@ fn add_row(table: &mut Table, stacks: &[&Descriptor], plugin: &Plugin, origin: &
         .copied()
         .filter(|stack| is_made_for(&plugin.descriptor, stack))
         .collect();
-    // Show `all` if the plugin supports every release. The name of a stack's only release would look like the version of the plugin's
-    // program.
+    // Show `all` if the plugin supports every release of its stack. If the stack has only one release, its name could be mistaken for the
+    // version of the software that the plugin runs.
     let fits_all = |stack: &&Descriptor| {
         stack
             .releases

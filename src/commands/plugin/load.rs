@@ -49,8 +49,8 @@ impl Load {
     }
 }
 
-/// Keeps a source from an archive only if it is remote. A local path would let the archive's author choose which file is read on this
-/// computer.
+/// Returns a plugin's source from an archive if the source is remote, and discards a local path. A local path would let the archive's
+/// author choose which file is read on this computer.
 fn elsewhere(source: String) -> String {
     match Source::parse(&source) {
         Ok(Source::Web(_) | Source::Oci(_) | Source::Index(_)) => source,

@@ -1,4 +1,4 @@
-//! `kubectl chain plugin prune`: deletes kept builds that no chain uses.
+//! `kubectl chain plugin prune`: deletes the locally stored plugin builds that no chain uses.
 
 use std::collections::BTreeSet;
 
@@ -94,7 +94,7 @@ impl Prune {
     }
 }
 
-/// Returns the digests in all stored revisions. Earlier revisions count, because `rollback` needs their builds.
+/// Returns the digests of the plugin builds in all stored revisions. Includes earlier revisions, because `rollback` needs their builds.
 async fn digests_in_use(
     connection: &Connection,
     namespace: Option<&str>,

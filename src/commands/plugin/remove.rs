@@ -26,7 +26,7 @@ pub struct Remove {
 }
 
 impl Remove {
-    /// Removes the named plugins or kept builds.
+    /// Removes the given plugins, or the given locally stored builds.
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         let plugins = InstalledPlugins::of_user()?;
         for argument in &self.installed {
@@ -42,7 +42,8 @@ impl Remove {
                     )
                 );
             } else if let Err(error) = plugins.remove(name) {
-                // A plugin that was only given by path has kept builds, but is not installed.
+                // Accept a plugin that is not installed if it has stored builds. Such builds exist when the user has passed the plugin as a
+                // file path.
                 if builds.is_empty() || !matches!(error, InstalledError::Unknown { .. }) {
                     return Err(error.into());
                 }

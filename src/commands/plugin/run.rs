@@ -87,7 +87,7 @@ fn read(path: &Path) -> anyhow::Result<String> {
     }
 }
 
-/// Loads a plugin by path or name. Also returns a catalog that contains this plugin and `others`.
+/// Loads a plugin by path or name. Also returns a catalog that contains this plugin and the additional plugins in the argument `others`.
 pub(super) fn load(
     plugin: &str,
     others: &[PathBuf],

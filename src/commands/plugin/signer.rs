@@ -1,5 +1,5 @@
-//! Determines who must have signed a plugin. The signer is the key or certificate identity that the user passes, the signer of the
-//! installed build, or the signer that was saved for the plugin's index or publisher.
+//! Determines who must have signed a plugin. The required signer has one of three sources. The user can pass a key or a certificate
+//! identity. An update uses the signer of the installed build. A signer can also be saved for the plugin's index or publisher.
 
 use std::path::{Path, PathBuf};
 
@@ -136,7 +136,8 @@ pub async fn check_update(
     let Err(fault) = checked else {
         return Ok(Some(before));
     };
-    // The publisher may have a new key that the user has trusted since the installation.
+    // Also try the key that the user currently trusts for this publisher. The publisher may have changed its key since the plugin was
+    // installed.
     let now = match trusted_keys()?.find(&fetched.publishers)? {
         Some(signer) if signer != before => {
             let checked = verify(fetched, &signer, &signer.trusted_root(root)?, http).await;

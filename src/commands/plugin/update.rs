@@ -87,7 +87,7 @@ impl Update {
         let mut location = plugin.source.clone();
         let http = HttpClient::new(self.plain_http)?;
         if let Source::Oci(reference) = Source::parse(&location)? {
-            // A source with a digest is not updated, but the user is told about newer versions.
+            // Look for a newer tag. If the source is pinned to a digest, only tell the user about the newer version, and do not update.
             let mut tagged = reference.clone();
             let is_pinned = tagged.digest.take().is_some();
             tagged

@@ -65,7 +65,8 @@ impl Archive {
     /// Adds a text file, without secrets and without terminal control sequences.
     pub(super) fn add(&mut self, path: &str, content: &[u8]) -> anyhow::Result<()> {
         tracing::info!(target: STEP, "adding {path} to the report");
-        // Removing a control sequence can join the parts of a secret, so the redactor runs before and after.
+        // Redact secrets both before and after the control sequences are removed. A control sequence can split a secret, so that the first
+        // pass misses it.
         let mut text = self.secrets.redact(content);
         if let std::borrow::Cow::Owned(plain) = sanitize::text(&text) {
             text = self.secrets.redact(plain.as_bytes());

@@ -78,7 +78,7 @@ impl Namespace {
             .all(|(kind, _)| self.objects(kind).is_empty())
     }
 
-    /// Adds the chain's keys and passwords to `secrets`. Returns a problem if some of them cannot be read.
+    /// Adds the chain's private keys and passwords to the redactor (`secrets`). Returns an error message if some of them cannot be read.
     pub(super) async fn add_secrets(
         &self,
         head: Option<&Head>,
@@ -88,7 +88,8 @@ impl Namespace {
         for secret in listed {
             add_key_secret(secret, secrets);
         }
-        // The permissions for `apply` include `get` on Secrets, but not always `list`.
+        // Also read the key Secrets that are missing from the list, one by one. A user who may run `apply` has the `get` permission on
+        // Secrets, but may lack `list`.
         let subjects = head.iter().flat_map(|head| head.subjects.values());
         let unlisted = subjects
             .filter(|subject| {
@@ -249,14 +250,15 @@ async fn list(
     Ok(connection.list(&kind, &connection.namespace, query).await?)
 }
 
-/// Adds the secret items of a key Secret. The chain's other Secrets are configuration files that embed these items.
+/// Adds the confidential entries of a key Secret to the redactor. This also covers the chain's other Secrets, which are configuration files
+/// that embed these entries.
 fn add_key_secret(secret: &Value, secrets: &mut Redactor) {
     if let Ok(vault) = vault_from_manifest(secret) {
         for item in vault.items.values().filter(|item| item.secret) {
             secrets.add(&item.bytes);
         }
     } else if secret.get("type").is_some_and(|kind| kind == VAULT_TYPE) {
-        // The index is damaged, so any item may be secret.
+        // The Secret's index, which marks the confidential entries, is damaged. Treat every entry as confidential.
         let data = secret.get("data").and_then(Value::as_object);
         for value in data.into_iter().flat_map(serde_json::Map::values) {
             secrets.add(
@@ -268,7 +270,7 @@ fn add_key_secret(secret: &Value, secrets: &mut Redactor) {
     }
 }
 
-/// Returns the logs that a pod has. The flag is true for the previous instance of a container.
+/// Lists the container logs that are available for a pod. The boolean is true for the log of a container's previous instance.
 fn available_logs(pod: &Value) -> Vec<(LogTarget, bool)> {
     let statuses = ["/status/initContainerStatuses", "/status/containerStatuses"]
         .into_iter()

@@ -1,4 +1,5 @@
-//! Writes the files of an operation's report. Plugins choose the names, so a user's file is never replaced.
+//! Writes the files that an operation returns. A plugin chooses the file names, so this module never overwrites a file that belongs to the
+//! user.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
@@ -11,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::ui::{Printer, sanitize};
 
-/// The prefix of files that only scripts need. Failing to write such a file is not an error.
+/// The name prefix that marks a file as optional, because only scripts need it. A failure to write such a file is not an error.
 const OPTIONAL: &str = "optional/";
 /// The file that lists the digests of the optional files in a folder, newest first.
 const INDEX: &str = ".kubectl-chain-files";
@@ -68,8 +69,8 @@ fn create(path: &Path, bytes: &[u8]) -> io::Result<()> {
     File::create_new(path)?.write_all(bytes)
 }
 
-/// Like [`create`], but replaces a file from an earlier call if the user has not modified it. Otherwise a script would send the
-/// outdated file.
+/// Like [`create`], but overwrites a file that an earlier command wrote, unless the user has modified that file. If the old file stayed, a
+/// script would send outdated content.
 fn replace_own(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let entry = |bytes: &[u8]| {
         hex::encode(Sha256::digest(

@@ -15,8 +15,8 @@ use chain_render::options::properties;
 use chain_runtime::Catalog;
 use chain_runtime::flags::kebab;
 
-/// Describes the operation that the arguments of `run` name, once for each distinct definition. Returns `None` if no plugin has
-/// the operation.
+/// Renders the help for the operation in the arguments of `run`. If plugins define the operation differently, shows each definition once.
+/// Returns `None` if no plugin has the operation.
 pub(crate) fn render(typed: &ArgMatches, catalog: &Catalog, stack: Option<&str>) -> Option<String> {
     let values = |id: &str| typed.get_many::<String>(id).into_iter().flatten().cloned();
     let words: Vec<String> = values("operation").chain(values("args")).collect();
@@ -100,7 +100,7 @@ fn describe(operation: &Operation, stack: &str) -> String {
     text
 }
 
-/// Returns the term and the description of an argument.
+/// Returns the two columns of an argument's help entry: its syntax and its description.
 fn argument(name: &str, schema: &Value, mut notes: Vec<String>) -> (String, String) {
     let values = schema_text::values(schema);
     if !values.is_empty() {

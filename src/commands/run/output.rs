@@ -21,8 +21,8 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// With a format, redirects the data of `context` to stderr. An operation may print the objects that it changes, and those
-    /// lines would corrupt the document.
+    /// Creates the output of `run`. If the user chose a `format`, redirects all other output of `context` to stderr. An operation may print
+    /// the objects that it changes, and those lines would corrupt the JSON or YAML on stdout.
     pub(super) fn new(format: Option<Format>, context: &mut Context) -> Self {
         let stdout = context.printer.clone();
         if format.is_some() {
@@ -36,7 +36,8 @@ impl Output {
         }
     }
 
-    /// Prints the operations as a document. Returns false, and prints nothing, without a format.
+    /// Prints the list of operations in the format of `-o`, and returns true. If the user chose no format, prints nothing and returns
+    /// false.
     pub(super) fn operations(&self, operations: &[ServiceOperation<'_>]) -> anyhow::Result<bool> {
         let Some(format) = &self.format else {
             return Ok(false);

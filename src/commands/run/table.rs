@@ -1,4 +1,4 @@
-//! Shows the report of an operation that declares columns as an aligned table.
+//! Formats an operation's result as an aligned table, if the operation declares columns.
 
 use chain_plugin_sdk::descriptor::Operation;
 use serde_json::Value;
@@ -7,9 +7,11 @@ use crate::ui::Table;
 use chain_render::operate::STATUS;
 use chain_runtime::contract::operate::Report;
 
-/// Renders the table. A status hook has `columns`, and reports one row as a JSON object by header. Any other operation lists its
-/// headers under `x-chain-columns` in its argument schema, and reports one row per line of text, with tabs between the cells.
-/// Returns `None` if the report does not match the columns.
+/// Renders an operation's result as a table. Returns `None` if the result does not match the declared columns.
+///
+/// A plugin's status hook declares its headers in `columns`. It returns one row, as a JSON object that maps each header to its cell. Any
+/// other operation declares its headers under `x-chain-columns` in its argument schema. It returns one line of text per row, with tabs
+/// between the cells.
 pub(super) fn render(operation: &Operation, report: &Report) -> Option<String> {
     let columns = if operation.hook == STATUS {
         operation.columns.clone()

@@ -49,7 +49,7 @@ pub(super) async fn run(
             if let Ok(result) = tokio::time::timeout(STALE_CHECK_INTERVAL, &mut refresh).await {
                 break result;
             }
-            // Probes of nodes may be slow while the API server is healthy.
+            // With `--probe`, a slow refresh does not prove that the API server is down, because the nodes may be slow to answer.
             let asks_nodes = command.probe
                 || shown
                     .table

@@ -24,9 +24,10 @@ use crate::ui::{
 /// How much of a change is printed. The default suits a command that changes a few of many objects.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Style {
-    /// Also print unchanged objects. Also print the informational notes of plugins even if no node is added.
+    /// If true, also prints unchanged objects. It also prints the informational notes of plugins, which normally appear only when a node is
+    /// added.
     pub show_unchanged: bool,
-    /// Print no line for objects, because `-o` prints the objects instead.
+    /// If true, prints no status line for each object. This is used with `-o`, which prints the objects themselves.
     pub hide_objects: bool,
 }
 
@@ -38,7 +39,8 @@ pub(super) struct ChangeDisplay {
     wait_notes: DistinctNotes,
     readiness: Option<Progress>,
     startup: Startup,
-    /// The startup conditions that are currently hidden, by node. They are kept because an unchanged condition is not reported again.
+    /// For each node, the temporary "not ready" reason that is hidden during a normal start. The reason is saved so that it can be shown if
+    /// it persists, because the engine does not report an unchanged reason again.
     unshown: BTreeMap<String, Reason>,
 }
 
@@ -64,7 +66,8 @@ impl ChangeDisplay {
                 );
             }
             ChangeEvent::PluginNotes { new_plugins, notes, adds_no_node } => {
-                // Informational notes describe the configuration, so an operation that adds no node does not repeat them.
+                // Show the informational notes of plugins only when nodes are added. They describe the configuration, so other changes do
+                // not need to repeat them.
                 let shows_info = self.style.show_unchanged || !adds_no_node;
                 if shows_info {
                     plugin_notes::notices(new_plugins.into_iter(), printer);

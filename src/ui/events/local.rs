@@ -1,4 +1,4 @@
-//! Reports on a chain that is written into a folder.
+//! Prints the result of writing a chain's manifests to a folder.
 
 use std::io;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Reports that the default build of a plugin differs from the build that a chain records.
+//! Reports that a chain was applied with a different build of a plugin than the current default build.
 
 use chain_model::spec::OutsidePlugin;
 use chain_runtime::recorded::{Direction, describe, switch_word};

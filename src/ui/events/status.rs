@@ -5,7 +5,7 @@ use crate::ui::{Printer, Progress, sanitize};
 use chain_cluster::error::one_line;
 use chain_engine::status::StatusEvent;
 
-/// `probe` is the display of the running probe.
+/// Prints a status event. `probe` holds the progress display while a probe of the nodes is running.
 pub(super) fn show(event: &StatusEvent<'_>, probe: &mut Option<Progress>, printer: &Printer) {
     match *event {
         StatusEvent::PartialView(namespace, error) => {

@@ -66,7 +66,7 @@ pub enum ClusterError {
     /// No context was requested, and the kubeconfig has no current context.
     #[error("the kubeconfig has no current context; available: {}", list(known))]
     NoCurrentContext { known: Vec<String> },
-    /// A subject is placed in a cluster that the chain file does not list.
+    /// A node or organization is assigned to a cluster that the chain file does not list.
     #[error("the chain spec has no entry for cluster {cluster:?}")]
     UnknownCluster {
         /// The cluster's name in the spec.
@@ -104,14 +104,15 @@ pub enum ClusterError {
         /// The second entry, or `the chain's primary namespace`.
         other: String,
     },
-    /// The namespace has only a reference `ConfigMap`, and the chain's primary namespace is in another cluster.
+    /// The chain is managed from a namespace in another cluster. This namespace has only a `ConfigMap` that refers to that primary
+    /// namespace.
     #[error("chain {chain:?} is managed from {home}")]
     HomeInOtherCluster {
         chain: String,
         /// The location of the primary namespace, according to the reference `ConfigMap`.
         home: HomeLocation,
     },
-    /// The namespace has a reference `ConfigMap`, but the user may not read the state `ConfigMap` that it points to.
+    /// The chain is managed from another namespace, and the user may not read the chain's state `ConfigMap` there.
     #[error(
         "chain {chain:?} is managed from namespace {home:?}, which you do not have permission to read"
     )]
@@ -122,7 +123,7 @@ pub enum ClusterError {
         #[source]
         source: Box<ClusterError>,
     },
-    /// The namespace has a reference `ConfigMap` that points to a chain that does not exist.
+    /// A reference `ConfigMap` in this namespace points to the primary namespace of a chain, but the chain does not exist there.
     #[error(
         "configmap/chain-{chain} in namespace {place:?} refers to chain {chain:?} in namespace {home:?}, but that chain does not exist"
     )]
@@ -130,7 +131,7 @@ pub enum ClusterError {
         chain: String,
         /// The namespace of the reference `ConfigMap`.
         place: String,
-        /// The primary namespace that the reference names.
+        /// The chain's primary namespace, according to the reference `ConfigMap`.
         home: String,
     },
     /// A connection flag has an invalid value.
@@ -316,7 +317,7 @@ pub enum ClusterError {
         total: usize,
         after: Duration,
     },
-    /// A container failed, and its plugin does not expect a retry to help.
+    /// A container failed. The plugin that defines the container has declared that a retry does not help.
     #[error("{0}")]
     ContainerFailed(Box<crate::watch::FailedContainer>),
     /// A workload was deleted before it became ready.
@@ -326,11 +327,11 @@ pub enum ClusterError {
         chain: String,
         what: String,
     },
-    /// An update stopped because too many members of a disruption group are down.
+    /// A rolling update stopped because too many workloads of a disruption group are down.
     #[error("{} stopped before {member}: {reason}", update_of(group))]
     GroupStopped {
         group: String,
-        /// The member that was next in line, or that did not become ready.
+        /// The workload that was to be updated next, or that did not become ready.
         member: String,
         reason: String,
     },
@@ -359,7 +360,7 @@ pub enum ClusterError {
     /// Reading or writing a state `ConfigMap`, key Secret or revision failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Several objects of one wave failed.
+    /// Several objects failed while they were applied in parallel.
     #[error("{} objects failed:{LINE}{}", .0.len(), lines(&.0.iter().map(|error| one_line(error)).collect::<Vec<_>>()))]
     Multiple(Vec<ClusterError>),
 }
@@ -387,8 +388,8 @@ impl ClusterError {
         matches!(self, Self::Forbidden(_))
     }
 
-    /// Returns whether a reference `ConfigMap` could not be followed to the chain's primary namespace. The chain's objects in the
-    /// current namespace can still be shown.
+    /// Returns whether the error means that the chain's primary namespace cannot be reached from the current namespace. The chain's objects
+    /// in the current namespace can still be shown.
     pub fn is_home_unavailable(&self) -> bool {
         matches!(
             self,

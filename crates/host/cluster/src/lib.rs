@@ -14,7 +14,7 @@ mod pods;
 mod state;
 mod volumes;
 
-// The folders group the modules by subject. Other crates import a module from the root.
+// The source folders group the modules by topic. Re-export the modules here, so that other crates import them from the crate root.
 pub use api::{clock, clusters, connect, object_api, request, silence, write_guard};
 pub use checks::{capacity, platform, preflight, rights, scheduling, spread};
 pub use monitoring::{changes, events, outage, readiness, status, wait, watch};

@@ -51,7 +51,8 @@ impl Candidates {
         self.all.entry(value.into()).or_insert_with(|| about.into());
     }
 
-    /// Adds the candidates of `others`. Also adopts their file mode, unless this set already offers files.
+    /// Adds the candidates of another set (`others`). If this set offers no files yet, also copies the other set's choice of which files to
+    /// offer.
     pub(super) fn append(&mut self, others: Self) {
         for (value, about) in others.all {
             self.add(value, about);
@@ -92,8 +93,8 @@ impl Candidates {
         self
     }
 
-    /// Formats the candidates that start with `typed` for kubectl. Only plain words are offered, because the Bash completion of kubectl
-    /// before 1.34 expands `$(...)` in a candidate.
+    /// Keeps the candidates that start with the prefix `typed`, and formats them for kubectl. Omits candidates with special shell
+    /// characters, because the Bash completion of kubectl before 1.34 expands `$(...)` in a candidate.
     pub(super) fn answer(&self, typed: &str) -> String {
         if self.files == Files::Plugins {
             return format!("wasm\n:{FILES_BY_ENDING}\n");

@@ -17,7 +17,7 @@ pub(super) struct CommandLine<'c> {
     pub(super) arguments: Vec<String>,
     /// Whether `help` precedes the command, in which case only subcommands can follow.
     pub(super) is_help: bool,
-    /// The role of the last word.
+    /// What the last word is: an argument, a flag name or a flag value.
     pub(super) last: Last<'c>,
     /// The prefix that candidates must match: the last word, without a leading `--flag=`.
     pub(super) typed: String,
@@ -31,7 +31,7 @@ struct Given<'c> {
     value: String,
 }
 
-/// The role of the word being completed.
+/// What the word being completed is: an argument, a flag name or a flag value.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Last<'c> {
     /// A command or an argument.
@@ -133,7 +133,7 @@ impl<'c> CommandLine<'c> {
             .map(|given| given.value.as_str())
     }
 
-    /// Returns the given flags that `known` also defines, each formatted as a single word.
+    /// Returns the flags on the command line that the command `known` also defines. Each flag is formatted with its value as a single word.
     pub(super) fn flags_of(&self, known: &Command) -> Vec<String> {
         let is_known = |name: &str| {
             known
@@ -172,7 +172,7 @@ impl<'c> CommandLine<'c> {
         });
     }
 
-    /// Parses `name` or `name=value`. Returns the flag if its value is the next word.
+    /// Parses a long flag without its dashes: `name` or `name=value`. Returns the flag if it still needs a value from the next word.
     fn long_flag(&mut self, text: &str) -> Option<&'c Arg> {
         let (name, value) = match text.split_once('=') {
             Some((name, value)) => (name, Some(value)),
@@ -187,7 +187,8 @@ impl<'c> CommandLine<'c> {
         None
     }
 
-    /// Parses `f`, `fVALUE`, `f=VALUE` or a group of short flags. Returns the last flag if its value is the next word.
+    /// Parses short flags without the dash: `f`, `fVALUE`, `f=VALUE` or a group of flags. Returns the last flag if it still needs a value
+    /// from the next word.
     fn short_flags(&mut self, letters: &str) -> Option<&'c Arg> {
         let mut letters = letters.chars();
         while let Some(letter) = letters.next() {
@@ -222,8 +223,8 @@ impl<'c> CommandLine<'c> {
         }
     }
 
-    /// Classifies the last word when no preceding flag expects a value. Also returns the prefix that candidates must match, which
-    /// excludes `--flag=` because shells prepend that themselves.
+    /// Classifies the word being completed. Call this only if the word is not the value of a preceding flag. Also returns the prefix that
+    /// candidates must match. This prefix excludes `--flag=`, because the shell adds that part itself.
     fn last_word<'w>(&self, word: &'w str) -> (Last<'c>, &'w str) {
         let Some(flag) = word.strip_prefix('-') else {
             return (Last::Argument, word);

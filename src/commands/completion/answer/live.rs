@@ -1,7 +1,7 @@
 //! Completion candidates from the cluster. A short deadline applies, because the user is waiting after pressing Tab.
 //!
-//! Each lookup sends one list request. A timeout or an error silently yields no candidates. An exec credential plugin, which most cloud
-//! clusters use, runs first, as it does for kubectl's own completion.
+//! Each lookup sends one list request. A timeout or an error silently yields no candidates. Most cloud clusters use an exec credential
+//! plugin. That plugin runs before the request, just as in kubectl's own completion.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -110,7 +110,7 @@ async fn read_chains(flags: &ConnectFlags, line: &CommandLine<'_>) -> Result<Cha
     })
 }
 
-/// Runs `answer` until the deadline. Returns the default value on a timeout or an error.
+/// Runs the lookup function `answer` with a time limit. Returns the default value after a timeout or an error.
 fn ask<T: Default>(
     flags: &ConnectFlags,
     answer: impl Future<Output = Result<T, ClusterError>>,

@@ -63,7 +63,7 @@ pub(super) fn candidates(
     }
 }
 
-/// Completes the subject of an operation, and then its arguments.
+/// Completes the words after an operation's name: first its target, such as a node, and then its arguments.
 fn of_operation(
     operation: &Operation,
     words: &[String],

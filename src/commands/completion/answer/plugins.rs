@@ -167,7 +167,7 @@ impl<'c> Plugins<'c> {
         let all = self
             .descriptors()
             .flat_map(|descriptor| &descriptor.operations);
-        // Only the host calls the operations of other hooks, during a change.
+        // Hide the operations that implement any other plugin hook. Users do not run them; this program calls them during a change.
         all.filter(|operation| matches!(operation.hook.as_str(), "" | "status" | "quorum"))
             .collect()
     }
@@ -209,8 +209,8 @@ impl<'c> Plugins<'c> {
         values
     }
 
-    /// Returns the kinds of subjects that `name` refers to. `name` may be a kind's name, its key in files, its flag, or a node group
-    /// such as `validator`.
+    /// Returns the kinds of nodes or organizations that match `name`. `name` may be the kind's own name, its field in the chain file, its
+    /// flag, or a node group such as `validator`.
     pub(super) fn kinds(&self, name: &str) -> BTreeSet<&'c str> {
         let mut kinds = BTreeSet::new();
         if matches!(name, "node" | "nodes") {
@@ -294,7 +294,8 @@ pub(super) fn schema_values(schema: &Value) -> Candidates {
 mod tests {
     use super::*;
 
-    /// Runs `question` on the built-in plugins of one stack, or of all stacks.
+    /// Calls the function `question` with the built-in plugins, and returns the resulting candidates. If `stack` is set, passes only the
+    /// plugins of that stack.
     fn ask(stack: Option<&str>, question: impl Fn(&Plugins<'_>) -> Candidates) -> Vec<String> {
         let catalog = Catalog::built_in().unwrap();
         let found = question(&Plugins::of(&catalog, stack));

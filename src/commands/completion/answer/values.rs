@@ -144,7 +144,7 @@ fn one_node(chains: &Chains, given: &[String]) -> Candidates {
     nodes
 }
 
-/// Returns a chain's existing entries of the kind that `flag` lists, such as its channels.
+/// Returns the names that the chain already has for a list flag, such as the names of its channels.
 fn entries(flag: &str, plugins: &Plugins<'_>, line: &CommandLine<'_>) -> Candidates {
     let mut entries = Candidates::default();
     let kinds = plugins.kinds(flag);

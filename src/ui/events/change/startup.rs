@@ -1,4 +1,4 @@
-//! Hides the conditions that pods pass through during a normal start, unless they persist.
+//! Hides the temporary "not ready" reasons that pods have during a normal start. A reason is shown only if it persists.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use chain_process::log_target::STEP;
 pub(super) const STARTING: &str = "starting";
 const GRACE_PERIOD: Duration = Duration::from_secs(30);
 
-/// The time at which each node first had a startup condition.
+/// For each node, the time when it first reported a temporary "not ready" reason during startup.
 #[derive(Default)]
 pub(super) struct Startup(BTreeMap<String, Instant>);
 

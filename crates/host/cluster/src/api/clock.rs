@@ -9,7 +9,7 @@ pub fn now() -> Timestamp {
     Timestamp::from_millisecond(clock::cluster_ms().cast_signed()).unwrap_or(Timestamp::MAX)
 }
 
-/// Corrects the clock. Ignores server errors, which may come from a load balancer.
+/// Corrects the clock with the server's time in a response. Ignores 5xx responses, because they may come from a load balancer.
 pub(crate) fn observe<B>(server: &str, sent_ms: u64, response: &http::Response<B>) {
     if !response.status().is_server_error()
         && let Some(header) = response.headers().get(http::header::DATE)

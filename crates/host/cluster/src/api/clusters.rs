@@ -1,7 +1,8 @@
-//! The clusters of a chain: the primary cluster, and the clusters that the chain file lists under `clusters` by kubeconfig context.
+//! Connects to the clusters of a chain. A chain has a primary cluster. The chain file can list additional clusters under `clusters`, each
+//! with its kubeconfig context.
 //!
-//! Most chains have one cluster. An additional cluster is used only if its namespace still has the UID recorded in the chain's state.
-//! This keeps the chain's keys from being sent to a context that now points to a different cluster.
+//! Most chains have one cluster. An additional cluster is used only if its namespace still has the UID recorded in the chain's state. This
+//! keeps the chain's keys from being sent to a context that now points to a different cluster.
 
 use std::collections::BTreeMap;
 
@@ -60,8 +61,8 @@ impl Clusters {
         Self { home, others }
     }
 
-    /// Reads the chain's namespace in each additional cluster and stores its UID in `records`. A namespace that the user may not read
-    /// is accepted unchecked. If a namespace does not exist yet, call this again after creating it.
+    /// Reads the chain's namespace in each additional cluster and stores its UID in `records`. If the user may not read a namespace, skips
+    /// the check of that namespace. If a namespace does not exist yet, call this again after creating it.
     ///
     /// Fails if a context now points to a different cluster, or if two entries refer to the same namespace.
     pub async fn identify(

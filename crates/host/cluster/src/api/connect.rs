@@ -68,7 +68,8 @@ pub struct ConnectFlags {
 }
 
 impl ConnectFlags {
-    /// Returns the flags that suggested commands repeat. `--token` and `--password` are left out, because they are secrets.
+    /// Returns the connection flags to include in the commands that hints suggest. Omits `--token` and `--password`, because they are
+    /// secrets.
     pub fn scope(&self) -> Scope {
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
         let words = |flags: Vec<(&str, Option<String>)>| {

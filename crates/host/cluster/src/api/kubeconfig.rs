@@ -98,7 +98,8 @@ fn server_url(
     }
     let missing = || ClusterError::Kubeconfig(Box::new(KubeconfigError::MissingClusterUrl));
     let server = cluster.server.as_ref().ok_or_else(missing)?;
-    // Without a scheme, kubectl uses HTTP and sends no credentials. That works only for a server that needs no credentials.
+    // If the server's address has no scheme, kubectl uses HTTP and sends no credentials. That fails if the server needs credentials, so use
+    // HTTPS if any credential or TLS setting is present.
     let needs_tls = cluster.certificate_authority.is_some()
         || cluster.certificate_authority_data.is_some()
         || cluster.insecure_skip_tls_verify == Some(true)
@@ -120,9 +121,11 @@ pub(crate) fn parse_server(server: &str, default_scheme: &str) -> Option<Uri> {
     (has_host && matches!(url.scheme_str(), Some("http" | "https"))).then_some(url)
 }
 
-/// Removes from `user` the credentials that client-go would not use. Also removes the token file, and returns it.
+/// Removes the credentials that client-go would not use from the kubeconfig entry `user`. Also removes the token file setting from the
+/// entry, and returns that token file.
 pub(crate) fn select_credentials(user: &mut AuthInfo) -> Result<Option<TokenFile>, ClusterError> {
-    // kube exposes a secret only through serialization. The token must be checked, because kube panics if it is not valid in a header.
+    // Serialize the user to read the token, because kube offers no other access to a secret field. The token must be checked, because kube
+    // panics on a token that is not valid in an HTTP header.
     let fields = json!(user);
     let token = fields.get("token").and_then(|token| token.as_str());
     let token = token.map(str::trim).filter(|token| !token.is_empty());

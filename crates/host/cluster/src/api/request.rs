@@ -1,8 +1,8 @@
 //! Sends all requests to the API server, except streams.
 //!
-//! This module limits concurrency and retries on HTTP 429, 5xx and broken connections, with bounded exponential backoff and no jitter.
-//! Every failure becomes a [`ClusterError`] that names the object. Tests can stop the process before and after each write; see
-//! [`chain_process::crash`].
+//! This module limits the number of concurrent requests. It retries a request after HTTP 429, HTTP 5xx or a broken connection, with bounded
+//! exponential backoff and no jitter. Every failure becomes a [`ClusterError`] that names the object. Tests can stop the process before and
+//! after each write; see [`chain_process::crash`].
 
 mod call;
 mod call_error;
@@ -28,7 +28,8 @@ const PAGE: usize = 500;
 
 const JSON: &str = "application/json";
 const APPLY: &str = "application/apply-patch+yaml";
-/// Requests only the metadata of a written object, so that content such as private keys is not sent back.
+/// The `Accept` header that asks the server to return only the metadata of a written object. Content such as private keys is then not sent
+/// back.
 const METADATA: &str =
     "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json";
 const METADATA_LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
@@ -40,11 +41,12 @@ pub(crate) struct ApplyMode {
     pub force: bool,
     /// Performs a dry run.
     pub dry_run: bool,
-    /// The object is a restart patch. It uses a separate field manager, so that later applies do not remove its field.
+    /// Whether the object is a patch that restarts pods. Such a patch uses a separate field manager, so that later applies do not remove
+    /// the restart annotation.
     pub restart: bool,
     /// Fails with a conflict if the object exists. See [`Connection::apply_object`].
     pub create_only: bool,
-    /// Skips the check for unknown fields, which makes the API server parse the object twice.
+    /// Skips the check for unknown fields. That check is slow, because the API server must parse the object twice.
     pub lenient: bool,
 }
 
@@ -132,7 +134,8 @@ impl Connection {
         self.list_without(kind, namespace, query, skipped).await
     }
 
-    /// Like [`list`](Self::list), but only `skipped` determines which fields of each object are left out.
+    /// Like [`list`](Self::list), but omits exactly the fields in `skipped` from each object. The query does not affect which fields are
+    /// skipped.
     pub(crate) async fn list_without(
         &self,
         kind: &ApiKind,
@@ -193,8 +196,8 @@ impl Connection {
 
     /// Creates an object with POST and returns its metadata.
     ///
-    /// Fails with [`ClusterError::AlreadyExists`] if the name is taken. After a retry, the existing object may come from our own first
-    /// attempt, so the caller should compare it.
+    /// Fails with [`ClusterError::AlreadyExists`] if the name is taken. If the request was retried, its own first attempt may have created
+    /// the existing object. The caller should therefore compare the existing object with the object that it sent.
     pub async fn create(
         &self,
         kind: &ApiKind,

@@ -16,7 +16,7 @@ pub(crate) struct RequestLog {
 }
 
 impl RequestLog {
-    /// Starts the clock. Returns `None` if requests are not logged.
+    /// Starts timing a request. Returns `None` if requests are not logged.
     pub(crate) fn start<B>(request: &Request<B>) -> Option<Self> {
         tracing::enabled!(target: API, tracing::Level::DEBUG).then(|| Self {
             request: format!("{} {}", request.method(), public_url(request.uri())),
@@ -44,7 +44,7 @@ impl Drop for RequestLog {
     }
 }
 
-/// Returns the URL without credentials and without the command of an exec request, whose arguments may be secret.
+/// Returns the URL for the log. Removes credentials. Also removes the command of an exec request, because its arguments may be secret.
 fn public_url(uri: &Uri) -> String {
     let authority = uri.authority().map_or("", http::uri::Authority::as_str);
     let host = authority.rsplit('@').next().unwrap_or_default();

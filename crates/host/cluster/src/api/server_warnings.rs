@@ -19,7 +19,8 @@ pub(crate) fn report(headers: &HeaderMap) {
         .flat_map(|value| parse(&String::from_utf8_lossy(value.as_bytes())))
     {
         let mut shown = SHOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        // Remove `spec.template.` before comparing, because the dry run of a pod repeats the warnings of its workload.
+        // Remove `spec.template.` from the text to detect duplicates. The dry run of a pod causes the same warnings as the pod's workload,
+        // but without this prefix in the field paths.
         if shown.len() <= MAX_WARNINGS && shown.insert(text.replace("spec.template.", "")) {
             let text = if shown.len() > MAX_WARNINGS {
                 "further warnings are omitted"

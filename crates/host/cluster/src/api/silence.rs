@@ -1,7 +1,7 @@
 //! Detects an API server that does not respond, long before a request times out.
 //!
-//! Every request and stream passes through [`observe`]. The state is kept per server for the whole process, so that retries,
-//! parallel requests and several connections cause one report per outage.
+//! Every request and stream passes through [`observe`]. The whole process shares one record per server. An outage is therefore reported
+//! only once, even with retries, parallel requests or several connections.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 /// How long a server may leave all requests unanswered before it is reported.
 pub const REPORT_AFTER: Duration = Duration::from_secs(3);
-/// How often a pending request checks its server. A request that fails sooner is explained by its own error.
+/// How often a pending request checks whether its server should be reported as unresponsive. A request that fails before the first check
+/// needs no report, because its error explains the failure.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 type Reporter = Box<dyn Fn(&str) + Send + Sync>;
@@ -23,7 +24,8 @@ struct Silence {
     is_reported: bool,
 }
 
-/// Sets the function that shows reports and the warnings of servers to the user. Only the first call has an effect.
+/// Sets the function that shows messages to the user: reports of unresponsive servers, and warnings from servers. Only the first call has
+/// an effect.
 pub fn report_to(reporter: impl Fn(&str) + Send + Sync + 'static) {
     let _ = REPORTER.set(Box::new(reporter));
 }
@@ -34,13 +36,14 @@ pub(crate) fn report(text: &str) {
     }
 }
 
-/// Returns whether the server was reported and has not responded since.
+/// Returns whether the server was reported as unresponsive and has not responded since then.
 pub fn is_silent(server: &str) -> bool {
     let servers = silent();
     servers.get(server).is_some_and(|found| found.is_reported)
 }
 
-/// Awaits the response to one request. `route` follows the server's URL in the report.
+/// Awaits the response to one request, and warns the user if the server stays unresponsive. The warning shows the text `route` after the
+/// server's URL.
 pub(crate) async fn observe<T, E>(
     server: String,
     route: String,

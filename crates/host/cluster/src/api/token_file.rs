@@ -1,6 +1,6 @@
-//! A bearer token in a file, read as client-go does: without surrounding whitespace, and again every minute.
+//! Reads a bearer token from a file. Like client-go, trims the surrounding whitespace and reads the file again every minute.
 //!
-//! kube 5.0.0 sends the file's last line break too, which is not valid in a header.
+//! kube 5.0.0 cannot be used for this: it sends the file's final line break too, which is not valid in a header.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -39,7 +39,7 @@ impl TokenFile {
         header.clone()
     }
 
-    /// Reads the file at once, because the server has rejected the last token.
+    /// Reads the token file again immediately. Call this after the server has rejected the cached token.
     pub(crate) fn reload(&self) -> HeaderValue {
         let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         if let Ok(fresh) = read(&self.path) {

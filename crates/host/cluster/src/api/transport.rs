@@ -46,7 +46,7 @@ enum Traffic {
     Streams,
 }
 
-/// The connection pools of one TLS configuration, through which requests are sent.
+/// A function that sends a request through the connection pools of one TLS configuration.
 type Pools = Arc<dyn Fn(Traffic, http::Request<Body>) -> PendingResponse + Send + Sync>;
 type PendingResponse = BoxFuture<'static, Result<http::Response<Incoming>, BoxError>>;
 

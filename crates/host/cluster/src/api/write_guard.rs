@@ -13,7 +13,7 @@ tokio::task_local! {
     static GUARD: WriteGuard;
 }
 
-/// Runs `work`, and calls `guard` before each attempt of its writes. Tasks that `work` spawns are not guarded.
+/// Runs the future `work`, and calls `guard` before each attempt to write an object. Writes in spawned tasks are not guarded.
 pub fn guarded<F: Future>(guard: WriteGuard, work: F) -> impl Future<Output = F::Output> {
     GUARD.scope(guard, work)
 }

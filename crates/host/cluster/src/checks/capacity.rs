@@ -1,5 +1,5 @@
-//! Checks that the Kubernetes nodes and storage classes can satisfy a chain's requests. Both kinds are cluster-scoped, and a check is
-//! skipped if the user may not list its kind.
+//! Checks that the Kubernetes nodes and storage classes can satisfy a chain's requests. Both are cluster-scoped, so the user may lack the
+//! permission to list them. The affected check is then skipped.
 
 use std::collections::BTreeSet;
 
@@ -17,8 +17,8 @@ use chain_model::finding::Code;
 /// The resources to check, each with its display unit and the size of that unit.
 const RESOURCES: [(&str, &str, f64); 2] = [("cpu", "", 1.0), ("memory", "Gi", 1_073_741_824.0)];
 
-/// The maximum number of Kubernetes nodes for which [`shortage`] lists all pods. In a larger cluster, that list would delay every
-/// `create`.
+/// The maximum cluster size, in Kubernetes nodes, at which [`shortage`] lists all pods. In a larger cluster, listing all pods would delay
+/// every `create`.
 const SMALL_CLUSTER: usize = 10;
 
 /// Compares the requests of a chain's objects with the cluster's capacity. `uid` is the chain's UID.
@@ -106,7 +106,8 @@ pub(crate) async fn list(
     crate::scheduling::permitted(connection.list(&kind, "", ListQuery::default()).await)
 }
 
-/// Reports pods that fit on no Kubernetes node, and a chain that exceeds the free capacity. `pods` holds the pods of all namespaces.
+/// Reports each pod that is too large for every Kubernetes node. Also reports if the whole chain exceeds the free capacity. `pods` holds
+/// the pods of all namespaces.
 fn check_machines(
     nodes: &[Value],
     pods: Option<&[Value]>,
@@ -125,7 +126,7 @@ fn check_machines(
         Some((object, pod_amounts(spec), replicas.unwrap_or(1.0)))
     });
     let workloads: Vec<_> = workloads.filter(|(.., replicas)| *replicas > 0.0).collect();
-    // The pods of nodes have the chain's name as a label, but not its UID.
+    // Identify the chain's own pods by namespace and chain name, because these pods have no label with the chain's UID.
     let own: BTreeSet<(&str, &str)> = objects
         .iter()
         .map(|object| (meta(object, "namespace"), label(object, CHAIN)))

@@ -1,4 +1,4 @@
-//! Detects OpenShift, and checks that a cluster fits the platform and the CPU architectures of a chain.
+//! Detects OpenShift. Also checks that a cluster matches a chain's configured platform and has the required CPU architectures.
 
 use std::collections::BTreeSet;
 
@@ -49,8 +49,8 @@ pub async fn check(
     ))
 }
 
-/// Reports the first workload whose node affinity requires an architecture that no Kubernetes node has. Reports nothing if the
-/// user may not list nodes.
+/// Checks that the cluster has the CPU architectures that the node affinities of the workloads require. Reports the first workload that
+/// cannot be scheduled. Reports nothing if the user may not list Kubernetes nodes.
 pub async fn check_architectures(
     connection: &Connection,
     objects: &[Value],

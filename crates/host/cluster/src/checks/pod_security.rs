@@ -9,7 +9,7 @@ use crate::labels::meta;
 use crate::preflight::Finding;
 use chain_model::finding::Code;
 
-/// The hint for a pod that its namespace does not allow.
+/// The hint that is shown when a pod violates the Pod Security level of its namespace.
 pub(crate) const HINT: &str = "use a namespace with a less strict Pod Security level, or images that run without these privileges";
 
 /// Checks an object's pod spec against the `baseline` or `restricted` level. Returns `None` if the spec complies or the kind has no pod

@@ -1,9 +1,9 @@
 //! Preflight checks, which catch most errors before anything is written.
 //!
-//! There are two rounds. [`before_claim`] needs no objects, and checks the Kubernetes version, permissions, namespaces and the claims
-//! of other chains. [`before_apply`] checks the final objects: node ports, quotas, and a server dry run of objects and pods. Node ports
-//! and quotas need their own checks, because a dry run accepts ports that are out of range and counts each object separately. A check
-//! is skipped if the user may not read its input, and the API server then decides during the apply.
+//! There are two rounds. [`before_claim`] needs no objects, and checks the Kubernetes version, permissions, namespaces and conflicts with
+//! values that other chains have reserved (exclusive claims). [`before_apply`] checks the final objects: node ports, quotas, and a server
+//! dry run of objects and pods. Node ports and quotas need their own checks, because a dry run accepts ports that are out of range and
+//! counts each object separately. A check is skipped if the user may not read its input, and the API server then decides during the apply.
 
 pub(crate) mod claims;
 mod finding;
@@ -54,9 +54,9 @@ pub struct ClaimChecks<'a> {
     pub namespaces: &'a BTreeSet<String>,
     /// The kinds that will be applied, as (group, kind).
     pub kinds: &'a BTreeSet<(String, String)>,
-    /// The exclusive claims of the chain's plugins.
+    /// The values that the chain's plugins reserve, such as node ports. No other chain in the cluster may use them.
     pub claims: &'a [String],
-    /// Whether key Secrets will be written, as by `create` and `scale`, and not just mounted.
+    /// Whether the command writes key Secrets, as `create` and `scale` do. False if pods only mount existing key Secrets.
     pub makes_vaults: bool,
     /// The permissions that plugins may need to reach pods during the apply. They might go unused, so a missing permission is only a
     /// warning.

@@ -1,8 +1,8 @@
 //! Checks that the plan's new objects fit in the namespace's `ResourceQuota`s.
 //!
-//! The API server accepts a `StatefulSet` that exceeds a quota but never creates its pod, and a dry run counts each object separately.
-//! This module therefore compares the sum of all new objects with the remaining quota, which already accounts for existing objects.
-//! Resources that containers leave unset come from the pod dry run, which includes `LimitRange` defaults.
+//! The API server accepts a `StatefulSet` that exceeds a quota but never creates its pod, and a dry run counts each object separately. This
+//! module therefore compares the sum of all new objects with the remaining quota, which already accounts for existing objects. If a
+//! container sets no requests or limits, the values come from a dry run of the pod, which fills in the `LimitRange` defaults.
 
 use std::collections::BTreeMap;
 
@@ -72,7 +72,7 @@ pub(crate) fn check(
         .collect()
 }
 
-/// Returns the default `StorageClass`, which the dry run fills in for a PVC that specifies no class.
+/// Returns the default `StorageClass`. It is read from the dry run of a PVC without a class, where the API server fills it in.
 fn default_class<'a>(objects: &[(ObjectId, &Value)], samples: &'a Samples) -> Option<&'a str> {
     samples.objects.iter().find_map(|preview| {
         let (_, own) = objects.iter().find(|(id, _)| *id == preview.id)?;
@@ -136,8 +136,8 @@ impl PlannedUsage {
         if !matches!(kind, Some("NodePort" | "LoadBalancer")) {
             return;
         }
-        // A load balancer gets a node port for every port. If `allocateLoadBalancerNodePorts` is false, it gets only the node ports
-        // that it sets explicitly.
+        // Kubernetes allocates a node port for every port of a `LoadBalancer` Service. If `allocateLoadBalancerNodePorts` is false, only
+        // the explicitly set node ports count.
         let assigned = service.pointer("/spec/allocateLoadBalancerNodePorts");
         let only_named = kind == Some("LoadBalancer") && assigned == Some(&Value::Bool(false));
         let ports = service.pointer("/spec/ports").and_then(Value::as_array);
@@ -179,7 +179,8 @@ pub(crate) fn pod_amounts(spec: &Value) -> Amounts {
                     .into_iter()
                     .flatten()
             };
-            // A native sidecar runs beside all later init containers, and beside the containers.
+            // A native sidecar keeps running while all later init containers and the regular containers run, so its resources add to
+            // theirs.
             let (mut sidecars, mut starting) = (0.0, 0.0_f64);
             for init in list("initContainers") {
                 starting = starting.max(sidecars + of(init));
@@ -199,7 +200,7 @@ pub(crate) fn pod_amounts(spec: &Value) -> Amounts {
 }
 
 fn exceeded(namespace: &str, quota: &Value, added: &Amounts) -> Vec<Finding> {
-    // A scoped quota counts only some pods, and only the API server knows whether it counts ours.
+    // A quota with scopes applies only to some pods. Only the API server knows whether it applies to the chain's pods.
     let scoped = quota
         .pointer("/spec/scopes")
         .and_then(Value::as_array)
@@ -237,7 +238,7 @@ fn exceeded(namespace: &str, quota: &Value, added: &Amounts) -> Vec<Finding> {
     findings
 }
 
-/// Whether existing pods use more than a quota allows. A pod that stops then cannot be replaced.
+/// Returns whether the existing pods already use more than a quota allows. In that case, Kubernetes cannot replace a pod that stops.
 pub(crate) fn is_exceeded_by_pods(quota: &Value) -> bool {
     let amount = |part: &str, name: &str| quantity(quota.get("status")?.get(part)?.get(name)?);
     let resources = pod_amounts(&Value::Null);

@@ -140,8 +140,8 @@ impl Connection {
         Ok(Rights::from_review(&answer))
     }
 
-    /// Returns an error with a Role if the user lacks some of the `needed` permissions. The result is exact even if the API server
-    /// cannot list the user's rules.
+    /// Checks that the user has the `needed` permissions. If some are missing, the error includes a Role that grants them. The result is
+    /// exact even if the API server cannot list the user's rules.
     pub async fn check_permissions(
         &self,
         namespace: &str,
@@ -187,7 +187,7 @@ pub fn role_yaml(name: &str, namespace: &str, rights: impl IntoIterator<Item = R
             .or_default()
             .insert(right.verb);
     }
-    // Resources of one group with the same verbs share a rule.
+    // Combine resources into one rule if they have the same API group and the same verbs.
     let mut rules: BTreeMap<(String, BTreeSet<String>), Vec<String>> = BTreeMap::new();
     for ((group, resource), verbs) in verbs {
         rules.entry((group, verbs)).or_default().push(resource);

@@ -8,7 +8,7 @@ use crate::object_api::ApiKind;
 use crate::request::ListQuery;
 use crate::{ClusterError, Connection};
 
-/// Lists the Kubernetes nodes. Returns `None` without the permission.
+/// Lists the Kubernetes nodes. Returns `None` if the user may not list them.
 pub async fn hosts(
     connection: &Connection,
     metadata_only: bool,
@@ -24,7 +24,7 @@ pub async fn hosts(
     permitted(connection.list(&kind, "", query).await)
 }
 
-/// Turns a missing permission into `None`.
+/// Converts a "forbidden" (RBAC) error to `Ok(None)`.
 pub(crate) fn permitted<T>(result: Result<T, ClusterError>) -> Result<Option<T>, ClusterError> {
     match result {
         Err(error) if error.is_forbidden() => Ok(None),
@@ -58,7 +58,8 @@ pub fn claims(pod: &Value) -> impl Iterator<Item = &str> {
     volumes.filter_map(|volume| get(volume, &["persistentVolumeClaim", "claimName"])?.as_str())
 }
 
-/// Returns each PVC of a pod whose volume has a node affinity, with that affinity. Returns `None` without the permission.
+/// Returns the node affinity of each volume of a pod, together with the name of its PVC. Skips volumes without a node affinity. Returns
+/// `None` if the user may not read the volumes.
 pub async fn volume_affinities(
     connection: &Connection,
     pod: &Value,
@@ -121,7 +122,8 @@ pub(crate) fn satisfies(value: Option<&str>, expression: &Value) -> bool {
     }
 }
 
-/// Returns whether the labels and taints of a Kubernetes node admit a pod. A cordoned or unready Kubernetes node has a taint.
+/// Returns whether a pod may run on a Kubernetes node, based on the labels and taints of that node. This also excludes cordoned and unready
+/// Kubernetes nodes, because they have a taint.
 pub fn admits(host: &Value, pod: &Value) -> bool {
     let is_tolerated = |taint: &Value| {
         list(pod, &["spec", "tolerations"])

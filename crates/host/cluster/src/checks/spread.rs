@@ -1,4 +1,5 @@
-//! Checks that new nodes can spread as their chain requires, and that existing nodes can return to their volumes.
+//! Checks that the cluster has enough zones or Kubernetes nodes to spread a chain's new pods. Also checks that spread constraints do not
+//! keep a restarted pod away from its volumes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,12 +18,13 @@ fn template(workload: &Value) -> &Value {
     workload.pointer("/spec/template").unwrap_or_default()
 }
 
-/// Returns the topology key across which new pods of a workload must be spread when they are first scheduled.
+/// Returns the topology key, such as the zone label, if a workload requires its pods to be spread. The requirement applies when a pod is
+/// first scheduled.
 pub fn required_key(workload: &Value) -> Option<&str> {
     Some(annotation(template(workload), SPREAD_ACROSS)).filter(|key| !key.is_empty())
 }
 
-/// Returns the remedy for nodes that cannot spread across a topology key.
+/// Returns the hint to show when the pods cannot be spread across the topology key `key`.
 pub(crate) fn hint(key: &str) -> &'static str {
     if key == ZONE {
         "provide Kubernetes nodes with free resources in three zones, or set `placement.spread` to `strict-nodes` or `preferred` in the chain file"
@@ -31,8 +33,9 @@ pub(crate) fn hint(key: &str) -> &'static str {
     }
 }
 
-/// Reports the first group of new workloads for which the cluster has too few zones or Kubernetes nodes. An autoscaler may add
-/// more, so only a missing label is an error. Reports nothing if the user may not list Kubernetes nodes.
+/// Checks that the cluster has enough zones or Kubernetes nodes to spread each group of new workloads. Reports the first group that does
+/// not fit. A shortage is only a warning, because an autoscaler may add Kubernetes nodes. A missing topology label is an error. Reports
+/// nothing if the user may not list Kubernetes nodes.
 pub async fn check_domains<'a>(
     connection: &Connection,
     workloads: impl Iterator<Item = &'a Value>,
@@ -88,7 +91,8 @@ fn too_few_domains(key: &str, pods: &[&Value], hosts: &[Value]) -> Option<Findin
     Some(Code::Placement.finding(severity, message, hint(key).to_owned()))
 }
 
-/// Returns the required spread constraints that version 0.2.0 added to all pods of a strictly spread chain.
+/// Returns a pod's mandatory topology spread constraints from version 0.2.0. That version added them to every pod of a chain with strict
+/// spreading.
 fn required_constraints(pod: &Value) -> impl Iterator<Item = &Value> {
     list(pod, &["spec", "topologySpreadConstraints"])
         .iter()
@@ -100,9 +104,10 @@ fn required_constraints(pod: &Value) -> impl Iterator<Item = &Value> {
         })
 }
 
-/// Reports the `selected` pods whose spread constraints could prevent them from being scheduled where their volumes are. The finding is
-/// an error if the scheduler would refuse the pod now. `all` has the chain's pods in the same namespaces. Sends no request for pods
-/// without such constraints.
+/// Checks that the `selected` pods could be scheduled again next to their volumes. Reports the pods that have spread constraints which
+/// could prevent this. The finding is an error if the scheduler would refuse the pod now.
+///
+/// `all` holds all of the chain's pods in the same namespaces. Sends no request for pods without such constraints.
 pub async fn check_return(
     connection: &Connection,
     selected: &[&Value],
@@ -138,7 +143,8 @@ pub async fn check_return(
     }))
 }
 
-/// Returns whether some Kubernetes nodes can mount a pod's volumes, but the pod's constraints exclude all of them.
+/// Returns whether a pod's spread constraints exclude every Kubernetes node that can mount the pod's volumes. Returns false if no
+/// Kubernetes node can mount them anyway.
 fn is_blocked(pod: &Value, volumes: &[(String, Value)], all: &[&Value], hosts: &[Value]) -> bool {
     let has_labels = |host| {
         required_constraints(pod)

@@ -22,7 +22,7 @@ fn has_volume(claim: &Value) -> bool {
     !text(claim, &["spec", "volumeName"]).is_empty()
 }
 
-/// Reports the unbound PVCs among `objects` that lack a class. Reports nothing if the user may not list the classes.
+/// Reports the unbound PVCs in `objects` that have no usable storage class. Reports nothing if the user may not list storage classes.
 pub(crate) async fn check(
     connection: &Connection,
     objects: &[Value],
@@ -90,8 +90,8 @@ fn lacks_class(claim: &Value, classes: &[Value]) -> bool {
         }
 }
 
-/// Returns the findings for PVCs without a StorageClass. They are only warnings if `volumes` is unknown, because a PV that an
-/// administrator has created needs no class.
+/// Returns the findings for PVCs without a StorageClass. If the PVs could not be listed (`volumes` is `None`), the findings are only
+/// warnings. An administrator may have created a matching PV, which needs no class.
 fn findings(claims: &[&Value], classes: &[Value], volumes: Option<&[Value]>) -> Vec<Finding> {
     let mut by_class = BTreeMap::<_, Vec<&str>>::new();
     for claim in claims {
@@ -137,7 +137,8 @@ fn findings(claims: &[&Value], classes: &[Value], volumes: Option<&[Value]>) -> 
     findings.collect()
 }
 
-/// Returns whether `live` is a PVC that was never bound, and that must be recreated to match `wanted`.
+/// Returns whether the existing PVC (`live`) must be recreated to match the desired PVC (`wanted`). Only a PVC that was never bound is
+/// recreated.
 pub(crate) fn needs_replacement(live: &Value, wanted: &Value) -> bool {
     // A PVC with a source or a selector waits for existing data.
     let is_empty = || {

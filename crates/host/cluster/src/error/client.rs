@@ -71,7 +71,7 @@ impl fmt::Display for ClientError {
     }
 }
 
-/// The text of one error, and the cause to describe next. The text is empty if the error only wraps its cause.
+/// The text of one error, and the error's cause, which is described next. The text is empty if the error only wraps its cause.
 type Description<'a> = (String, Option<&'a (dyn Error + 'static)>);
 
 fn describe<'a>(error: &'a (dyn Error + 'static)) -> Description<'a> {

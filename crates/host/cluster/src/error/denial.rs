@@ -16,7 +16,7 @@ pub struct Denial {
 }
 
 impl Denial {
-    /// Parses the authorizer's message, for cases where the request itself is unknown. Example:
+    /// Builds a denial from the text of an RBAC error. Use this when the denied request is not available. Example:
     /// `User "u" cannot watch resource "pods" in API group "" in the namespace "team"`.
     pub(crate) fn from_message(message: &str) -> Option<Self> {
         let (_, denied) = message.split_once(" cannot ")?;
@@ -69,7 +69,7 @@ mod tests {
             &*denial.namespace,
         );
         assert_eq!(parts, ("watch", "pods", "", "team"));
-        // Admission control uses the same status code, but a Role would not help.
+        // A quota error also has status 403. It must not count as an RBAC denial, because a Role would not fix it.
         assert_eq!(Denial::from_message("exceeded quota: q"), None);
     }
 

@@ -6,7 +6,8 @@ use chain_process::suggestion::{Suggestion, suggest};
 use chain_process::text::{LINE, compose};
 
 impl ClusterError {
-    /// Returns the next step, if there is one that always applies. The hint has one or more lines and no final period.
+    /// Returns a hint that tells the user what to do next. Returns `None` if no advice fits all cases of this error. The hint has one or
+    /// more lines and no final period.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::NoKubeconfig { .. } => {

@@ -62,7 +62,8 @@ fn read(event: &Value, own: &BTreeSet<&ObjectId>) -> Option<ChainEvent> {
         text.filter(|text| !text.is_empty())
     };
     let (kind, name) = (text("/involvedObject/kind")?, text("/involvedObject/name")?);
-    // The names of pods, and of other objects that a controller creates for a workload, start with the workload's name.
+    // Match objects to a workload by name prefix. A controller starts the names of pods and other generated objects with the workload's
+    // name.
     let belongs = |id: &&&ObjectId| {
         let rest = name.strip_prefix(id.name.as_str());
         id.group == "apps" && rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))

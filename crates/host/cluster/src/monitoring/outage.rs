@@ -26,7 +26,8 @@ pub enum HostState {
     Up,
     /// The Kubernetes node may be powered off, or only unreachable. Its pods may still be running.
     Silent,
-    /// An administrator or the cloud provider has deleted the Node, or has set the out-of-service taint.
+    /// The Kubernetes node is confirmed to be down. An administrator or the cloud provider has deleted its Node object or set the
+    /// out-of-service taint.
     Fenced,
 }
 
@@ -59,9 +60,9 @@ pub fn host_of(pod: &Value) -> &str {
     text(pod, &["spec", "nodeName"])
 }
 
-/// Returns whether a pod's status shows that its kubelet has stopped reporting. The node controller then clears only `Ready`. A kubelet
-/// clears `Ready` only together with `ContainersReady`, or because of a readiness gate. The controller evicts the pod some minutes
-/// later.
+/// Returns whether a pod's status shows that its kubelet has stopped reporting. In that case, the node controller sets only the `Ready`
+/// condition to false, and evicts the pod some minutes later. A working kubelet would set `ContainersReady` to false too, unless a
+/// readiness gate is the cause.
 pub(crate) fn has_silent_kubelet(pod: &Value) -> bool {
     let is_overdue = meta(pod, "deletionTimestamp")
         .parse()
@@ -72,7 +73,8 @@ pub(crate) fn has_silent_kubelet(pod: &Value) -> bool {
         || (is_overdue && condition(pod, "DisruptionTarget", "reason") == "DeletionByTaintManager")
 }
 
-/// Returns whether the scheduler reports a pod's volumes as the obstacle, and not a drain or a lack of resources.
+/// Returns whether the scheduler reports that a pod cannot be scheduled because of its volumes. Returns false if the cause is a drain or a
+/// lack of resources.
 fn has_volume_conflict(pod: &Value) -> bool {
     let mentions = |texts: &[&str]| {
         texts
@@ -93,8 +95,8 @@ fn has_volume_conflict(pod: &Value) -> bool {
     ])
 }
 
-/// Finds the outages among some pods of one cluster. Sends no request if all of them are ready. Without the permission to read
-/// Nodes and PVs, the status of the pods decides.
+/// Finds the pods that cannot run because a Kubernetes node has failed. All `pods` must be in one cluster. Sends no request if all pods are
+/// ready. If the user may not read Nodes and PVs, uses only the status of the pods.
 pub async fn find<'a>(
     connection: &Connection,
     pods: impl Iterator<Item = &'a Value>,

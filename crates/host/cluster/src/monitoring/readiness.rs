@@ -10,12 +10,12 @@ use serde_json::Value;
 use crate::labels::meta;
 use crate::scheduling::{claims, condition};
 
-/// The text that follows a PVC's name in the reason for a PVC that is not provisioned.
+/// The end of the "not ready" message for a PVC that is not provisioned. The message starts with the PVC's name.
 const NO_VOLUME: &str = "has no volume";
 const NOT_OBSERVED: &str = "the controller has not observed the change yet";
 const NO_POD: &str = "no pod has been created yet";
 const PODS_READY: &str = "pods are ready";
-/// The parts of a reason before and after the name of a running init container.
+/// The prefix and the suffix of the message "init container NAME is running".
 const INIT_RUNNING: (&str, &str) = ("init container ", " is running");
 
 /// The readiness of one workload.
@@ -131,7 +131,8 @@ fn kind_of(workload: &Value) -> &str {
     }
 }
 
-/// Returns the condition that shows that a Deployment's pods are rejected. The corresponding events belong to its `ReplicaSet`.
+/// Returns a Deployment's failure condition if the API server rejects its pods. The condition is needed because the events about the
+/// rejection belong to the `ReplicaSet`.
 fn replica_failure(workload: &Value) -> Option<&Value> {
     list(workload, &["status", "conditions"])
         .iter()
@@ -158,7 +159,8 @@ fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Whether a pod has PVCs, and no Kubernetes node yet. The scheduler sets no condition while it waits for a volume.
+/// Returns whether a pod may be waiting for a volume: it has PVCs and is not scheduled yet. The scheduler sets no pod condition during that
+/// wait.
 pub(crate) fn may_wait_for_volume(pod: &Value) -> bool {
     let message = condition(pod, "PodScheduled", "message");
     crate::outage::host_of(pod).is_empty()
@@ -169,7 +171,7 @@ pub(crate) fn may_wait_for_volume(pod: &Value) -> bool {
                 .any(|cause| message.contains(cause)))
 }
 
-/// Names a PVC of the pod that has no volume, with the last message of its provisioner.
+/// Returns a message about a PVC of the pod that is not provisioned yet. The message includes the provisioner's last event.
 fn volume_reason(pod: &Value, events: &[Value]) -> Option<String> {
     let mut pending = claims(pod).filter(|_| may_wait_for_volume(pod));
     pending.find_map(|claim| {
@@ -253,7 +255,7 @@ pub(crate) fn pod_reason(pod: &Value, events: &[Value]) -> Option<String> {
     })
 }
 
-/// Explains an event of the Secrets Store CSI driver, whose cause follows a long prefix.
+/// Extracts the cause from an error event of the Secrets Store CSI driver. The cause follows a long prefix in the event's message.
 fn secret_store_failure(event: &str) -> Option<String> {
     let causes = [
         (
@@ -300,8 +302,8 @@ fn container_reason(status: &Value) -> Option<String> {
             return None;
         }
         let mut text = reason.to_owned();
-        // The exit code is more useful than the message, which only gives the back-off delay.
-        // A hook also fails if its container exits at once.
+        // For a crashed container, show the exit code instead of the waiting message, which only gives the back-off delay.
+        // `PostStartHookError` can also mean a crash, because the `postStart` hook fails if its container exits immediately.
         let has_message = ended.is_some_and(|ended| !field(ended, "message").is_empty());
         let has_crashed =
             reason == "CrashLoopBackOff" || (reason == "PostStartHookError" && has_message);
@@ -347,8 +349,8 @@ fn non_empty_or<'a>(text: &'a str, other: &'a str) -> &'a str {
     if text.is_empty() { other } else { text }
 }
 
-/// Returns the latest `wanted` event about an object. Ignores events about an earlier object of the same name, because a `StatefulSet`
-/// reuses pod names.
+/// Returns the latest event about an object that passes the filter `wanted`. Ignores events about an earlier object with the same name,
+/// because a `StatefulSet` reuses pod names.
 fn latest_event<'a>(
     events: &'a [Value],
     kind: &str,
@@ -382,7 +384,7 @@ pub fn is_image_pull_error(reason: &str) -> bool {
         .any(|error| reason.contains(error))
 }
 
-/// Whether the reason of a pod reports that its containers cannot start at all.
+/// Returns whether a pod's "not ready" reason means that its containers cannot start at all.
 pub fn prevents_start(reason: &str) -> bool {
     is_image_pull_error(reason)
         || [NO_VOLUME, "Unschedulable", "CreateContainerConfigError"]
@@ -390,13 +392,13 @@ pub fn prevents_start(reason: &str) -> bool {
             .any(|cause| reason.contains(cause))
 }
 
-/// Whether a reason is a condition that pods pass through during a normal start.
+/// Returns whether a pod's "not ready" reason is temporary and occurs during every normal start.
 #[doc(hidden)]
 pub fn is_starting(reason: &str) -> bool {
     let conditions = [
         NOT_OBSERVED,
         NO_POD,
-        // Kubernetes writes these conditions.
+        // The following texts come from Kubernetes.
         "ExternalProvisioning",
         "FailedMount",
         "containers with incomplete status",

@@ -1,10 +1,11 @@
 //! Computes the status of a chain and its nodes by comparing the chain's state and current revision with the live objects.
 //!
-//! There are two rounds of concurrent requests. The first reads chain states, workloads, pods and Services. The second reads revisions,
-//! the metadata of all other objects and, if a workload is not ready, events.
+//! There are two rounds of concurrent requests. The first reads chain states, workloads, pods and Services. The second reads revisions, the
+//! metadata of all other objects and, if a workload is not ready, events.
 //!
 //! The `view` role is sufficient, and no cluster-wide permission is needed. For this reason, a `NodePort` address has the placeholder
-//! `<node>` instead of a Kubernetes node's address. The status names any kinds that the user may not list, and shows everything else.
+//! `<node>` instead of a Kubernetes node's address. If the user may not list a kind of object, the status reports that, and still shows all
+//! other information.
 
 mod endpoint;
 mod namespace_objects;
@@ -69,7 +70,7 @@ pub struct ChainStatus {
     /// The names of the plugins that produced the current revision.
     #[serde(skip)]
     pub plugins: BTreeSet<String>,
-    /// The failures that the chain survives now. Only the chain's plugins can provide this.
+    /// How many more failures the chain can tolerate now. Only the chain's plugins can compute this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault_tolerance: Option<FaultTolerance>,
     /// The number of ready nodes.
@@ -84,7 +85,7 @@ pub struct ChainStatus {
 /// The former name of [`Finding`].
 pub type Fault = Finding;
 
-/// The command that repairs a node of a chain whose primary namespace is `home`.
+/// Returns the command that repairs a node. `home` is the chain's primary namespace.
 pub fn repair_command(node: &str, chain: &str, home: &str) -> String {
     let repair = chain_process::suggestion::suggest!("repair", node, "--chain", chain);
     repair.in_namespace(home).to_string()
@@ -111,7 +112,7 @@ impl ChainStatus {
         self.nodes.extend(node::nodes(place, &self.name));
     }
 
-    /// Reports failed Kubernetes nodes. Their remedy replaces any other advice for the nodes.
+    /// Reports failed Kubernetes nodes. For each affected blockchain node, the hint about this failure replaces any other hint.
     fn add_outages(&mut self, places: &[&NamespaceObjects]) {
         let mut affected = Vec::new();
         for outage in places.iter().flat_map(|place| &place.outages) {
@@ -172,7 +173,7 @@ pub struct StatusReader<'a> {
     pub chain: Option<&'a str>,
     /// The chain states in the primary namespace.
     pub heads: &'a [Head],
-    /// The other namespaces in which these chains have subjects.
+    /// The other namespaces in which these chains have nodes or organizations.
     pub other_namespaces: &'a OtherNamespaces,
     /// The current time, in milliseconds since the Unix epoch.
     pub now_ms: u64,
@@ -199,8 +200,8 @@ pub async fn read(
 }
 
 impl StatusReader<'_> {
-    /// Reads the status of each chain that has a state `ConfigMap` or workloads in the namespace. Pass the namespace's objects in
-    /// `here` if they are already listed. Fails in the same cases as [`read`].
+    /// Reads the status of each chain that has a state `ConfigMap` or workloads in the namespace. If the namespace's objects are already
+    /// listed, pass them as the argument `here`. Fails in the same cases as [`read`].
     pub async fn read(
         &self,
         here: Option<NamespaceObjects>,

@@ -1,4 +1,4 @@
-//! Waits until a workload or pod is ready or deleted. Implements the `wait` act of the plugin contract.
+//! Waits until a workload or pod is ready or deleted. Plugins request this through the `wait` action of the plugin contract.
 
 use std::time::Duration;
 
@@ -70,7 +70,7 @@ impl WaitError {
     }
 }
 
-/// Parses the JSON of a `wait` act, such as `{"object": "statefulset/NAME", "condition": "ready"}`.
+/// Parses a plugin's `wait` request, such as `{"object": "statefulset/NAME", "condition": "ready"}`.
 pub fn parse_wait(request: &Value) -> Result<(WaitTarget, WaitCondition), WaitError> {
     let bad = || WaitError::Request(request.to_string());
     let text = |key: &str| request.get(key).and_then(Value::as_str).ok_or_else(bad);

@@ -1,7 +1,7 @@
 //! Wakes a waiting loop as soon as watched objects change.
 //!
-//! The loop then reads the objects itself, so a late or broken watch never causes a decision from stale data. Without the
-//! `watch` permission, the loop polls.
+//! The loop then reads the objects itself. It therefore never acts on stale data, even if a watch is late or broken. Without the `watch`
+//! permission, the loop polls.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ const DEBOUNCE: Duration = Duration::from_millis(50);
 /// The events of a watch. The first request is sent when the stream is first polled.
 pub(crate) type Events = BoxStream<'static, watcher::Result<Event<DynamicObject>>>;
 
-/// Watches the objects that the selectors of `query` match, and retries with a backoff after errors.
+/// Watches the objects that match the selectors in `query`. After an error, retries with a backoff.
 pub(crate) fn events(
     connection: &Connection,
     kind: &ApiKind,
@@ -79,7 +79,7 @@ impl Wakeup {
         self.watch(connection, kind, namespace, query);
     }
 
-    /// Also watches the objects that the selectors of `query` match.
+    /// Adds a watch for the objects that match the selectors in `query`.
     pub fn watch(
         &mut self,
         connection: &Connection,
@@ -91,13 +91,14 @@ impl Wakeup {
             .push(events(connection, kind, namespace, query));
     }
 
-    /// Sleeps until an object has changed since the last call, or for [`RESYNC`].
+    /// Sleeps until an object has changed since the last call, but no longer than [`RESYNC`].
     pub async fn changed(&mut self) {
         for mut events in self.not_started.drain(..) {
             let changed = Arc::clone(&self.changed);
             self.watches.spawn(async move {
                 while let Some(event) = events.next().await {
-                    // `InitDone` covers the changes between the loop's last read and the start of the watch.
+                    // Also wake up on `InitDone`, because an object may have changed between the loop's last read and the start of the
+                    // watch.
                     if let Ok(Event::InitDone | Event::Apply(_) | Event::Delete(_)) = event {
                         changed.notify_one();
                     }

@@ -63,7 +63,7 @@ struct WatchedObjects {
     complete: BTreeSet<usize>,
     /// The workloads that were deleted during the wait.
     deleted: BTreeSet<ObjectId>,
-    /// The names that each restarted watch has listed so far.
+    /// For each restarted watch, the object names that it has received so far in its new initial list.
     relisted: BTreeMap<usize, BTreeSet<String>>,
 }
 
@@ -71,7 +71,8 @@ struct WatchedObjects {
 /// changed workloads, and periodically with an empty slice while nothing changes.
 ///
 /// Fails with [`ClusterError::ManyNotReady`] after `timeout`, and with [`ClusterError::DeletedWhileWaiting`] if a workload is deleted.
-/// Fails immediately with [`ClusterError::ContainerFailed`] if a container fails that is marked as not worth retrying.
+/// Fails immediately with [`ClusterError::ContainerFailed`] if a container fails and its pod lists it in the annotation
+/// `chain.dev/fail-fast`.
 pub async fn wait_ready(
     connection: &Connection,
     chain: &str,
@@ -188,8 +189,8 @@ pub async fn wait_ready(
     }
 }
 
-/// Returns the current readiness of workloads, using one list each of workloads, pods and events. Meant for callers that do their own
-/// polling and need to explain a delay.
+/// Returns the current readiness of workloads. Sends one list request each for workloads, pods and events. Use this to explain a delay if
+/// the caller does its own polling.
 pub async fn current_progress(
     connection: &Connection,
     chain: &str,
@@ -240,7 +241,7 @@ pub(crate) async fn list_events<'a>(
     let Some(kind) = ApiKind::known("", "Event") else {
         return Vec::new();
     };
-    // Also list the provisioning events, because a provisioner that is not running causes no warning.
+    // Also list the normal events about volume provisioning. If the provisioner is not running, there is no warning event.
     let of_volumes = pods.into_iter().any(may_wait_for_volume);
     let of_volumes = of_volumes.then_some("reason=ExternalProvisioning");
     let mut events = Vec::new();
@@ -325,7 +326,8 @@ impl WatchedObjects {
         }
     }
 
-    /// Finds the expected workload that is or owns `object`, marks it as changed, and returns it.
+    /// Finds the awaited workload that `object` belongs to, marks that workload as changed, and returns its ID. `object` may be the
+    /// workload itself.
     fn mark_changed(&mut self, kind: &ApiKind, object: &Value) -> Option<ObjectId> {
         let (kind, name) = match kind.kind.as_str() {
             "Pod" => owner(object)?,
@@ -362,7 +364,8 @@ impl WatchedObjects {
             }
             Event::InitDone => {
                 self.complete.insert(change.watch);
-                // Objects that were deleted while the watch was broken cause no delete event.
+                // Remove the objects that are missing from the new list. They were deleted while the watch was broken, so no delete event
+                // arrives for them.
                 let names = self.relisted.remove(&change.watch).unwrap_or_default();
                 self.keep_only(&change.kind, &change.namespace, &names);
             }
@@ -420,7 +423,7 @@ impl WatchedObjects {
         }
     }
 
-    /// Returns the pods whose names start with the workload's name. A chain may have thousands of other pods.
+    /// Returns the pods whose names start with the workload's name. This narrows the search, because a chain may have thousands of pods.
     fn pods_named_after(&self, id: &ObjectId) -> Vec<&Value> {
         let from = (id.namespace.clone(), id.name.clone());
         self.pods
@@ -432,7 +435,7 @@ impl WatchedObjects {
             .collect()
     }
 
-    /// Fails if one of the workload's fail-fast containers has failed.
+    /// Returns an error if a container of the workload has failed and is listed in the annotation `chain.dev/fail-fast`.
     async fn check_containers(
         &self,
         connection: &Connection,
@@ -446,7 +449,8 @@ impl WatchedObjects {
         if failed_container::find(workload, self.pods_named_after(id)).is_none() {
             return Ok(());
         }
-        // The pod watch may lag behind the workload watch, and miss the pod that replaces the failed pod.
+        // List the pods again to confirm the failure. The pod watch may lag behind the workload watch, so the failed pod may already have
+        // been replaced.
         let query = ListQuery {
             labels: &format!("{CHAIN}={chain}"),
             ..ListQuery::default()

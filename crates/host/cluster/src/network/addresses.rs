@@ -15,7 +15,7 @@ use crate::object_api::ApiKind;
 use crate::request::ListQuery;
 use crate::routes::{as_ingress, http_kind};
 
-/// Where the chain's peers connect from. The value of `--reach`.
+/// Where the nodes of other parties connect from. This is the value of `--reach`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
     /// From another cluster.
@@ -24,7 +24,7 @@ pub enum Reach {
     Cluster,
 }
 
-/// A chain's live Services and Ingresses, and the address of a Kubernetes node for node ports.
+/// A chain's live Services and Ingresses. Also holds the address of one Kubernetes node, which is the host for node ports.
 #[derive(Debug, Clone, Default)]
 pub struct Addresses {
     /// Keyed by namespace and name.
@@ -87,8 +87,8 @@ impl Addresses {
 
     /// Returns the address at which other parties reach a port, as `host:port`. The address has a scheme if it uses TLS.
     ///
-    /// An external address comes from the port's Service, from another Service of the chain with the same selector, or from an Ingress
-    /// with the path `/`. For node ports, `host` overrides the Kubernetes node's address.
+    /// An external address has three possible sources: the port's Service, another Service of the chain with the same selector, or an
+    /// Ingress with the path `/`. For node ports, `host` overrides the Kubernetes node's address.
     pub fn of(&self, inside: ServicePort<'_>, reach: Reach, host: Option<&str>) -> Option<String> {
         let place = (inside.namespace.to_owned(), inside.service.to_owned());
         let service = self.services.get(&place)?;
@@ -105,8 +105,8 @@ impl Addresses {
             .or_else(|| self.routes(inside).find_map(Route::whole_host))
     }
 
-    /// Returns a port's address for external clients: the result of [`of`](Self::of), or else the URL of an Ingress that routes to the
-    /// port.
+    /// Returns a port's address for external clients. Tries the method [`of`](Self::of) first. Falls back to the URL of an Ingress
+    /// that routes to the port.
     pub fn for_clients(&self, inside: ServicePort<'_>, host: Option<&str>) -> Option<String> {
         let url = || self.routes(inside).find_map(Route::url);
         self.of(inside, Reach::Outside, host).or_else(url)
@@ -177,7 +177,7 @@ impl Addresses {
             return Some(host_port(host, text(port.get("port"))?));
         }
         let node_port = text(port.get("nodePort")).filter(|port| *port != 0)?;
-        // A pending `LoadBalancer` will soon get its own address, so its node ports are used only if the caller passes a host.
+        // A pending `LoadBalancer` Service will soon get its own address. Use its node ports only if the caller passes a host.
         let of_nodes = self
             .node_host
             .as_deref()
@@ -299,7 +299,7 @@ fn host_matches(pattern: &str, host: &str) -> bool {
 fn backend_matches(backend: &Value, inside: ServicePort<'_>) -> bool {
     let text = |path: &str| backend.pointer(path).and_then(Value::as_str);
     let number = backend.pointer("/port/number").and_then(Value::as_u64);
-    // A Service port named `PORT-proxy` also leads to `PORT`.
+    // An Ingress that routes to the Service port `PORT-proxy` also counts as a route to `PORT`.
     let is_port =
         |name: &str| name == inside.port || name.strip_suffix("-proxy") == Some(inside.port);
     text("/name") == Some(inside.service)

@@ -31,8 +31,8 @@ pub fn external_ports(service: &Value) -> ExternalPorts {
         .collect()
 }
 
-/// Applies a Service so that it gets the node ports in `wanted`. `exists` is true if the chain has the Service already. Returns
-/// false if the API server refuses, for example because another Service uses a port.
+/// Applies a Service and requests the node ports in `wanted`. The argument `exists` is true if the Service already exists. Returns false if
+/// the API server refuses, for example because another Service uses one of the ports.
 pub async fn request(
     connection: &Connection,
     id: &ObjectId,
@@ -49,8 +49,8 @@ pub async fn request(
     let mut pinned = service.clone();
     set(&mut pinned, &["spec"], "ports", ports.into());
     let kind = connection.kind_of("v1", "Service").await?;
-    // The second apply gives up ownership of the ports, so that they do not count as drift. Kubernetes keeps a node port that an update
-    // omits.
+    // Apply twice: first with the node ports, then without them. The second apply gives up ownership of these fields, so that they do not
+    // count as drift. Kubernetes keeps a node port when an update omits it.
     for (object, create_only) in [(&pinned, !exists), (service, false)] {
         let mode = ApplyMode {
             create_only,

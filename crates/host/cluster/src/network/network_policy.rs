@@ -1,7 +1,7 @@
 //! Finds the network policies that isolate a chain's pods.
 //!
-//! Kubernetes denies all ingress to a selected pod that no policy allows. A policy that opens only a metrics port therefore
-//! cuts a pod off, unless another policy selects that pod too.
+//! Once any policy selects a pod, Kubernetes denies all incoming traffic that no policy allows. If the pod's only policy opens just the
+//! metrics port, all other ports of the pod are therefore blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ use crate::request::ListQuery;
 use crate::scheduling::permitted;
 use crate::{ClusterError, Connection, reasons};
 
-/// Lists all policies of a namespace. Returns `None` without the permission.
+/// Lists all network policies in a namespace. Returns `None` if the user may not list them.
 pub async fn in_namespace(
     connection: &Connection,
     namespace: &str,
@@ -46,7 +46,8 @@ pub fn is_for_metrics(policy: &Value, chain: &str) -> bool {
         && matches!(list(policy, &["spec", "ingress"]), [rule] if !list(rule, &["ports"]).is_empty())
 }
 
-/// Reports the pods that are selected only by metrics policies. `cluster` is the cluster's name in the spec.
+/// Reports each pod that has no network policy other than a policy for metrics. All other ports of such a pod are blocked. `cluster` is the
+/// cluster's name in the spec.
 pub async fn check_pods(
     connection: &Connection,
     cluster: &str,
@@ -54,7 +55,7 @@ pub async fn check_pods(
     pods: &[&Value],
 ) -> Result<Vec<Finding>, ClusterError> {
     let pods = pods.iter().map(|pod| (meta(pod, "namespace"), *pod));
-    // `metrics` covers only the primary cluster.
+    // The `metrics` command generates policies only for the primary cluster.
     check(
         connection,
         chain,
@@ -65,8 +66,8 @@ pub async fn check_pods(
     .await
 }
 
-/// Reports the pods that would be selected only by metrics policies after a plan is applied. Sends no request if the plan's own
-/// policies select all pods.
+/// Reports each pod that would have no network policy other than a policy for metrics after the plan is applied. Sends no request if the
+/// plan's own policies select all pods.
 pub async fn check_plan(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -100,8 +101,8 @@ pub async fn check_plan(
     check(connection, plan.chain, pods, remains, "would block").await
 }
 
-/// Reports the `pods` that are selected only by metrics policies. `pods` pairs each pod with its namespace, and `is_counted` filters
-/// the live policies.
+/// Reports each pod that has no network policy other than a policy for metrics. `pods` pairs each pod with its namespace. Only the live
+/// policies that pass `is_counted` are considered.
 async fn check<'a>(
     connection: &Connection,
     chain: &str,

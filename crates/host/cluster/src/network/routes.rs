@@ -21,7 +21,7 @@ pub(crate) const KINDS: [(&str, &str); 3] = [
     (OPENSHIFT, "Route"),
 ];
 
-/// Returns the API of a kind, if it is a route.
+/// Returns the API details of a kind. Returns `None` unless the kind is a Gateway API route or an OpenShift Route.
 pub fn api_kind(group: &str, kind: &str) -> Option<ApiKind> {
     KINDS.contains(&(group, kind)).then(|| ApiKind {
         group: group.to_owned(),
@@ -32,7 +32,7 @@ pub fn api_kind(group: &str, kind: &str) -> Option<ApiKind> {
     })
 }
 
-/// Returns the API of the objects that route HTTP traffic.
+/// Returns the kind of object that routes HTTP traffic for `route_type`: an Ingress, an `HTTPRoute` or an OpenShift Route.
 pub(crate) fn http_kind(route_type: RouteType) -> Option<ApiKind> {
     match route_type {
         RouteType::Ingress => ApiKind::known("networking.k8s.io", "Ingress"),
@@ -41,13 +41,13 @@ pub(crate) fn http_kind(route_type: RouteType) -> Option<ApiKind> {
     }
 }
 
-/// Returns the Ingress that a route replaces.
+/// Rebuilds the Ingress from which a route was generated. An annotation of the route holds the spec of that Ingress.
 pub(crate) fn as_ingress(route: &Value) -> Option<Value> {
     let spec: Value = serde_json::from_str(annotation(route, INGRESS_SPEC)).ok()?;
     Some(json!({"metadata": {"namespace": meta(route, "namespace")}, "spec": spec}))
 }
 
-/// Reports the first kind of route among `objects` that the cluster does not serve.
+/// Checks that the cluster serves each kind of route in `objects`. Reports the first kind that is not installed.
 pub(crate) async fn check_installed(
     connection: &Connection,
     objects: &[Value],

@@ -1,9 +1,9 @@
 //! Applies rendered objects to the cluster. Never modifies an object that does not belong to the chain.
 //!
-//! Objects are applied in waves, and the objects of a wave in parallel. One list request per kind finds the unchanged objects, which
-//! are skipped. An object with another owner is an error, and so is a field with another manager unless conflicts are forced. If an
-//! object is being deleted, the apply waits for the deletion. The operation lock is checked before each write (`fence`). Disruption
-//! groups order the updates that restart pods; see `rollout`.
+//! Objects are applied in waves, and the objects of a wave in parallel. One list request per kind finds the unchanged objects, which are
+//! skipped. The apply fails if an object has another owner. It also fails if a field has another field manager, unless conflicts are
+//! forced. If an object is being deleted, the apply waits for the deletion. The operation lock is checked before each write (`fence`).
+//! Disruption groups order the updates that restart pods; see `rollout`.
 
 mod applier;
 mod from_git;
@@ -73,11 +73,14 @@ pub struct ApplyOptions {
     pub name_taken: String,
     /// The chain is new, so existing objects are not listed first. A name conflict is detected when the object is created.
     pub fresh: bool,
-    /// A server dry run has accepted one new object of each shape, so the real apply skips the check for unknown fields.
+    /// Whether a server dry run has already accepted a sample of each group of similar new objects. If so, the real apply skips the check
+    /// for unknown fields.
     pub checked: bool,
-    /// Whether a GitOps tool applies the chain. Objects are then compared as that tool would apply them, and are not changed.
+    /// Whether a GitOps tool applies the chain. If so, this apply changes no objects, and only compares them with what the GitOps tool
+    /// would apply.
     pub from_git: bool,
-    /// If set, only an annotation with this time is applied, which makes each workload replace its pods. See [`restart`].
+    /// The time of a restart. If set, the apply writes only an annotation with this time, and each workload then replaces its pods. See
+    /// [`restart`].
     pub restarted_at: Option<String>,
     /// The maximum number of objects that are applied concurrently.
     pub concurrency: usize,
@@ -157,7 +160,8 @@ pub async fn list(
 
 /// Applies the plan and reports each outcome to `hooks` immediately.
 ///
-/// Fails with the first fatal error, or with all errors of the first wave that fails.
+/// Stops at the first fatal error. After any other error, finishes the current wave (batch of parallel requests), and returns all of its
+/// errors.
 pub async fn apply<H: Hooks>(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -218,7 +222,7 @@ pub async fn apply<H: Hooks>(
     Ok(total)
 }
 
-/// Restarts the pods of the plan's workloads like an update does, a few members of each disruption group at a time.
+/// Restarts the pods of the plan's workloads. As in an update, only a few members of each disruption group restart at a time.
 ///
 /// A separate field manager writes [`ApplyOptions::restarted_at`] to the pod template, so a later apply neither reports nor removes the
 /// annotation. Fails if a workload is missing or a group does not recover.
@@ -246,7 +250,7 @@ pub async fn restart<H: Hooks>(
     for outcome in rollout::update_groups(&applier, groups).await? {
         total.count(outcome);
     }
-    // Deployments outside of groups are rolled by their own controller.
+    // If a Deployment is in no disruption group, the Deployment controller manages its rolling restart.
     let rolling: Vec<ObjectId> = at_once.iter().map(|item| item.id.clone()).collect();
     for id in &rolling {
         hooks.waiting(id, "its pods are restarting");

@@ -1,8 +1,8 @@
 //! Determines from the live object alone whether an apply would change anything.
 //!
-//! `managedFields` records the fields that our last apply owns, and we lose a field when another manager changes it. An apply is
-//! therefore a no-op if we own exactly the fields that we would send, and their values are equal. This detects both manual edits and
-//! fields that we no longer send. In case of doubt, such as when the API server has normalized `1000m` to `1`, the object counts as
+//! `managedFields` records which fields our field manager owns. When another manager changes a field, that manager becomes the owner. An
+//! apply is therefore a no-op if we own exactly the fields that we would send, and their values are equal. This detects both manual edits
+//! and fields that we no longer send. In case of doubt, such as when the API server has normalized `1000m` to `1`, the object counts as
 //! changed and a real apply decides.
 
 mod applied_fields;
@@ -18,7 +18,7 @@ use serde_json::{Map, Value};
 
 use crate::request::FIELD_MANAGER;
 
-/// Returns whether applying `sent` to `live` would change nothing.
+/// Returns whether applying the manifest (`sent`) would leave the existing object (`live`) unchanged.
 pub fn is_unchanged(sent: &Value, live: &Value) -> bool {
     let Some(fields) = our_fields(live, sent) else {
         return false;
@@ -54,7 +54,8 @@ fn is_ours(entry: &Value) -> bool {
         && text("subresource").is_empty()
 }
 
-/// Returns the fields of our `Apply` entry, if there is exactly one such entry and it has the API version that we send.
+/// Returns the fields that our field manager owns, from its `Apply` entry in `managedFields`. Returns `None` unless there is exactly one
+/// such entry and its API version matches the manifest (`sent`).
 fn our_fields<'a>(live: &'a Value, sent: &Value) -> Option<&'a Value> {
     let mut ours = entries(live).filter(|entry| is_ours(entry));
     let entry = ours.next()?;
@@ -64,8 +65,8 @@ fn our_fields<'a>(live: &'a Value, sent: &Value) -> Option<&'a Value> {
     entry.get("fieldsV1")
 }
 
-/// Compares the fields that we own in two maps. The `ignored` keys of `sent` are never owned. If `top` is set, the object's name and
-/// namespace are not owned either.
+/// Compares a map of the manifest (`sent`) with the same map of the existing object (`live`). `fields` lists the fields that we own. The
+/// fields in `ignored` never have an owner. If `top` is true, the same holds for the object's name and namespace.
 fn same_map(
     sent: &Map<String, Value>,
     live: &Map<String, Value>,
@@ -96,7 +97,7 @@ fn same_map(
         }
         owned += 1;
     }
-    // Every field that is sent must already be ours.
+    // Our field manager must already own every field of the manifest.
     let mut not_owned = 0;
     for name in sent.keys() {
         if ignored.contains(&name.as_str()) {
@@ -120,8 +121,8 @@ fn same(sent: &Value, live: &Value, fields: &Value) -> bool {
         return false;
     };
     if fields.keys().all(|key| key == ".") {
-        // A leaf: a scalar, or a map or list that is owned as a whole.
-        // An empty map looks the same, although other managers may own its entries.
+        // `managedFields` lists no children for this field. It is a scalar, or a map or list that is owned as a whole. An empty map is also
+        // listed without children, but other managers may own entries in it.
         let is_empty = sent.as_object().is_some_and(Map::is_empty);
         return covers(live, sent) && (is_empty || adds_only_defaults(live, sent));
     }
@@ -132,8 +133,9 @@ fn same(sent: &Value, live: &Value, fields: &Value) -> bool {
     }
 }
 
-/// Returns whether every key that exists only in `live` could be a server default. `managedFields` does not show the removal of a key
-/// inside an atomic value, such as a node selector or the rules of a `NetworkPolicy`.
+/// Returns whether all extra fields of the existing value (`live`), compared with the manifest (`sent`), could be server defaults. This
+/// check is needed for atomic values, such as a node selector or the rules of a `NetworkPolicy`. `managedFields` does not show that a field
+/// was removed inside such a value.
 fn adds_only_defaults(live: &Value, sent: &Value) -> bool {
     match (live, sent) {
         (Value::Object(live), Value::Object(sent)) => {
@@ -150,8 +152,8 @@ fn adds_only_defaults(live: &Value, sent: &Value) -> bool {
     }
 }
 
-/// Returns whether a key and value are a known default inside an atomic value of Kubernetes or the Gateway API. An unknown default only
-/// causes a redundant apply.
+/// Returns whether a field and its value are a known default inside an atomic value of Kubernetes or the Gateway API. If a default is
+/// missing from this list, the only effect is a redundant apply.
 fn is_default(key: &str, value: &Value) -> bool {
     match (key, value.as_str()) {
         ("apiVersion", Some("v1"))
@@ -222,7 +224,8 @@ fn same_list(sent: &[Value], live: &[Value], fields: &Map<String, Value>) -> boo
     matched.into_iter().all(|taken| taken)
 }
 
-/// Compares an entry of a keyed list. Its key fields are always owned, even if `sent` leaves them to their defaults.
+/// Compares one entry of a list whose entries are identified by key fields, such as `name`. Our field manager always owns the key fields,
+/// even if the manifest (`sent`) omits them and relies on their defaults.
 fn same_keyed(
     sent: &Map<String, Value>,
     live: &Map<String, Value>,
@@ -245,7 +248,8 @@ fn has_keys(item: &Value, keys: &Map<String, Value>, lenient: bool) -> bool {
     })
 }
 
-/// Returns whether every value in `sent` is also in `live`. `live` may have additional keys, such as defaults.
+/// Returns whether the existing object (`live`) contains every value of the manifest (`sent`). The existing object may have additional
+/// fields, such as defaults.
 pub(crate) fn covers(live: &Value, sent: &Value) -> bool {
     match (live, sent) {
         (Value::Object(live), Value::Object(sent)) => sent

@@ -39,7 +39,7 @@ pub struct DeletePlan<'a> {
     pub inventory: &'a Inventory,
     /// The order in which workloads stop.
     pub stop_order: &'a StopOrder,
-    /// Whether to delete volumes too. [`purge_records`] deletes the chain's records.
+    /// Whether to delete volumes too. The chain's key Secrets and revisions are deleted separately, by [`purge_records`].
     pub purge: bool,
     /// How long to wait for all deletions to complete.
     pub timeout: Duration,
@@ -85,8 +85,8 @@ fn has_owner(object: &Value) -> bool {
         .is_some_and(|owners| !owners.is_empty())
 }
 
-/// Whether an object is deleted together with the chain. If a revision lists the object, it only needs the chain's UID, because a
-/// restore or sync tool may have replaced its field managers.
+/// Returns whether deleting the chain also deletes this object. If a revision lists the object, a label with the chain's UID is sufficient.
+/// The field managers are then not checked, because a restore or sync tool may have replaced them.
 fn is_deleted(plan: &DeletePlan<'_>, id: &ObjectId, object: &Value) -> bool {
     let is_known =
         plan.inventory.contains(id) || !annotation(object, EXTERNAL_SECRET_HASH).is_empty();
@@ -290,10 +290,11 @@ async fn kinds(
     Ok(kinds)
 }
 
-/// Deletes the chain's key Secrets, revisions and public parts in one namespace, and then the reference `ConfigMap` if it exists.
+/// Deletes the chain's key Secrets, revisions and stored public data in one namespace. Then deletes the reference `ConfigMap`, if it
+/// exists.
 ///
-/// Keeps the state `ConfigMap`, which the caller deletes last with `Store::delete_head`. Also keeps records that have the chain's name
-/// but a different UID.
+/// Keeps the state `ConfigMap`, which the caller deletes last with `Store::delete_head`. Also keeps records that have the chain's name but
+/// a different UID.
 pub async fn purge_records<H: Hooks>(
     connection: &Connection,
     cluster: &str,
@@ -326,7 +327,7 @@ pub async fn purge_records<H: Hooks>(
     Ok(deleted)
 }
 
-/// Deletes one object of the chain and waits until it is gone, unless it is a PVC that the user has marked to be kept.
+/// Deletes one object of the chain, and waits for the deletion. Does not delete a PVC that the user has marked to be kept.
 pub async fn purge_object(
     connection: &Connection,
     id: &ObjectId,

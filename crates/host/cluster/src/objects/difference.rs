@@ -35,8 +35,8 @@ pub struct ObjectChange {
 }
 
 impl ObjectChange {
-    /// Creates the change between two versions that the API server reports as different. Returns `None` if they differ only in omitted
-    /// fields.
+    /// Builds the change from the existing object (`live`) to the object after the apply (`merged`). Returns `None` if they differ only in
+    /// fields that a diff omits, such as server-managed fields.
     pub fn new(id: &ObjectId, live: Option<&Value>, merged: Option<&Value>) -> Option<Self> {
         let is_secret = id.group.is_empty() && id.kind == "Secret";
         let mut change = Self {
@@ -51,7 +51,7 @@ impl ObjectChange {
         (change.live != change.merged).then_some(change)
     }
 
-    /// Replaces each value of a Secret with a placeholder. `keys` are the keys of the live Secret.
+    /// Replaces each value of a Secret with a placeholder. `keys` holds the names of the entries in the live Secret's `data`.
     fn mask(&mut self, keys: &BTreeSet<String>) {
         let put = |object: &mut Value, keys: &BTreeSet<String>, mark: &str| {
             if let Value::Object(object) = object {
@@ -131,7 +131,7 @@ fn visible(object: &Value) -> Value {
     object
 }
 
-/// Returns the keys under `data` that any field manager owns.
+/// Returns the names of the entries in `data`, as listed in the object's `managedFields`.
 fn owned_keys(object: &Value) -> BTreeSet<String> {
     let managers = object
         .pointer("/metadata/managedFields")

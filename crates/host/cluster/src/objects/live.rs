@@ -95,13 +95,14 @@ async fn list_kind(
     Ok(identified.collect())
 }
 
-/// Returns the labels and annotations that all objects of a chain share, except the ones that the host sets. This recovers the common
-/// metadata of the chain file when no revision records it. `connection` must point to the chain's primary namespace.
+/// Recovers the labels and annotations that the user set in the chain file, for use when no revision records them. Returns the labels and
+/// annotations that all of the chain's objects share, except those that this program adds itself. `connection` must point to the chain's
+/// primary namespace.
 pub async fn common_metadata(
     connection: &Connection,
     head: &Head,
 ) -> Result<ObjectMetadata, ClusterError> {
-    // One namespace is enough. A namespace with a pod has objects of several kinds.
+    // It is enough to read one namespace. Choose a namespace that has a node, because it has objects of several kinds to compare.
     let with_pod = |record: &&SubjectRecord| record.pod && record.cluster.is_empty();
     let place = head.subjects.values().find(with_pod);
     let place = place.map_or(&connection.namespace, |record| &record.namespace);
@@ -127,7 +128,7 @@ pub async fn common_metadata(
     Ok(common)
 }
 
-/// Returns an object's labels or annotations, except the ones that the host sets.
+/// Returns an object's labels or annotations, except those that this program adds itself.
 fn entries(object: &Value, map: &str) -> BTreeMap<String, String> {
     let is_host = |key: &str| {
         key.starts_with("chain.dev/") || key.starts_with("applyset.kubernetes.io/") || {

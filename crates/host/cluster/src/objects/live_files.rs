@@ -12,10 +12,12 @@ use crate::error::ClusterError;
 use crate::live::{LiveObjects, is_terminating};
 use crate::object_api::ApiKind;
 
-/// The annotation of a pod with the time of the last update. The kubelet updates the volumes of a pod whenever the pod changes.
+/// The pod annotation that holds the time when the mounted files last changed. Setting it makes the kubelet refresh the pod's volumes, as
+/// any change to a pod does.
 const UPDATED: &str = "chain.dev/files-updated";
 
-/// Annotates the running pods of `chain` that mount one of the `changed` `ConfigMaps`, which must be in one cluster.
+/// Makes the kubelet refresh the `ConfigMap`s in `changed` immediately. To do so, annotates each running pod of `chain` that mounts one of
+/// them. All of the `ConfigMap`s must be in one cluster.
 pub async fn refresh(
     connection: &Connection,
     chain: &str,

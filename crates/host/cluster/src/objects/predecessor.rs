@@ -1,8 +1,8 @@
-//! Manages a predecessor: another tool's workload that a chain's workload replaces. Both use the same volume, so only one may run at a
-//! time.
+//! Manages predecessors. A predecessor is a workload that another tool created, and that is being replaced by a workload of a chain. Both
+//! use the same volume, so only one may run at a time.
 //!
-//! A workload names its predecessor in the annotation [`REPLACES`]. The predecessor is only scaled and otherwise left intact, so that
-//! the user can roll back to it.
+//! A workload names its predecessor in the annotation [`REPLACES`]. The predecessor is only scaled and otherwise left intact, so that the
+//! user can roll back to it.
 
 mod handover;
 
@@ -55,7 +55,7 @@ fn replicas(workload: &Value) -> u64 {
     said.and_then(Value::as_u64).unwrap_or(1)
 }
 
-/// A workload that a chain's workload replaces.
+/// A workload that another tool created, and that is being replaced by a workload of a chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Predecessor {
     kind: ApiKind,
@@ -70,7 +70,7 @@ impl fmt::Display for Predecessor {
 }
 
 impl Predecessor {
-    /// Returns the predecessor that a workload's annotation names, if any.
+    /// Returns the old workload that `workload` replaces, according to its annotation. Returns `None` if there is no such annotation.
     pub fn of(workload: &Value) -> Option<Self> {
         let (kind, name) = annotation(workload, REPLACES).split_once('/')?;
         let kind = match kind {
@@ -104,7 +104,8 @@ impl Predecessor {
         connection.get(&self.kind, namespace, &self.name).await
     }
 
-    /// Scales the predecessor to one replica if `runs` is set, and otherwise to zero. Returns `false` if it does not exist.
+    /// Scales the old workload to one replica if the argument `runs` is true, or to zero if it is false. Returns `false` if the workload
+    /// does not exist.
     pub async fn scale(&self, connection: &Connection, runs: bool) -> Result<bool, ClusterError> {
         let wanted = u64::from(runs);
         let mut attempt = 1;

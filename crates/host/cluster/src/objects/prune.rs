@@ -1,9 +1,9 @@
 //! Deletes the objects that the previous revision applied and the current revision omits.
 //!
-//! An object is deleted only if it is in the previous inventory and has the chain's UID. It must also have been applied by our field
-//! manager or from a GitOps folder, or recreated by another tool. Its UID and resource version are preconditions of the deletion.
-//! Volumes, key Secrets and namespaces are never pruned. Only `delete --purge` removes volumes and key Secrets, and no command removes
-//! a namespace.
+//! An object is deleted only if it is in the previous inventory and has the chain's UID. In addition, one of these must be true: our field
+//! manager applied it, a GitOps tool applied it, or another tool recreated it. Its UID and resource version are preconditions of the
+//! deletion. Volumes, key Secrets and namespaces are never pruned. Only `delete --purge` removes volumes and key Secrets, and no command
+//! removes a namespace.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -50,8 +50,8 @@ pub fn holds_data(id: &ObjectId) -> bool {
         )
 }
 
-/// Splits the objects that only the previous revision has into two lists: the objects to keep because they hold data, and the objects
-/// to delete.
+/// Finds the objects that are in the previous revision but not in the current revision. Returns two lists: the objects to keep because they
+/// hold data, and the objects to delete.
 fn left_over<'a>(plan: &PrunePlan<'a>) -> (Vec<&'a ObjectId>, Vec<&'a ObjectId>) {
     let left = plan.previous.difference(plan.current);
     left.filter(|id| id.cluster == plan.cluster)
@@ -130,8 +130,8 @@ pub(crate) fn may_delete(object: &Value, uid: &str) -> bool {
     is_of_chain(object, uid) && is_applied && !is_kept(object)
 }
 
-/// Like [`may_delete`], but also accepts recreated objects. This is safe for an object that a revision lists, which cannot be a renamed
-/// copy.
+/// Like [`may_delete`], but also accepts an object that another tool has recreated. Use this only for objects that a revision lists. Such
+/// an object cannot be a copy that the user made under another name.
 fn may_prune(object: &Value, uid: &str) -> bool {
     may_delete(object, uid)
         || (is_of_chain(object, uid) && is_recreated(object) && !is_kept(object))
@@ -163,8 +163,8 @@ async fn delete_one<H: Hooks>(
     Ok(outcome)
 }
 
-/// Deletes an object if `allowed` accepts it, and checks again after a concurrent change. Returns `false` if `allowed` rejects the
-/// object, and `true` if the object is deleted or terminating.
+/// Deletes an object if the predicate `allowed` returns true for it. After a concurrent change, evaluates the predicate again. Returns
+/// `false` if the predicate rejects the object. Returns `true` if the object is deleted or terminating.
 pub(crate) async fn delete_if(
     connection: &Connection,
     kind: &ApiKind,

@@ -35,7 +35,8 @@ pub(crate) struct GroupUpdate<'a> {
 }
 
 impl GroupUpdate<'_> {
-    /// Returns the current limits: the limits that plugins set, and the group's own limit for all other members.
+    /// Returns the current limits on how many members may be down. Plugins set the limits for some members. The group's own limit covers
+    /// all other members.
     async fn limits<H: Hooks>(
         &self,
         applier: &Applier<'_, H>,
@@ -58,7 +59,7 @@ impl GroupUpdate<'_> {
     }
 }
 
-/// Returns the first limit that forbids taking down `id` in addition to the members in `down`.
+/// Returns the first limit that would be exceeded if the member `id` went down too. `down` lists the members that are already down.
 fn blocking_limit<'a>(
     limits: &'a [DownLimit],
     id: &ObjectId,
@@ -75,8 +76,8 @@ fn blocking_limit<'a>(
     limits.iter().find(is_full)
 }
 
-/// Splits the items into those that can be applied immediately and those that restart running pods, which are updated by group. A dry
-/// run of each changed workload shows whether it restarts pods.
+/// Splits the items by whether applying them restarts running pods. Items that restart pods are rolled out per disruption group. All other
+/// items can be applied immediately. A dry run of each changed workload shows whether it restarts pods.
 pub(crate) async fn split_by_restart<'a, H: Hooks>(
     applier: &Applier<'_, H>,
     items: Vec<&'a Item<'a>>,
@@ -142,7 +143,7 @@ async fn restarts_pods<H: Hooks>(
     }
     let after = match applier.dry_run(item).await {
         Ok(after) => after,
-        // The real apply reports this error together with the other errors of the wave.
+        // Ignore this error here. The real apply fails in the same way, and reports the error together with the errors of other objects.
         Err(error) if !error.is_fatal() => return Ok(false),
         Err(error) => return Err(error),
     };
@@ -342,8 +343,9 @@ async fn update_group<H: Hooks>(
     }
 }
 
-/// Whether the plugin wants a running member to be updated last. Such a member, usually a leader, also waits for the other groups. A
-/// client that retries once survives an election or the restart of another node, but not both at the same time.
+/// Returns whether the plugin wants a running member to be updated last. Such a member is usually a leader, and its update also waits for
+/// the other groups. The reason is that a client with one retry survives either a leader election or another node's restart, but not both
+/// at once.
 async fn goes_last<H: Hooks>(
     applier: &Applier<'_, H>,
     update: &GroupUpdate<'_>,
@@ -376,7 +378,8 @@ async fn next_member<H: Hooks>(
 ) -> Result<Option<usize>, ClusterError> {
     let timeout = applier.plan.options.timeout;
     let todo: Vec<ObjectId> = update.todo.iter().map(|item| item.id.clone()).collect();
-    // A member with a pending health check may keep other members from passing their checks, so it is also updated first.
+    // Update a member first if it is down or still needs its health check. Such a member may cause the health checks of other members to
+    // fail.
     let first = |id: &ObjectId| down.contains_key(id) || applier.hooks.is_gate_pending(id);
     let has_room = |id: &ObjectId| blocking_limit(limits, id, down).is_none();
     let is_broken = |id: &ObjectId| applier.hooks.is_broken(id) && has_room(id);
@@ -404,8 +407,9 @@ async fn next_member<H: Hooks>(
     ))
 }
 
-/// Returns the index in `todo` of a member that may be updated now. A member that is down may always be updated. Any other member needs
-/// room under its limits. Members in `update_last` wait until no other members remain.
+/// Returns the index in `todo` of a member that may be updated now. A member that is down may always be updated. A running member may be
+/// updated only if that exceeds no limit on the number of members that are down. Members in `update_last` wait until no other members
+/// remain.
 fn choose(
     todo: &[ObjectId],
     is_down: impl Fn(&ObjectId) -> bool,

@@ -1,7 +1,7 @@
 //! The order in which workloads stop. Some workloads can shut down cleanly only while others are still running.
 //!
-//! A stack lists the kinds of a group in stop order. When several kinds stop together, each kind waits until the pods of the earlier
-//! kinds are deleted.
+//! For each group, a stack lists the kinds of nodes in the order in which they must stop. When several kinds stop together, each kind waits
+//! until the pods of the earlier kinds are deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::monitoring::wakeup::Wakeup;
 use crate::object_api::{ApiKind, show_object};
 use chain_model::state::ObjectId;
 
-/// The position of each kind in its group's stop order. Kinds at position 0 are omitted.
+/// Maps each kind of node to its position in the order in which workloads stop. Kinds at position 0 stop first, and are not stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StopOrder(BTreeMap<String, usize>);
 
@@ -60,7 +60,8 @@ impl StopOrder {
         stages
     }
 
-    /// Separates the items that stop a running workload at a later position from the items that can be applied immediately.
+    /// Splits the items into two sets. An item must wait if it stops a running workload that is not first in the stop order. All other
+    /// items can be applied immediately.
     pub(crate) fn split<'i, 'a>(&self, items: Vec<&'i Item<'a>>) -> StopStages<'i, 'a> {
         let (mut at_once, mut later) = (Vec::new(), BTreeMap::new());
         for item in items {
@@ -76,14 +77,15 @@ impl StopOrder {
     }
 }
 
-/// The items to apply immediately, and the items that stop later, keyed by position.
+/// A pair: the items to apply immediately, and the items that must wait. The waiting items are grouped by their position in the stop order.
 pub(crate) type StopStages<'i, 'a> = (Vec<&'i Item<'a>>, BTreeMap<usize, Vec<&'i Item<'a>>>);
 
 fn is_stopped(workload: &Value) -> bool {
     workload.pointer("/spec/replicas").and_then(Value::as_i64) == Some(0)
 }
 
-/// Waits until the stopped workloads before position `place` have no pods left.
+/// Waits until the workloads that stop earlier have no pods left. These are the stopped workloads whose position in the stop order is lower
+/// than `place`.
 pub(crate) async fn wait_for_earlier<H: Hooks>(
     applier: &Applier<'_, H>,
     place: usize,

@@ -1,4 +1,4 @@
-//! Connects a terminal to a command in a container: the contract's act `exec` with a terminal.
+//! Connects a terminal to a command in a container. This implements interactive `exec` requests of the plugin contract.
 
 use futures::future::LocalBoxFuture;
 use k8s_openapi::api::core::v1::Pod;
@@ -7,7 +7,7 @@ use kube::api::{AttachParams, AttachedProcess};
 
 use crate::exec::{ExecError, ExecRequest, exit_code, refused};
 
-/// The streams that a command gets in addition to its output.
+/// Selects whether a remote command gets standard input and a TTY. Its output is always attached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Streams {
     /// Whether standard input is passed to the command.
@@ -18,7 +18,7 @@ pub struct Streams {
 
 /// The user's end of an interactive command.
 pub trait Terminal {
-    /// Returns the streams that the command gets.
+    /// Returns whether the remote command gets standard input and a TTY.
     fn streams(&self) -> Streams;
 
     /// Passes input and output between the user and the command, until the output ends.
@@ -28,8 +28,8 @@ pub trait Terminal {
     ) -> LocalBoxFuture<'a, std::io::Result<()>>;
 }
 
-/// Runs a command at a terminal, and returns its exit code. `stdin` and `timeout` of the request are not used: the user types
-/// the input and decides when to stop.
+/// Runs an interactive command in a container, and returns its exit code. Ignores `request.stdin` and `request.timeout`, because the user
+/// types the input and decides when to stop.
 pub async fn attach(
     client: &kube::Client,
     request: &ExecRequest,

@@ -105,7 +105,8 @@ pub async fn download(
     let (mut pipe, unpacking) = spawn_with_pipe(move |pipe| {
         let mut archive = BufReader::with_capacity(CHUNK, pipe);
         let skipped = unpack(&mut archive, &source, &destination)?;
-        // Two empty blocks end an archive, and `unpack` has read the first. tar exits only when its padding is read too.
+        // Read the rest of the stream, because tar exits only after all of its output is read. A tar archive ends with two empty blocks and
+        // padding, and `unpack` has read only the first of these blocks.
         if io::copy(&mut archive, &mut io::sink())? == 0 {
             return Err(io::Error::other(
                 "the end of the archive was lost; run the command again",

@@ -21,7 +21,8 @@ const MAX_QUOTE: usize = 300;
 /// The maximum number of pods whose logs are read for one status.
 const MAX_QUOTED_PODS: usize = 16;
 
-/// Finds the init container whose failure keeps a pod from starting. Returns its index, its status, and the pointer to the failure.
+/// Finds a failed init container that keeps a pod from starting. Returns the container's index, its status, and the JSON pointer to the
+/// `terminated` state in that status.
 pub(crate) fn failed_init(pod: &Value) -> Option<(usize, &Value, &'static str)> {
     let statuses = list(pod, &["status", "initContainerStatuses"]).iter();
     statuses.enumerate().find_map(|(index, status)| {
@@ -33,7 +34,8 @@ pub(crate) fn failed_init(pod: &Value) -> Option<(usize, &Value, &'static str)> 
     })
 }
 
-/// Adds the last error of each failed init container to its status, unless it has left a termination message.
+/// For each failed init container, copies the last error from its log into its status. Skips containers that already have a termination
+/// message.
 pub(crate) async fn quote_failed_inits<'a>(
     connection: &Connection,
     pods: impl Iterator<Item = &'a mut Value>,
@@ -61,7 +63,7 @@ pub(crate) async fn quote_failed_inits<'a>(
 pub struct CrashLogs(Vec<String>);
 
 impl CrashLogs {
-    /// Sends no request if no container has exited. Omits the logs that cannot be read.
+    /// Reads the last log lines of a pod's exited containers. Skips logs that cannot be read. Sends no request if no container has exited.
     pub async fn read(connection: &Connection, pod: &Value) -> Self {
         let mut logs = Vec::new();
         for status in ["initContainerStatuses", "containerStatuses"]

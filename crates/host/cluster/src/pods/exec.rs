@@ -1,4 +1,4 @@
-//! Runs a command in a container and collects its output. Implements the `exec` act of the plugin contract.
+//! Runs a command in a container and collects its output. Plugins request this through the `exec` action of the plugin contract.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Opens streams to pod ports by port forwarding, and sends HTTP over them. Implements the `http` act of the plugin contract.
+//! Opens streams to pod ports by port forwarding, and sends HTTP over them. Plugins request this through the `http` action of the plugin
+//! contract.
 
 pub mod http;
 mod http2;
@@ -125,8 +126,8 @@ impl crate::Connection {
     }
 }
 
-/// Returns an error if no process listens on the port. The kubelet reports this, but its message can be lost once data has been written
-/// to the stream. This function therefore connects again and writes nothing.
+/// Checks whether a process listens on the port, and returns an error if none does. The kubelet reports a closed port, but its message can
+/// be lost once data has been written to the stream. This function therefore opens a new connection and writes nothing to it.
 async fn refused_port(client: &kube::Client, to: &PodPort) -> Option<ForwardError> {
     let told = async {
         let mut idle = ForwardStream::open(client, to).await.ok()?;

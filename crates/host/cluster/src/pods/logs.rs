@@ -86,7 +86,7 @@ pub struct LogOptions {
     pub limit_bytes: Option<u64>,
 }
 
-/// A place where lines may be missing.
+/// A position in a log where lines may be missing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Gap {
     /// The cause, such as `pod was replaced`.
@@ -169,7 +169,8 @@ fn stream_from(
     let mut tasks = JoinSet::new();
     let mut inputs = Vec::with_capacity(targets.len());
     for (client, target) in &targets {
-        // If several containers of a pod are read, each would repeat the failed init container's log.
+        // Show the log of a failed init container only if a single container of this pod is being read. With several containers, the same
+        // log would be shown once for each.
         let mut others = targets.iter().map(|(_, other)| other);
         let is_alone = others.all(|other| other.pod != target.pod || other == target);
         let report = if is_alone {

@@ -6,7 +6,7 @@ use tokio::net::TcpStream;
 
 use crate::forward::{ForwardError, ForwardStream, PodPort};
 
-/// How long the kubelet may take to explain a stream that ended without data.
+/// How long to wait for the kubelet's error message after a stream has ended without data.
 const KUBELET_ERROR_DELAY: Duration = Duration::from_millis(200);
 
 impl ForwardStream {

@@ -15,10 +15,10 @@ use tar::{Archive, Builder, EntryType, Header};
 const MAX_PATH: usize = 64 * 1024;
 /// The maximum size of one entry's headers, which the crate holds in memory. It allows a sparse file with 680,000 holes.
 const MAX_HEADERS: u64 = 16 << 20;
-/// A block of zeros of this size becomes a hole.
+/// A block of zeros. When a file is written, each such block is skipped, which leaves a hole in a sparse file.
 const ZEROS: [u8; 4096] = [0; 4096];
 
-/// Writes the entries at or below the path `from` to `to`. Returns the paths of the skipped entries.
+/// Extracts the file or folder at the archive path `from` to the local path `to`. Returns the paths of the skipped entries.
 pub(crate) fn unpack(archive: impl Read, from: &str, to: &Path) -> io::Result<Vec<String>> {
     let prefix = normalize(from);
     let base = prefix.rsplit('/').next().unwrap_or_default();
@@ -98,8 +98,11 @@ impl<R: Read> Read for Limited<'_, R> {
     }
 }
 
-/// Returns the folder that confines all writes, and the name of the copy in it ("" for the folder itself). `file` is the name
-/// of the source if it is a single file. A folder merges with an existing folder, and a file goes into it.
+/// Opens the destination folder. Nothing can be written outside that folder. Also returns the name that the copy gets inside the folder, or
+/// "" if the folder itself is the copy.
+///
+/// `file` is the name of the source if the source is a single file. If `to` is an existing folder, a source folder is merged with it, and a
+/// source file is placed inside it.
 fn open_destination(to: &Path, file: Option<&str>) -> io::Result<(Dir, String)> {
     let open = |path: &Path| {
         std::fs::create_dir_all(path)?;
@@ -121,7 +124,7 @@ fn normalize(path: &str) -> String {
     parts.collect::<Vec<_>>().join("/")
 }
 
-/// Creates a file that only the user can read until it gets its own mode, because it may hold a key.
+/// Creates a file that only the current user can read, because the file may hold a private key. Its final permissions are set later.
 fn create_private(folder: &Dir, path: &str) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true);
@@ -166,9 +169,10 @@ fn set_mode(_: &File, _: u32) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes an archive that holds a file or folder under `name`. A link is followed only if it is `from` itself.
+/// Writes an archive that holds a file or folder under `name`. If the source path (`from`) is a symbolic link, it is followed. All other
+/// links are skipped.
 ///
-/// With `sparse`, files with holes become GNU sparse entries. These entries name the local owner, so extract the archive with
+/// If `sparse` is true, files with holes become GNU sparse entries. These entries name the local owner, so extract the archive with
 /// `--no-same-owner`.
 pub(crate) fn pack(from: &Path, name: &str, sparse: bool, output: impl Write) -> io::Result<()> {
     let mut archive = Builder::new(output);
@@ -198,7 +202,7 @@ pub(crate) fn pack(from: &Path, name: &str, sparse: bool, output: impl Write) ->
             archive.append_file(&name, &mut file)?;
             (file.metadata()?.len() != metadata.len()).then_some("changed its size")
         } else {
-            // A file that grows is cut at its original size.
+            // If the file grows while it is being read, copy only its original size.
             let mut content = file.take(metadata.len());
             header.set_entry_type(EntryType::Regular);
             header.set_size(metadata.len());

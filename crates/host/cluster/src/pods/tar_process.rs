@@ -27,7 +27,8 @@ pub(crate) const ON_FAILURE: &str =
 
 /// How many bytes of stderr are kept for the error message.
 const MAX_STDERR: usize = 4096;
-/// How many messages can wait in each direction. They keep the connection busy while the caller encrypts or decrypts.
+/// How many WebSocket messages can be queued in each direction. The queue keeps the connection busy while the caller encrypts or decrypts
+/// data.
 const QUEUE: usize = 32;
 /// A ping after this time keeps proxies from closing an idle connection.
 const PING_AFTER: Duration = Duration::from_secs(30);
@@ -62,7 +63,7 @@ struct Output {
 }
 
 impl TarProcess {
-    /// Starts a command. `command` of the request is not used, and its `timeout` limits each read and write.
+    /// Starts a command in a container. Ignores `request.command`. `request.timeout` limits each read and each write.
     pub(crate) async fn start(
         client: &kube::Client,
         request: &ExecRequest,
@@ -134,7 +135,8 @@ impl TarProcess {
         Ok(())
     }
 
-    /// Sends an empty line. After a broken connection, the received bytes can still be read, and the next read then fails.
+    /// Sends an empty line, and ignores write errors. If the connection has broken, the caller can still read the bytes that were already
+    /// received. The read after that reports the error.
     pub(crate) async fn send_line(&mut self) {
         let _ = self.write_all(b"\n").await;
     }
@@ -145,7 +147,8 @@ impl TarProcess {
         self.finish().await.err().unwrap_or(disconnected)
     }
 
-    /// Queues a message. Returns false instead if the command writes to stdout or exits.
+    /// Queues a message for the remote command, and returns true. If the command writes to stdout or exits first, drops the message and
+    /// returns false.
     async fn send(&mut self, message: Message) -> Result<bool, CopyError> {
         tokio::select! {
             biased;
@@ -196,7 +199,7 @@ impl TarProcess {
     }
 }
 
-/// Sends messages until the connection breaks, which the receiving side reports.
+/// Sends the queued messages until the connection breaks. Reports no error, because the receiving side detects the broken connection too.
 async fn send_queued(mut queue: mpsc::Receiver<Message>, mut socket: impl Sink<Message> + Unpin) {
     let ping = |_| Some(Message::Ping(Bytes::new()));
     while let Some(message) = timeout(PING_AFTER, queue.recv()).await.unwrap_or_else(ping) {

@@ -1,9 +1,9 @@
 //! The state `ConfigMap` of a chain that Argo CD or Flux applies from Git.
 //!
-//! The GitOps tool owns `head.json` and reverts any change to it. Commands still need to record changes, such as which hooks were
-//! called and the state of operations. They store the complete modified state under a second key that the tool ignores, together with
-//! the digest of the `head.json` that it overrides. A new `head.json` from Git takes precedence, and only the data that Git cannot know
-//! is carried over.
+//! The GitOps tool owns the entry `head.json` and reverts any change to it. Commands still need to record changes, such as the state of
+//! operations and which plugin hooks were called. They therefore store the complete modified state in a second entry, which the GitOps tool
+//! ignores. That entry includes the digest of the `head.json` that it overrides. When Git delivers a new `head.json`, the new state takes
+//! precedence. Only the data that exists solely in the cluster is carried over.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -26,8 +26,8 @@ struct Changed {
     head: Head,
 }
 
-/// Builds the `ConfigMap` for a PUT by adding `head` to the `applied` object. Keeps the data from Git, and the labels and annotations
-/// by which the GitOps tool tracks the object.
+/// Builds the `ConfigMap` for a PUT request. Starts from the object that the GitOps tool applied (`applied`), and adds the modified chain
+/// state (`head`). Keeps the data from Git. Also keeps the labels and annotations that the GitOps tool uses to track the object.
 pub(crate) fn to_object(head: &Head, applied: &Value, token: &str) -> Result<Value, StoreError> {
     let what = name_of(applied);
     let git = stored_json(applied)?;
@@ -36,7 +36,8 @@ pub(crate) fn to_object(head: &Head, applied: &Value, token: &str) -> Result<Val
         head: head.clone(),
     };
     let packed = gzip(&to_json(&what, &changed)?);
-    // Measure `head.json` compressed. A large state is stored that way, and a small state leaves enough room.
+    // Use the compressed size of `head.json` for the size check. A large state is stored compressed, and a small state is far below the
+    // limit anyway.
     let bytes = gzip(&git).len() + packed.len();
     if bytes > OBJECT_LIMIT {
         return Err(StoreError::TooLarge {
@@ -65,7 +66,8 @@ pub(crate) fn to_object(head: &Head, applied: &Value, token: &str) -> Result<Val
     Ok(object)
 }
 
-/// Combines `stored`, the state in `head.json`, with any changes made in the cluster. `digest` is the digest of `head.json`.
+/// Combines the chain state from Git (`stored`) with any changes that commands have made in the cluster. `digest` is the digest of
+/// `head.json`, the entry that holds the state from Git.
 pub(crate) fn with_changes(object: &Value, digest: &str, stored: Head) -> Result<Head, StoreError> {
     let data = object
         .get("binaryData")
@@ -89,8 +91,8 @@ pub(crate) fn with_changes(object: &Value, digest: &str, stored: Head) -> Result
     Ok(merge(stored, changed.head))
 }
 
-/// Merges the cluster-only data into the state from Git: the lock, the state of operations, observed addresses, and which hooks were
-/// called.
+/// Adds the data that exists only in the cluster to the state from Git. This data is the lock, the state of operations, the observed
+/// addresses, and the record of called plugin hooks.
 fn merge(mut git: Head, mut known: Head) -> Head {
     for (id, record) in &mut git.subjects {
         let Some(known) = known.subjects.remove(id) else {

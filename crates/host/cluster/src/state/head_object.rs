@@ -70,8 +70,8 @@ pub(crate) fn to_text(what: &str, json: Vec<u8>) -> Result<String, StoreError> {
     })
 }
 
-/// Adds `content` to an [`applyset_parent`] under `map`, which is `data` or `binaryData`. Pass `version` for a PUT, and `None` for a
-/// POST.
+/// Adds `content` to a `ConfigMap` that [`applyset_parent`] has built. The argument `map` names the target field: `data` or `binaryData`.
+/// Pass `version` for a PUT, and `None` for a POST.
 pub(crate) fn with_content(
     mut object: Value,
     map: &str,
@@ -129,7 +129,8 @@ pub(crate) fn from_object(object: &Value) -> Result<StoredHead, StoreError> {
     Ok(StoredHead { head, version })
 }
 
-/// Returns the JSON in a state `ConfigMap` as it was created or applied, without the changes that [`git_head`] stores separately.
+/// Returns the JSON of a state `ConfigMap` in its original form. For a chain that is managed through Git, this excludes later changes in
+/// the cluster, which [`git_head`] stores separately.
 pub(crate) fn stored_json(object: &Value) -> Result<Vec<u8>, StoreError> {
     let what = name_of(object);
     let damaged = |why: &str| StoreError::Damaged {

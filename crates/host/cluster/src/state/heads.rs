@@ -23,7 +23,7 @@ pub async fn heads(
 pub struct Records {
     /// Each chain state with its primary namespace, sorted by namespace and name.
     pub heads: Vec<(String, Head)>,
-    /// Each reference with the namespace in which it was found, in the same order.
+    /// Each reference `ConfigMap` with the namespace in which it was found, sorted by namespace and name.
     pub home_references: Vec<(String, HomeReference)>,
 }
 
@@ -85,14 +85,14 @@ async fn list(
     Ok(found)
 }
 
-/// A namespace that holds subjects of chains whose primary namespace is elsewhere.
+/// A namespace that holds nodes or organizations of a chain, but is not that chain's primary namespace.
 #[derive(Debug)]
 pub struct OtherNamespace {
     /// The cluster's name in the chain's spec, or "" for the primary cluster.
     pub cluster: String,
     /// The namespace's name.
     pub namespace: String,
-    /// The chains that have subjects in this namespace.
+    /// The chains that have nodes or organizations in this namespace.
     pub chains: BTreeSet<String>,
     /// The connection to this namespace, or the error from connecting.
     pub reach: Result<Connection, ClusterError>,
@@ -101,8 +101,8 @@ pub struct OtherNamespace {
 /// A list of non-primary namespaces.
 pub type OtherNamespaces = Vec<OtherNamespace>;
 
-/// Lists the non-primary namespaces that hold subjects of the given chains, or only of `chain` if it is set. An unreachable cluster is
-/// listed with its error.
+/// Lists the namespaces that the given chains use in addition to their primary namespace. If `chain` is set, considers only that chain. If
+/// a cluster is unreachable, its entries hold the error.
 pub async fn list_other_namespaces(
     flags: &ConnectFlags,
     connection: &Connection,

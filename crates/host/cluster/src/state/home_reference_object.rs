@@ -1,5 +1,5 @@
-//! Converts a home reference to and from its `ConfigMap`. The object has the same name and labels as a state `ConfigMap`, so it is the
-//! parent of the namespace's `ApplySet`. Only the label `chain.dev/record` differs: its value is `signpost`.
+//! Converts a reference to a chain's primary namespace to and from a `ConfigMap`. This `ConfigMap` has the same name and labels as a state
+//! `ConfigMap`, so it is the parent of the namespace's `ApplySet`. Only the label `chain.dev/record` differs: its value is `signpost`.
 
 use serde_json::{Value, json};
 

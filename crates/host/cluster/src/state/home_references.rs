@@ -290,7 +290,7 @@ impl ClusterStore {
     }
 }
 
-/// The content of a `ConfigMap` that has the name of the chain's state `ConfigMap`.
+/// Classifies an existing `ConfigMap` that has the name reserved for the chain's state.
 enum Owner {
     HomeReference(HomeReference),
     Head(Box<Head>),

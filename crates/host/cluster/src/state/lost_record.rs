@@ -1,5 +1,5 @@
-//! Finds the key Secrets of a chain whose state `ConfigMap` is lost, for example because only Secrets were restored from a backup.
-//! Their metadata records when each subject was created, so the chain can be recreated identically.
+//! Finds the key Secrets of a chain whose state `ConfigMap` is lost, for example because only Secrets were restored from a backup. The
+//! metadata of these Secrets records when each node or organization was created, so the chain can be recreated identically.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ pub struct FoundVault {
     pub birth: Option<Birth>,
 }
 
-/// The creation times and the ordinal of a subject.
+/// When a node or organization and its chain were created, and the ordinal number of the node or organization.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Birth {
     /// When the chain was created, in milliseconds since the Unix epoch.
@@ -46,7 +46,7 @@ impl Birth {
     }
 }
 
-/// Returns each subject's [`Birth`] in the text form that its key Secret stores.
+/// Returns the creation data ([`Birth`]) of each node or organization, formatted as text for its key Secret.
 pub(crate) fn births(head: &Head) -> BTreeMap<String, String> {
     let subjects = head.subjects.iter();
     let text = subjects.map(|(id, record)| {

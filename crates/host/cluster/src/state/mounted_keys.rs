@@ -1,5 +1,4 @@
-//! Finds the running pods that have a key Secret mounted, and reads its items from them. The mounted files remain after the Secret is
-//! deleted.
+//! Recovers the content of a key Secret from running pods that have mounted it. The mounted files remain after the Secret is deleted.
 
 use std::time::Duration;
 
@@ -35,7 +34,7 @@ fn source_name(source: &Value) -> &str {
     name.and_then(Value::as_str).unwrap_or_default()
 }
 
-/// Returns the pods of a chain in the connection's namespace that have started with a Secret.
+/// Returns the chain's running pods that use the given Secret. Searches only the connection's namespace.
 pub async fn holders(
     connection: &Connection,
     chain: &str,
@@ -54,7 +53,7 @@ pub async fn holders(
     Ok(pods)
 }
 
-/// One key of a Secret or `ConfigMap` in a volume.
+/// One data entry of a Secret or `ConfigMap`, mounted as a file in a volume.
 struct Entry<'a> {
     volume: &'a str,
     object: &'a str,
@@ -62,7 +61,7 @@ struct Entry<'a> {
     path: &'a str,
 }
 
-/// Returns the keys that the pod's volumes mount from objects of one `kind`, which is `secret` or `configMap`.
+/// Returns the Secret or `ConfigMap` entries that a pod mounts as files. `kind` selects the type: `secret` or `configMap`.
 fn entries<'a>(pod: &'a Value, kind: &'a str) -> impl Iterator<Item = Entry<'a>> {
     list(pod, &["spec", "volumes"])
         .iter()
@@ -89,7 +88,7 @@ fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
         .flat_map(|key| list(pod, &["spec", key]))
 }
 
-/// Returns each container that sees a file of a volume, with the file's path in that container.
+/// Finds the containers that mount a file of a volume. Returns the name of each container and the file's path inside it.
 fn places<'a>(pod: &'a Value, volume: &str, path: &str) -> Vec<(&'a str, String)> {
     let mounts = containers(pod).flat_map(|container| {
         let mounts = list(container, &["volumeMounts"]).iter();
@@ -111,7 +110,7 @@ fn places<'a>(pod: &'a Value, volume: &str, path: &str) -> Vec<(&'a str, String)
     places.collect()
 }
 
-/// Returns the volume and the path to which the init container has copied its file `source`.
+/// Finds where the init container has copied the file at the path `source`. Returns the target volume and the path in that volume.
 async fn copy_of(connection: &Connection, pod: &Value, source: &str) -> Option<(String, String)> {
     let is_manifest = |entry: &Entry<'_>| {
         places(pod, entry.volume, entry.path).contains(&(INIT_CONTAINER, MANIFEST_PATH.to_owned()))
@@ -131,7 +130,7 @@ async fn copy_of(connection: &Connection, pod: &Value, source: &str) -> Option<(
     target.map(|(volume, path)| (volume.to_owned(), path.to_owned()))
 }
 
-/// Reads one data key of a Secret from a pod. Returns `None` if no running container has it.
+/// Reads one entry of a Secret from its mounted file in a pod. Returns `None` if no running container has that file.
 pub async fn read(
     connection: &Connection,
     pod: &Value,

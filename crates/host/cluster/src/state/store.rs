@@ -1,9 +1,9 @@
-//! Stores a chain's records in its clusters. The state, revisions and public data are `ConfigMap`s. Keys are Secrets in the cluster of
-//! their subject.
+//! Stores a chain's records in its clusters. The state, revisions and public data are `ConfigMap`s. Private keys are stored in Secrets, in
+//! the cluster of the node or organization that owns them.
 //!
-//! This module never uses server-side apply: two runs with the same field manager would both succeed, and one run's keys would be lost.
-//! The state `ConfigMap` is created with POST and updated with a versioned PUT. All other records are immutable, so they are only
-//! created, and deleted when they are too old.
+//! This module never uses server-side apply: two runs with the same field manager would both succeed, and one run's keys would be lost. The
+//! state `ConfigMap` is created with POST and updated with a versioned PUT. All other records are immutable, so they are only created, and
+//! deleted when they are too old.
 
 pub(crate) mod chunked;
 
@@ -48,7 +48,7 @@ pub struct ClusterStore {
     pub(crate) reference_cache: ReferenceCache,
     pub(crate) config_map: ApiKind,
     secret: ApiKind,
-    /// The creation data to record in each subject's key Secrets, by subject.
+    /// The creation data of each node or organization, by its ID. The store records this data in the key Secrets.
     births: BTreeMap<String, String>,
 }
 
@@ -84,7 +84,7 @@ impl ClusterStore {
         self
     }
 
-    /// Makes the store record each subject's creation time from `head` in its key Secrets.
+    /// Makes the store record in each key Secret when its node or organization was created. The times come from the chain's state (`head`).
     #[must_use]
     pub fn with_births(mut self, head: &Head) -> Self {
         self.births = births(head);
@@ -174,7 +174,8 @@ impl Store for ClusterStore {
                 head,
             ))),
             Err(ClusterError::AlreadyExists { .. }) => match self.load_head().await? {
-                // A retried request found what its first attempt had created.
+                // The stored state equals the state that was sent. The request was retried, and its first attempt had already created the
+                // state.
                 Some(stored) if stored.head == *head => Ok(HeadCreation::Created(stored.version)),
                 Some(stored) => Ok(HeadCreation::Exists(Box::new(stored))),
                 None => Err(StoreError::Busy {
@@ -417,7 +418,8 @@ impl Store for ClusterStore {
         if differing.iter().all(Option::is_none) {
             return Ok(());
         }
-        // These parts were left by a run that stopped before updating the state, or were written by a concurrent run.
+        // Other content is already stored under this revision number. Either a concurrent command wrote it, or an interrupted command left
+        // it behind. Read the chain's state to find out which.
         let known = self
             .load_head()
             .await?

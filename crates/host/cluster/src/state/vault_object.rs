@@ -1,7 +1,7 @@
-//! Converts a vault to and from its immutable key Secret.
+//! Converts a set of private keys (a `Vault`) to and from its immutable Secret.
 //!
-//! Each item has its own data key, so that a pod can mount it individually. `index.json` describes each key. Errors and log lines never
-//! contain the Secret's data.
+//! Each item has its own entry in the Secret's `data`, so that a pod can mount it individually. `index.json` describes each entry. Errors
+//! and log lines never contain the Secret's data.
 
 use std::collections::BTreeMap;
 
@@ -27,11 +27,11 @@ struct Entry {
     name: String,
     secret: bool,
     media: String,
-    /// The item's key in the Secret's data.
+    /// The name of the item's entry in the Secret's `data`.
     key: String,
 }
 
-/// Builds the key Secret for a vault.
+/// Builds the Secret that stores a set of private keys (a `Vault`).
 pub(crate) fn to_object(
     chain: &str,
     namespace: &str,

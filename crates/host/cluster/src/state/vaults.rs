@@ -122,8 +122,8 @@ pub async fn list_secrets(
     Ok(found.map(|secrets| secrets.into_iter().map(named).collect()))
 }
 
-/// Returns a chain's lost key Secrets, ignoring retired subjects. `secrets` returns the Secrets of a namespace, or `None` to skip that
-/// namespace.
+/// Returns the chain's key Secrets that are missing or differ from the chain's state. Ignores nodes and organizations that were removed
+/// from the chain. The callback `secrets` returns the Secrets of a namespace, or `None` to skip that namespace.
 pub fn lost<'a>(
     head: &Head,
     secrets: impl Fn(ClusterNamespace<'_>) -> Option<&'a BTreeMap<String, Value>>,
@@ -137,7 +137,8 @@ pub fn lost<'a>(
         let cluster = head.clusters.get(location.cluster);
         let context = cluster.map_or("", |record| record.context.as_str());
         let listed = remembered.vaults.iter();
-        // With GitOps, a Secret is erased before the state in the cluster records that.
+        // Do not report a Secret whose keys were erased on purpose. With GitOps, the Secret changes before the chain's state records the
+        // erasure.
         let is_erased = |vault: &VaultRef| {
             let found = there
                 .get(&vault.name)

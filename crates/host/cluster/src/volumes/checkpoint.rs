@@ -1,7 +1,7 @@
 //! Requests, reads and deletes the checkpoint of a volume, through the container of its running node.
 //!
-//! `chain-init` creates a requested checkpoint at the pod's next start. The checkpoint has a lease, and the pod deletes it when
-//! that lease ends. So a killed backup needs no cleanup.
+//! `chain-init` creates a requested checkpoint at the pod's next start. The checkpoint has a lease. When the lease expires, the pod deletes
+//! the checkpoint, so a killed backup needs no cleanup.
 
 use std::collections::VecDeque;
 use std::io;
@@ -17,13 +17,14 @@ use crate::volume_stream::{SAVE, VolumeDownload, bytes_in, run};
 
 /// How often a backup must call [`Checkpoint::renew`].
 pub const RENEW_EVERY: Duration = Duration::from_secs(30);
-/// The name of the shell in the `postStart` hook that watches the checkpoints of a container.
+/// The process name of the shell that watches a container's checkpoints. The container's `postStart` hook starts this shell.
 const HOOK_NAME: &str = "chain-checkpoint";
 /// The extra time by which a checkpoint's lease outlasts the timeout.
 const LEASE_MARGIN: Duration = Duration::from_mins(2);
 const BLOCK: u64 = 512;
 
-/// A script that deletes a checkpoint. It deletes `ready` first, so that a reader knows that files are missing.
+/// A script that deletes a checkpoint. It deletes the marker file `ready` first, so that a reader can tell that the checkpoint is
+/// incomplete.
 const DELETE: &str = r#"own=$2/.chain-checkpoint; rm -f "$own/ready" && rm -rf "$own""#;
 const RENEW: &str = r#"echo $(($(date +%s) + $1)) 1<>"$2/.chain-checkpoint/lease""#;
 /// A script that tests whether hard links work, and looks for the programs that the copy needs.
@@ -83,7 +84,8 @@ impl Checkpoint {
         run(&self.client, &self.request, script, &arguments).await
     }
 
-    /// Replaces any earlier checkpoint with a request. Fails if the volume has no hard links, or the image lacks a program.
+    /// Deletes any earlier checkpoint, and requests a new checkpoint at the pod's next start. Fails if the volume does not support hard
+    /// links, or if the image lacks a required program.
     pub async fn request(&self) -> Result<(), CopyError> {
         let script = format!("{DELETE} && mkdir -m 700 \"$own\" && {RENEW} || exit\n{TRY}");
         self.run(&script).await.map(drop)
@@ -123,8 +125,8 @@ impl Checkpoint {
     }
 }
 
-/// Returns the tar headers and the padding for the growing files, each with the length of the content before it. `tar` itself
-/// cannot stop at a recorded length.
+/// Builds the tar headers and padding for files that keep growing after the checkpoint. `tar` cannot archive these files, because it cannot
+/// stop at their recorded length. Each result pairs the bytes to insert with the number of content bytes that precede them.
 fn headers(growing: &str) -> io::Result<VecDeque<(u64, Vec<u8>)>> {
     let mut all = VecDeque::new();
     for line in growing.lines() {
@@ -155,7 +157,8 @@ mod tests {
     use std::fs::{self, File};
     use std::os::unix::fs::FileExt as _;
 
-    /// Runs `save.sh` for a growing file that has `size` recorded bytes and ends with `end`.
+    /// Runs `save.sh` on a file that has grown since the checkpoint. `size` is the file's length at the checkpoint, and `end` holds its
+    /// last bytes at that time.
     fn save(size: u64, end: &[u8]) -> (Option<i32>, Vec<u8>) {
         let root = tempfile::tempdir().unwrap();
         let folder = root.path().join(".chain-checkpoint");

@@ -101,7 +101,8 @@ fn metadata(name: &str, namespace: &str, uid: &str) -> Value {
     json!({"name": name, "namespace": namespace, "labels": {MANAGED_BY: MANAGER, UID: uid, RECORD: "volumes"}})
 }
 
-/// Takes a snapshot of a PVC. Returns as soon as later writes cannot change the snapshot, which may not be ready yet.
+/// Takes a snapshot of a PVC. Returns as soon as the snapshot's content is fixed, so that later writes cannot affect it. The snapshot may
+/// not be ready to use yet.
 pub async fn take(
     connection: &Connection,
     claim: &str,
@@ -175,7 +176,8 @@ enum Stage {
     Ready,
 }
 
-/// Waits until a snapshot reaches a stage. `timeout` does not run while the driver uploads the snapshot without an error.
+/// Waits until a snapshot is taken or ready to use, as selected by `wanted`. Time does not count toward `timeout` while the storage driver
+/// is uploading the snapshot and reports no error.
 async fn wait_for(
     connection: &Connection,
     name: &str,
@@ -218,7 +220,8 @@ async fn wait_for(
     }
 }
 
-/// Ensures that deleting a PVC's snapshot and copy also deletes their data. Returns the objects that may still keep the data.
+/// Ensures that the underlying storage is freed when a PVC's snapshot and temporary copy are deleted. Returns the names of the objects for
+/// which this could not be ensured.
 pub async fn release_storage(
     connection: &Connection,
     claim: &str,
@@ -239,8 +242,8 @@ pub async fn release_storage(
     Ok(retained)
 }
 
-/// Sets the policy `Delete` on the cluster-wide object that is bound to a temporary PVC or snapshot. Returns the name of that
-/// object if its policy cannot be read or changed.
+/// Makes Kubernetes delete the storage of a temporary PVC or snapshot together with the object. To do so, sets the policy `Delete` on the
+/// bound `PersistentVolume` or `VolumeSnapshotContent`. Returns the name of that bound object if its policy cannot be read or changed.
 pub(crate) async fn unretain(connection: &Connection, temporary: &Value) -> Option<String> {
     let (version, kind, pointer, owner, policy) = match text(temporary, &["kind"]) {
         "PersistentVolumeClaim" => (

@@ -54,7 +54,7 @@ pub fn claims(workload: &Value) -> Vec<String> {
 }
 
 /// Checks in a dry run that the API server would accept the pod. Call this before stopping a node. Set `stops_node` if the node will be
-/// stopped first, which frees its share of a quota.
+/// stopped before the pod starts. The quota that the node uses is then available to the pod.
 pub async fn check(
     connection: &Connection,
     volumes: VolumePod<'_>,
@@ -190,15 +190,16 @@ pub async fn remove_temporary(
     connection
         .delete(&kind, &id.namespace, &id.name, &conditions)
         .await?;
-    // The pod uses no keys, so it can be force-deleted without proof that its Kubernetes node is powered off.
+    // Force-delete the pod if its Kubernetes node has failed. This is safe even if that Kubernetes node is still running, because the pod
+    // uses no private keys.
     for outage in Box::pin(crate::outage::find(connection, std::iter::once(&object))).await? {
         connection.force_delete_pod(&outage.pod).await?;
     }
     crate::apply::wait_gone(connection, &kind, id, timeout).await
 }
 
-/// Deletes the helper pods that killed runs have left in a namespace. While such a pod mounts a volume, the volume cannot be deleted
-/// and its node may be unable to start on another Kubernetes node.
+/// Deletes the helper pods that killed commands have left in a namespace. While such a pod mounts a volume, the volume cannot be deleted.
+/// The blockchain node that owns the volume may also be unable to start on another Kubernetes node.
 pub async fn remove_left(
     connection: &Connection,
     namespace: &str,

@@ -13,9 +13,9 @@ use crate::copy::{CHUNK, CopyError};
 use crate::exec::{ExecRequest, exec};
 use crate::pods::tar_process::TarProcess;
 
-/// Writes an archive of a folder's content, or nothing if the folder is empty. It omits `lost+found` and the folder itself,
-/// whose owner and mode only the cluster may change. It deletes the checkpoint of an interrupted backup. GNU tar also records the
-/// holes of sparse files.
+/// A script that writes a tar archive of a folder's content. It writes nothing if the folder is empty. The archive omits `lost+found`. It
+/// also omits the entry for the folder itself, because only the cluster may change that folder's owner and mode. The script deletes any
+/// checkpoint that an interrupted backup has left. With GNU tar, the archive also records the holes of sparse files.
 pub(crate) const SAVE: &str = r#"cd "$1" || exit
 shift
 rm -rf .chain-checkpoint ./*/.chain-checkpoint 2>/dev/null
@@ -33,8 +33,9 @@ for it in * .[!.]* ..?*; do
 done
 exec tar xpf -"#;
 
-/// A script that deletes paths in the folder that its last argument names. It also deletes the owner marker that `chain-init` writes,
-/// and the seeded files that the marker lists as `once PATH ALGORITHM HASH`.
+/// A script that deletes paths in a folder. The last argument is the folder, and the other arguments are the paths. The script also deletes
+/// `.chain-seed`, the marker file in which `chain-init` records the volume's owner. It further deletes the initial files that `chain-init`
+/// copied to the volume, which the marker lists as `once PATH ALGORITHM HASH`.
 const DISOWN: &str = r#"for folder; do :; done
 cd "$folder" || exit
 [ ! -e .chain-seed ] || while read -r verb entry; do
@@ -42,8 +43,8 @@ cd "$folder" || exit
 done <.chain-seed && rm -f .chain-seed || exit
 while [ $# -gt 1 ]; do rm -rf "./$1" || exit; shift; done"#;
 
-/// Deletes the identity of another node from a copy of its volume: its seeded files, and the relative `paths`.
-/// `command` of the request is not used.
+/// Removes the source node's identity from a copied volume. Deletes the initial files that `chain-init` copied to the volume, and the given
+/// `paths`, which are relative to `folder`. Ignores `request.command`.
 pub async fn remove_identity(
     client: &kube::Client,
     request: &ExecRequest,
@@ -65,7 +66,7 @@ pub(crate) fn bytes_in(output: Result<String, CopyError>) -> Option<u64> {
     kibibytes.checked_mul(1024)
 }
 
-/// Runs an idempotent script, and returns its output. Repeats it after a broken connection, until the request's timeout.
+/// Runs an idempotent script, and returns its output. If the connection breaks, runs the script again, until `request.timeout` has elapsed.
 pub(crate) async fn run(
     client: &kube::Client,
     request: &ExecRequest,
@@ -113,7 +114,8 @@ enum Source {
 pub struct VolumeDownload {
     source: Source,
     marker: String,
-    /// The bytes to insert into the stream. Each entry has the number of bytes to receive after the previous insertion.
+    /// Extra bytes, such as tar headers, to insert into the downloaded stream. The number in each entry is the position of the insertion,
+    /// counted in received bytes since the previous insertion.
     additions: VecDeque<(u64, Vec<u8>)>,
     /// The received bytes that `read` has not returned yet.
     pending: Vec<u8>,
@@ -121,7 +123,7 @@ pub struct VolumeDownload {
 }
 
 impl VolumeDownload {
-    /// Starts to archive a folder in a pod. `command` of the request is not used.
+    /// Starts archiving a folder in a pod. Ignores `request.command`.
     #[allow(clippy::unused_async, reason = "the signature is released")]
     pub async fn begin(
         client: &kube::Client,
@@ -131,7 +133,7 @@ impl VolumeDownload {
         Ok(Self::of_job(client, request, SAVE, folder, VecDeque::new()))
     }
 
-    /// Starts a shell script that writes an archive of a folder, and that outlives its connection.
+    /// Starts a shell script that writes an archive of a folder. The script keeps running if the connection breaks.
     pub(crate) fn of_job(
         client: &kube::Client,
         request: &ExecRequest,
@@ -148,7 +150,8 @@ impl VolumeDownload {
         }
     }
 
-    /// Starts a shell script that writes an archive. It needs no other program, and ends with its connection.
+    /// Starts a shell script that writes an archive. The script runs directly, so it needs no helper programs in the image. It ends if the
+    /// connection breaks.
     pub(crate) async fn of_script(
         client: &kube::Client,
         request: &ExecRequest,
@@ -184,7 +187,7 @@ impl VolumeDownload {
     pub async fn read(&mut self, length: usize) -> Result<Vec<u8>, CopyError> {
         let (mut bytes, mut chunk) = (std::mem::take(&mut self.pending), vec![0; CHUNK]);
         bytes.reserve(length + self.marker.len() + CHUNK);
-        // Read ahead, because the last bytes may be the start of the marker.
+        // Read more bytes than requested, so that a partly received end marker is never returned as archive data.
         while !self.is_complete && bytes.len() < length + self.marker.len() {
             if let Some((_, addition)) = self.additions.pop_front_if(|(after, _)| *after == 0) {
                 bytes.extend(addition);
@@ -225,7 +228,7 @@ impl VolumeDownload {
         };
         let truncated = process.disconnected();
         let exited = process.finish().await;
-        // The marker proves that tar has succeeded, even if the connection breaks afterward.
+        // The end marker was received. It proves that tar has succeeded, even if the connection breaks afterward.
         if self.is_complete {
             Ok(())
         } else if self.marker.is_empty() {

@@ -51,7 +51,7 @@ pub fn requested_size(claim: &Value) -> f64 {
         .unwrap_or_default()
 }
 
-/// Returns whether a bound PVC is smaller than it requests.
+/// Returns whether a bound PVC's actual capacity is smaller than its requested size.
 pub fn is_expanding(claim: &Value) -> bool {
     claim
         .pointer("/status/capacity/storage")
@@ -115,8 +115,8 @@ fn parse_row(row: &str) -> Option<Usage> {
     })
 }
 
-/// Reads the statistics of a pod's kubelet, by namespace and PVC. They also cover crashed containers and images without `df`,
-/// but are up to two minutes old, and need the permission for `nodes/proxy`.
+/// Reads the volume statistics from a pod's kubelet, and returns them by namespace and PVC. Unlike `df`, this works for crashed containers
+/// and for any image. However, the statistics are up to two minutes old, and reading them requires the `nodes/proxy` permission.
 pub async fn from_kubelet(
     connection: &Connection,
     pod: &Value,
@@ -139,7 +139,7 @@ pub async fn from_kubelet(
     usages.collect()
 }
 
-/// Returns whether a container that is not ready has reported a full disk just before it exited.
+/// Returns whether an unready container logged a "disk full" error just before it exited.
 pub async fn ran_out_of_space(connection: &Connection, pod: &Value) -> bool {
     let logs = crate::crash_logs::CrashLogs::read(connection, pod).await;
     logs.ran_out_of_space()

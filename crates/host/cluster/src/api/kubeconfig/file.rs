@@ -41,7 +41,8 @@ fn parse(text: &str, directory: &Path) -> Option<Kubeconfig> {
     Some(merged)
 }
 
-/// Normalizes the value of the key `parent`.
+/// Recursively prepares a kubeconfig value for kube: removes empty fields, and resolves relative paths against `directory`. `parent` is the
+/// name of the field that holds `value`.
 fn normalize(value: &mut Value, parent: &str, directory: &Path) {
     match value {
         Value::Array(items) => {
@@ -73,7 +74,7 @@ fn normalize_text(text: &mut String, parent: &str, key: &str, directory: &Path) 
         }
         ("cluster", "certificate-authority")
         | ("user", "client-certificate" | "client-key" | "tokenFile") => true,
-        // A bare command is searched in PATH.
+        // A command without a path separator is looked up in PATH, so it is not a relative path.
         ("exec", "command") => text.contains(is_separator),
         _ => false,
     };
@@ -82,7 +83,7 @@ fn normalize_text(text: &mut String, parent: &str, key: &str, directory: &Path) 
     }
 }
 
-/// Adds the fields that kube requires and client-go does not.
+/// Adds the missing fields that are optional in client-go, but required in kube.
 fn add_required(fields: &mut Map<String, Value>, parent: &str) {
     let required: &[&str] = match parent {
         "clusters" | "users" | "contexts" | "auth-provider" => &["name"],

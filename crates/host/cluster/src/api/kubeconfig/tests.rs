@@ -7,7 +7,7 @@ use super::*;
 
 const SERVER: &str = "server: 'https://127.0.0.1:1'";
 
-/// Resolves a kubeconfig with these fields in its only cluster and user. The file `token` is beside it.
+/// Loads a test kubeconfig that has one cluster and one user, with the given fields. The kubeconfig's folder also has a file named `token`.
 fn load(cluster: &str, user: &str) -> Result<(Config, Option<TokenFile>), ClusterError> {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("config");

@@ -1,4 +1,4 @@
-//! Sends a single request, with retries and crash points.
+//! Sends a single request, with retries. Tests can stop the process before and after a write (crash points).
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ pub(super) struct Call<'a> {
     pub(super) content_type: &'static str,
     pub(super) accept: &'static str,
     pub(super) body: Vec<u8>,
-    /// Whether the request may modify stored objects. Such requests have crash points.
+    /// Whether the request may modify stored objects. Tests can simulate a crash before and after such a request.
     pub(super) writes: bool,
 }
 
@@ -58,7 +58,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Sets the object that messages name. `name` is empty for a collection.
+    /// Sets the object that the request is about, for use in messages. `name` is empty if the request is for a collection.
     pub(super) fn about(mut self, kind: &'a ApiKind, namespace: &'a str, name: &'a str) -> Self {
         (self.kind, self.namespace, self.name) = (Some(kind), namespace, name);
         self
@@ -104,7 +104,7 @@ impl<'a> Call<'a> {
 }
 
 impl Connection {
-    /// Sends a request, with retries and crash points, and parses the response.
+    /// Sends a request with retries, and parses the response. Tests can simulate a crash before and after a write.
     pub(super) async fn call(&self, call: &Call<'_>) -> Result<Value, ClusterError> {
         let answer = self.call_for_bytes(call).await?;
         serde_json::from_slice(&answer).map_err(|source| call.invalid_response(source))

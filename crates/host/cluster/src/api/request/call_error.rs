@@ -44,8 +44,8 @@ impl Connection {
                 server: self.server.clone(),
                 context: self.context_name.clone(),
             },
-            // Admission control (quotas, Pod Security) also returns 403, but only the authorizer's message contains "cannot VERB
-            // resource".
+            // Check the message to recognize an RBAC denial, which contains "cannot VERB resource". Admission control (quotas, Pod
+            // Security) also returns 403, but with other messages.
             403 if message.contains(" cannot ") => ClusterError::Forbidden(Box::new(Denial {
                 verb: call.verb.to_owned(),
                 resource: call

@@ -1,4 +1,4 @@
-//! Requests for objects that another field manager applies, and dry runs of deletions.
+//! Requests that act on objects of another field manager, and requests that test a deletion in a dry run.
 
 use http::Method;
 use serde_json::Value;

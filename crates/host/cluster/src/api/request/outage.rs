@@ -8,13 +8,13 @@ tokio::task_local! {
     static TOLERATED: Duration;
 }
 
-/// Runs `work`, and retries each of its requests for up to `outage` while the server is unreachable. Tasks that `work` spawns keep the
-/// default number of attempts.
+/// Runs the future `work`. While the server is unreachable, each request of that future is retried for up to the duration `outage`. This
+/// does not apply to spawned tasks, which keep the default number of attempts.
 pub fn tolerating_outages<F: Future>(outage: Duration, work: F) -> impl Future<Output = F::Output> {
     TOLERATED.scope(outage, work)
 }
 
-/// Returns whether a request that has failed for `elapsed` should be repeated.
+/// Returns whether to retry a request that has been failing for the duration `elapsed`.
 pub(super) fn is_tolerated(error: &ClusterError, elapsed: Duration) -> bool {
     let is_outage = matches!(
         error,

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
-/// Selects the fields of an object to skip. In a list, it applies to each entry.
+/// Selects the fields of a JSON object that the parser skips. For a JSON array, the selection applies to each element.
 pub(crate) enum Skip {
     /// The field with this name.
     Field(&'static str),
@@ -13,7 +13,7 @@ pub(crate) enum Skip {
     Inside(&'static str, &'static [Skip]),
 }
 
-/// The largest part of an object's metadata.
+/// Skips `metadata.managedFields`, which is the largest part of an object's metadata.
 pub(crate) const MANAGED_FIELDS: Skip = Skip::Inside("metadata", &[Skip::Field("managedFields")]);
 
 /// Parses `bytes` without the `skipped` fields. Fails if the JSON is invalid, or if a value on the path to a skipped field is not a

@@ -1,7 +1,8 @@
-//! Renews the token or client certificate of a credential plugin when it expires or is rejected, as client-go does.
+//! Renews the token or client certificate that a credential plugin provides. As in client-go, this happens when the credential expires or
+//! the server rejects it.
 //!
-//! A certificate belongs to a TLS connection, so a renewal replaces the connection pools. Open streams continue. kube does not
-//! expose the plugin's `expirationTimestamp` with the certificate, so the certificate's own expiry is used.
+//! A certificate belongs to a TLS connection, so a renewal replaces the connection pools. Open streams continue. kube does not expose the
+//! plugin's `expirationTimestamp` with the certificate, so the certificate's own expiry is used.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
@@ -25,8 +26,8 @@ pub(super) struct Sender {
     token_file: Option<TokenFile>,
     is_renewable: bool,
     current: Mutex<Arc<Identity>>,
-    /// Held while the credential plugin runs. It is not an async lock, because a request that is not being polled would then block all
-    /// others.
+    /// This lock is held while the credential plugin runs. It is a blocking lock on purpose. With an async lock, a request that is not
+    /// being polled would block all other requests.
     renewal: Mutex<()>,
     connect: Box<dyn Fn(&ClientConfig) -> Pools + Send + Sync>,
 }
@@ -34,7 +35,7 @@ pub(super) struct Sender {
 /// One set of credentials, with the connections that use its certificate.
 struct Identity {
     pools: Pools,
-    /// Adds a token or a password. It renews a token that states its expiry.
+    /// The layer that adds a token or a password to each request. If the token has an expiry time, the layer also renews the token.
     auth: Option<AuthLayer>,
     expires: Option<SystemTime>,
 }
@@ -66,7 +67,7 @@ impl Identity {
     ) -> Result<Self, kube::Error> {
         let tls = config.rustls_client_config()?;
         if !tls.client_auth_cert_resolver.has_certs() {
-            // kube ignores a failure of the plugin above. This call reports it.
+            // `rustls_client_config` ignores a failure of the credential plugin. Call `auth_layer`, which returns that failure as an error.
             config.auth_layer()?;
             return Err(kube::Error::Auth(AuthError::ExecPluginFailed));
         }
@@ -160,9 +161,10 @@ impl Sender {
         lock(&self.current).clone()
     }
 
-    /// Runs the plugin, unless another request has already replaced `stale`.
+    /// Runs the credential plugin to replace the outdated credentials (`stale`), unless another request has already replaced them.
     async fn renew(self: Arc<Self>, stale: Arc<Identity>) -> Result<Arc<Identity>, kube::Error> {
-        // The task stores the result, so a slow login still counts after its request has timed out.
+        // Renew in a separate task, which stores the new credentials. The result of a slow login is then kept even if this request times
+        // out.
         let renewing =
             tokio::task::spawn_blocking(move || -> Result<Arc<Identity>, kube::Error> {
                 let _turn = lock(&self.renewal);

@@ -122,7 +122,7 @@ impl Server {
         self.connect(&cluster, "token: very-secret").await
     }
 
-    /// Makes the credential plugin print a certificate that expires in `year`, and resets the count of its runs.
+    /// Makes the credential plugin print a certificate that expires in `year`. Also resets the counter of how often the plugin has run.
     fn issue(&self, year: i32) {
         let key = rcgen::KeyPair::generate().unwrap();
         let mut parameters = rcgen::CertificateParams::new(vec!["ann".to_owned()]).unwrap();
@@ -320,7 +320,7 @@ async fn whoever_is_impersonated_goes_along() {
     assert_eq!(groups, ["one", "two"]);
 }
 
-/// A credential plugin runs once for a token, not once per client and again for a certificate.
+/// A credential plugin that returns a token runs only once. It must not run again for the second client, or to look for a certificate.
 #[cfg(unix)]
 #[tokio::test]
 async fn a_credential_plugin_is_asked_once() {

@@ -8,7 +8,7 @@ use crate::error::ClusterError;
 use crate::state::heads::heads;
 use chain_model::state::{CurrentHolder, Head, Phase};
 
-/// The chain whose claims are checked against all other chains.
+/// Identifies the chain that is being checked for conflicts with other chains.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ChainIdentity<'a> {
     /// The chain's name.
@@ -47,7 +47,7 @@ pub(crate) async fn other_heads(
     Ok(found)
 }
 
-/// Finds another chain that holds one of `claims`. Ignores deleted chains.
+/// Finds another chain that has already reserved one of the values in `claims`. Ignores deleted chains.
 pub(crate) async fn find_claim_holder(
     connection: &Connection,
     own: ChainIdentity<'_>,
@@ -68,7 +68,7 @@ pub(crate) async fn find_claim_holder(
     }))
 }
 
-/// Reports the claims that other chains already hold.
+/// Reports each value, such as a node port, that this chain needs but another chain has already reserved.
 pub(super) async fn check_claims(
     connection: &Connection,
     checks: &ClaimChecks<'_>,
@@ -85,7 +85,7 @@ pub(super) async fn check_claims(
     Ok(claim_findings(&other_heads, checks.claims))
 }
 
-/// Reports the `wanted` claims that other chains hold, with one finding per chain and claim type.
+/// Reports the values in `wanted` that other chains have already reserved. Returns one finding per chain and type of value.
 fn claim_findings(other_heads: &[(String, Head)], wanted: &[String]) -> Vec<Finding> {
     let wanted: BTreeSet<&String> = wanted.iter().collect();
     let mut findings = Vec::new();

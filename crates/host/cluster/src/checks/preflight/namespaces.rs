@@ -12,7 +12,8 @@ use crate::object_api::ApiKind;
 /// The state of a namespace.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NamespaceState {
-    /// The namespace exists. Its UID also identifies the cluster: a context is used only if this UID matches the recorded UID.
+    /// The namespace exists. Its UID also identifies the cluster. Commands use a kubeconfig context only if this UID matches the UID in the
+    /// chain's state.
     Exists {
         /// The namespace's UID.
         uid: String,

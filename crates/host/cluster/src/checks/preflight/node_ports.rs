@@ -1,7 +1,7 @@
 //! Checks that a chain's fixed node ports are unique, free and within the cluster's range.
 //!
-//! The list of Services shows which ports are in use. If the user may not list Services in all namespaces, every port is probed on the
-//! API server. The lowest and highest ports are always probed, because only the API server knows its range.
+//! The list of Services shows which ports are in use. If the user may not list Services in all namespaces, every port is probed with a test
+//! request to the API server. The lowest and highest ports are always probed, because only the API server knows its range.
 
 mod fixed;
 mod free;
@@ -102,7 +102,8 @@ pub(super) async fn check_node_ports(
         .collect();
     let listed = list_services(connection, &namespaces);
     let ports = || fixed.iter().map(|node_port| node_port.port);
-    // A new chain has no Services that already use these ports, so probe without waiting for the list.
+    // Probe the ports of a new chain without waiting for the list of Services. The list is not needed, because a new chain cannot be using
+    // these ports itself.
     let (seen, mut answer) = if plan.options.fresh {
         let asked = probe_node_ports(connection, place, first_and_last(ports()));
         let (seen, answer) = try_join(listed, asked).await?;
@@ -176,7 +177,8 @@ fn and_more(count: usize) -> String {
     }
 }
 
-/// Reports ports that Services outside the plan use, with one finding per other chain or per Service without a chain.
+/// Reports the node ports that are already used by Services outside the plan. The Services of another chain share one finding. A Service
+/// that belongs to no chain gets its own finding.
 fn taken_by_others(fixed: &[FixedNodePort], others: &[&Value], cluster: &str) -> Vec<Finding> {
     let wanted: BTreeMap<u16, &FixedNodePort> = fixed
         .iter()
@@ -221,7 +223,8 @@ fn taken_by_others(fixed: &[FixedNodePort], others: &[&Value], cluster: &str) ->
     findings.collect()
 }
 
-/// Converts the probe result to a finding. `held` lists the ports that the chain's own Services already use.
+/// Converts the API server's answer to a node port probe into a finding. Ignores the ports in `held`, which the chain's own Services
+/// already use.
 fn server_finding(
     fixed: &[FixedNodePort],
     held: &BTreeSet<u16>,

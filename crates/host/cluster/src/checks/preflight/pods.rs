@@ -1,4 +1,4 @@
-//! Reports pods that the API server would reject, based on the dry run of one pod per shape.
+//! Reports pods that the API server would reject. Similar pods share one dry run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,8 +16,9 @@ use chain_model::state::ObjectId;
 /// The namespace label that holds the enforced Pod Security level.
 const ENFORCED: &str = "pod-security.kubernetes.io/enforce";
 
-/// Returns the findings for the sampled pods. If the user may not create pods, checks the namespace's Pod Security level locally.
-/// `objects` holds the plan's objects, and `full` the namespaces whose exceeded quota was already reported.
+/// Reports the sample pods that the API server rejected in the dry run. If the user may not create pods, checks the namespace's Pod
+/// Security level locally instead. `objects` holds the plan's objects. `full` lists the namespaces for which a quota error was already
+/// reported.
 pub(super) fn check_pods(
     samples: &Samples,
     objects: &BTreeMap<ObjectId, &Value>,
@@ -62,7 +63,8 @@ fn refusal_finding(
         .split_once(" is forbidden: ")
         .map_or(text.as_str(), |parts| parts.1);
     let says = |words: &str| why.contains(words);
-    // The service account is created with the chain, and the quota already counts existing pods.
+    // Ignore two rejections. A missing service account will be created with the chain. A quota error is irrelevant if the pods already
+    // exist, or if the error was already reported.
     let already_reported = !sample.has_new_workload || full.contains(first.namespace.as_str());
     if says("looking up service account") || (says("exceeded quota: ") && already_reported) {
         return None;
@@ -76,7 +78,7 @@ fn refusal_finding(
         show_object(first),
         first.namespace
     );
-    // An admission webhook might reject only pods without an owner, like the dry-run pod, so this is only a warning.
+    // Treat a rejection by an admission webhook as a warning. The dry-run pod has no owner, and the webhook might reject only such pods.
     if says("denied the request") || says("denied request") || !is_refusal(error) {
         return Some(Code::Admission.warning(message, None));
     }

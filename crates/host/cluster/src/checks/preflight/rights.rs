@@ -92,7 +92,7 @@ fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) ->
     if missing.is_empty() && out_of_reach.is_empty() {
         return None;
     }
-    // The pod dry run in `preflight::pods` needs this permission, and is skipped without it.
+    // Check for the permission to create pods. Without it, the dry run in `preflight::pods` is skipped.
     let tries = Right::each("", "pods", &["create"]);
     let wanted = needed
         .iter()
@@ -182,7 +182,7 @@ mod tests {
             role.contains("pods/portforward") && role.contains("configmaps"),
             "{role}"
         );
-        // A missing permission that is always needed is an error.
+        // If the user lacks a permission that every apply needs, the finding is an error.
         let found = rights_finding(&Rights::default(), &checks, "n").unwrap();
         assert_eq!(found.severity, Severity::Error);
     }

@@ -14,8 +14,7 @@ use chain_model::spec::names::quantity;
 /// The maximum number of PVCs that one message names.
 const MAX_NAMED: usize = 5;
 
-/// Removes the PVCs that change an immutable field from `previews`. Returns one finding per distinct change, covering all affected
-/// PVCs.
+/// Reports the PVCs that would change an immutable field, and removes them from `previews`. PVCs with the same change share one finding.
 pub(super) fn refused_changes(plan: &ApplyPlan<'_>, previews: &mut Vec<Preview>) -> Vec<Finding> {
     let mut found: BTreeMap<ImmutableChange, Vec<String>> = BTreeMap::new();
     previews.retain(|preview| {

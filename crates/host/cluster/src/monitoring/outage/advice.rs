@@ -1,4 +1,4 @@
-//! Describes outages and their remedies. The harmless remedy comes first.
+//! Describes failures of Kubernetes nodes, and suggests fixes. A fix that loses no data is suggested first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,23 +13,23 @@ use crate::labels::{label, meta};
 use crate::scheduling::{self, condition};
 use crate::{ClusterError, Connection, reasons};
 
-/// How long an autoscaler gets to add a Kubernetes node before a hint mentions the deletion of a zonal volume.
+/// How long to wait for an autoscaler to add a Kubernetes node. Only after this time does a hint suggest deleting a zonal volume.
 const SCALE_UP_SECONDS: i64 = 15 * 60;
 
 /// Additional information for the hints about outages. By default, no hint suggests deleting a PVC.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Advice {
-    /// Where each unreachable PVC can be mounted, by its name. These are Kubernetes node labels such as `KEY=VALUE`.
+    /// Maps the name of each unreachable PVC to the places where it can be mounted. Each place is a Kubernetes node label, as `KEY=VALUE`.
     places: BTreeMap<String, BTreeSet<String>>,
-    /// Whether a node that is not part of the outages has data.
+    /// Whether an unaffected blockchain node still has a copy of the data.
     pub has_other_copy: bool,
     /// Whether the user is already repairing these nodes. If so, the advice does not wait for an autoscaler.
     pub is_repair: bool,
 }
 
 impl Advice {
-    /// Reads where the unreachable volumes of an outage are, if the user may read PVs.
+    /// Looks up the zones or Kubernetes nodes where the unreachable volumes can be mounted. Does nothing if the user may not read PVs.
     pub async fn locate(
         &mut self,
         connection: &Connection,
@@ -71,7 +71,8 @@ impl Advice {
         )
     }
 
-    /// Returns whether the hint may suggest a repair. A zonal volume outlives its Kubernetes node, but a local volume does not.
+    /// Returns whether the hint may suggest the `repair` command. This depends on the volume: a zonal volume survives the loss of its
+    /// Kubernetes node, but a local volume does not.
     fn offers_repair(&self, outage: &Outage) -> bool {
         let mut places = self.places_of(outage).peekable();
         let is_local = places.peek().is_some() && !places.any(|place| is_zone(place));
@@ -90,7 +91,8 @@ impl Advice {
             || (self.has_other_copy && (is_local || is_overdue || self.is_repair))
     }
 
-    /// Returns one hint for all outages, because a node may need the other nodes in order to catch up.
+    /// Returns a single hint that covers all failed nodes. They are handled together, because one blockchain node may need the others in
+    /// order to catch up.
     fn hint(&self, outages: &[&Outage], chain: &str, home: &str) -> String {
         let has_claims = |outage: &&Outage| !outage.unreachable_claims.is_empty();
         let (repairable, waiting): (Vec<&Outage>, Vec<&Outage>) = outages
@@ -133,7 +135,7 @@ impl Advice {
         HINT.join(hints)
     }
 
-    /// Returns one error for each failed Kubernetes node, and one for the pods that wait for their volumes.
+    /// Returns one error for each failed Kubernetes node. Adds one more error for all pods that are waiting for their volumes.
     pub fn findings(&self, outages: &[&Outage], chain: &str, home: &str) -> Vec<Finding> {
         let mut by_host: BTreeMap<_, Vec<&Outage>> = BTreeMap::new();
         for outage in outages {

@@ -27,8 +27,8 @@ pub struct EndpointStatus {
     pub outside: Option<String>,
 }
 
-/// Returns each node's endpoints, sorted by Service name. `nodes` holds the pod labels of each node, and the result is keyed by index
-/// in `nodes`. A Service that selects several nodes is listed for each of them.
+/// Returns each node's endpoints, sorted by Service name. `nodes` holds the pod labels of each node. The result identifies a node by its
+/// index in `nodes`. If a Service selects several nodes, it is listed for each of them.
 pub(super) fn endpoints(
     nodes: &[Option<&Value>],
     place: &NamespaceObjects,
@@ -61,7 +61,7 @@ pub(super) fn endpoints(
     found
 }
 
-/// Returns the indexes of the nodes that a Service selects. A Service without a selector belongs to the node in its workload label.
+/// Returns the indexes of the nodes that a Service selects. If the Service has no selector, its workload label identifies the node.
 fn selected(service: &Value, by_label: &BTreeMap<(&str, &str), Vec<usize>>) -> Vec<usize> {
     let selector: Vec<(&str, &str)> = match service.pointer("/spec/selector") {
         Some(selector) => pairs(Some(selector)).collect(),

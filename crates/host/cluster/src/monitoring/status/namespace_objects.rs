@@ -27,13 +27,15 @@ type ObjectsByName = Option<BTreeMap<String, Value>>;
 /// The kinds that are listed first, before the chains are known.
 const OF_NODES: [(&str, &str); 3] = [("apps", "StatefulSet"), ("", "Pod"), ("", "Service")];
 
-/// Few chains have Deployments. They are listed only if a chain's state names the kind, or if a chain has no state.
+/// The API group and kind of Deployments. Few chains have any, so they are listed only if a chain's state mentions this kind, or if a chain
+/// has no state.
 const DEPLOYMENTS: (&str, &str) = ("apps", "Deployment");
 
 /// The kinds that are required for a node's status.
 const NEEDED: [&str; 2] = ["StatefulSet", "Pod"];
 
-/// The largest fields of workloads and pods that the status does not need. A pod keeps its volumes, which explain an [`Outage`].
+/// Large fields of workloads and pods that are skipped during parsing, because the status does not need them. A pod's volumes are not
+/// skipped, because they are needed to explain an [`Outage`].
 const UNUSED_FIELDS: &[Skip] = {
     const CONTAINER: &[Skip] = &[
         Field("args"),
@@ -103,8 +105,11 @@ impl NamespaceObjects {
         })
     }
 
-    /// Extends [`look`](Self::look) with the objects of `group_kinds`, and with events if a workload is not ready. Pass an earlier
-    /// result of `look` in `known`. `group_kinds` holds the kinds of the `recorded` chains in `ApplySet` format.
+    /// Lists the same objects as [`look`](Self::look), plus the objects of the kinds in `group_kinds`. Also lists events if a workload is
+    /// not ready.
+    ///
+    /// `known` is an earlier result of `look`, if there is one. `recorded` names the chains that have a stored state. `group_kinds` holds
+    /// their kinds in `ApplySet` format.
     pub(super) async fn complete(
         known: Option<Self>,
         connection: &Connection,

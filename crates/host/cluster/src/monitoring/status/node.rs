@@ -39,7 +39,7 @@ pub struct NodeStatus {
     /// How to fix the problem, if a `kubectl chain` command can fix it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// The action that `hint` describes.
+    /// The fix that the text in `hint` describes, as a structured value.
     #[serde(skip)]
     pub remedy: Remedy,
     /// Whether a pod with the latest template is ready.
@@ -49,7 +49,7 @@ pub struct NodeStatus {
     /// The workload's desired replica count. `None` if the workload is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<i64>,
-    /// The replicas of an add-on that runs more than one pod.
+    /// For an add-on with more than one pod: the number of replicas that it has when it is not stopped.
     #[serde(skip)]
     pub running_replicas: Option<i64>,
     /// Whether the pod belongs to an add-on.
@@ -85,7 +85,7 @@ impl NodeStatus {
         self.pod.is_some() && self.status != UNREACHABLE
     }
 
-    /// Returns whether the node should be ready and is not. The last pod of a removed workload does not count.
+    /// Returns whether the node should be ready but is not. Returns false for a leftover pod whose workload was removed.
     pub fn is_unavailable(&self) -> bool {
         let is_removed = self.replicas.is_none() && self.status == TERMINATING;
         !(self.is_ready || self.is_stopped || is_removed)
@@ -100,8 +100,9 @@ impl NodeStatus {
             && containers.any(|container| container.restarts > 0 && container.state != "running")
     }
 
-    /// Returns whether all containers run, but one stays unready while another was restarted. A liveness probe restarts only its own
-    /// container. After the restart, that container may wait for a hung container before it opens its port.
+    /// Returns whether a container seems to hang. That is the case if all containers run, one container is not ready, and a different
+    /// container has restarted. A liveness probe restarts only its own container. The restarted container may then wait for the hung
+    /// container before it opens its port.
     pub fn has_stuck_container(&self) -> bool {
         let containers = || self.containers.iter();
         let most_restarts = containers().map(|container| container.restarts).max();
@@ -110,7 +111,7 @@ impl NodeStatus {
                 .any(|container| !container.is_ready && Some(container.restarts) < most_restarts)
     }
 
-    /// Discards the pod's last status, because its kubelet is down.
+    /// Marks the node as unreachable. Discards the pod's last reported status, which is outdated because the kubelet is down.
     pub(super) fn mark_unreachable(&mut self) {
         UNREACHABLE.clone_into(&mut self.status);
         (self.is_ready, self.ready_containers) = (false, 0);
@@ -232,7 +233,7 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
         workload: workload.to_owned(),
         pod: some(pod_name),
         status: status(pod, is_stopped, why.as_deref()),
-        // Even a running node can have a reason, because a ready pod with an old template does not count as ready.
+        // Keep the "not ready" reason even if the pod is running. A ready pod with an old template does not count as ready.
         why,
         hint: None,
         remedy: Remedy::Manual,

@@ -29,7 +29,7 @@ pub(super) struct RecordedChain<'a> {
     pub(super) home: &'a str,
     /// The current revision. `None` before the first revision is stored.
     pub(super) revision: Option<Result<Revision, StoreError>>,
-    /// The objects of the last revision that was applied completely, if that is an earlier revision.
+    /// The objects of the last completely applied revision. Set only if that revision is older than the current revision.
     pub(super) applied_objects: Option<Inventory>,
     /// The current time, in milliseconds since the Unix epoch.
     pub(super) now_ms: u64,
@@ -41,7 +41,7 @@ enum ChangeState {
     Idle,
     /// A run is in progress, so missing objects may be created soon.
     UnderWay,
-    /// The last run did not finish. Its finding includes the command that completes it.
+    /// The last command that changed the chain did not finish. The status reports this, and suggests the command that completes the change.
     Interrupted,
 }
 
@@ -108,7 +108,8 @@ impl RecordedChain<'_> {
         {
             self.undo_bad_image(chain, revision);
         }
-        // The finding for an interrupted run already suggests a command.
+        // Choose the command to suggest as a fix. Suggest none after an interrupted run, because the report of that run already suggests a
+        // command.
         let apply = match (now, head.rollback_target()) {
             (ChangeState::Idle, revision @ Some(_)) if !is_scaled => Remedy::Rollback { revision },
             (ChangeState::Idle, _) => Remedy::Apply {
@@ -140,7 +141,8 @@ impl RecordedChain<'_> {
         }
     }
 
-    /// False for an object of the current revision that an interrupted run may never have created.
+    /// Returns whether an object is known to have been applied. Returns false if the object is new in the current revision and the apply
+    /// was interrupted, because the object may never have been created.
     fn was_applied(&self, id: &ObjectId) -> bool {
         let applied = self.applied_objects.as_ref();
         self.head.applied > 0 && applied.is_none_or(|objects| objects.contains(id))
@@ -166,7 +168,8 @@ impl RecordedChain<'_> {
             .resolved_by(remedy, &self.head.chain, self.home)
     }
 
-    /// Adds the command that is changing the chain to the status. If that command was interrupted, adds its unfinished work instead.
+    /// Records in the status which command is currently changing the chain. If that command was interrupted, reports its unfinished work
+    /// instead.
     fn activity(&self, chain: &mut ChainStatus) -> ChangeState {
         let head = self.head;
         if let Activity::UnderWay(lock) = head.activity(self.now_ms) {
@@ -195,7 +198,8 @@ impl RecordedChain<'_> {
             return ChangeState::Interrupted;
         }
         chain.faults.extend(head.leftovers(self.home));
-        // A backup by version 0.1.0 holds no lock while it copies a node.
+        // Report nodes that were stopped by a backup of version 0.1.0. That version holds no lock while it copies a node, so the backup may
+        // still be running.
         let is_scheduled = chain
             .schedules
             .iter()
@@ -236,7 +240,8 @@ impl RecordedChain<'_> {
             .map(|(id, record)| ((record.kind.as_str(), name_of_id(id)), id.as_str()))
             .collect();
         let mut seen: BTreeSet<&str> = BTreeSet::new();
-        // The revision records which nodes are stopped, but a run in progress may not have scaled them yet.
+        // The revision records which nodes should be stopped. Do not rely on it while a command is running, because the command may not
+        // have scaled the nodes yet.
         let is_known = revision.is_some() && now != ChangeState::UnderWay;
         let mut scaled = false;
         for node in &mut chain.nodes {
@@ -289,7 +294,8 @@ impl RecordedChain<'_> {
         .collect()
     }
 
-    /// Replaces the advice to finish an interrupted change if one of its images cannot be pulled.
+    /// Suggests a rollback if an interrupted change set an image that cannot be pulled. This replaces the usual advice to finish the
+    /// change.
     fn undo_bad_image(&self, chain: &mut ChainStatus, revision: &Revision) {
         // Check that the bad image is still in the spec. A change that corrects the image should be finished, not rolled back.
         let has_bad_image = chain.nodes.iter().any(|node| {
@@ -314,7 +320,8 @@ impl RecordedChain<'_> {
         }
     }
 
-    /// Advises a rollback for a node that is not ready, if the last change has failed or set an image that cannot be pulled.
+    /// Suggests a rollback for a node that is not ready. This applies if the last change failed, or if the last change set an image that
+    /// cannot be pulled.
     fn rollback_advice(
         &self,
         node: &NodeStatus,
@@ -335,7 +342,7 @@ impl RecordedChain<'_> {
     }
 }
 
-/// Returns whether a message of the kubelet quotes an image from a spec.
+/// Returns whether a kubelet message mentions any image in `spec`.
 fn names_image(message: &str, spec: &Value) -> bool {
     match spec {
         Value::String(text) => text.contains([':', '/']) && message.contains(&format!("{text}\"")),
@@ -345,7 +352,8 @@ fn names_image(message: &str, spec: &Value) -> bool {
     }
 }
 
-/// Reports the objects of the revision that are missing or being deleted. The remedy `apply` creates them again.
+/// Reports the objects of the revision that are missing or being deleted. The argument `apply` is the fix to suggest, which recreates these
+/// objects.
 fn objects<'a>(
     chain: &mut ChainStatus,
     record: &RecordedChain<'_>,
@@ -432,7 +440,7 @@ const SCALED: &str = "Scaled";
 const MISSING: &str = "Missing";
 
 impl NodeStatus {
-    /// Marks a node whose workload was scaled to `replicas` by another tool. `runs` is whether the node should run.
+    /// Marks a node whose workload was scaled to `replicas` by another tool. The argument `runs` is true if the node should be running.
     fn mark_scaled(&mut self, replicas: i64, runs: bool) {
         let (wanted, verb) = if runs {
             (self.running_replicas.unwrap_or(1), "stop")
@@ -470,7 +478,7 @@ impl NodeStatus {
 }
 
 impl ChainStatus {
-    /// Adds one error for several objects, if there are any.
+    /// Adds a single error that lists all of the given objects. Does nothing if the list is empty.
     fn report_objects(
         &mut self,
         code: Code,

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{NamespaceObjects, entries, text};
 use crate::labels::{CHAIN, label};
 
-/// Seconds that Kubernetes may take to start a run. This also covers clock skew.
+/// How many seconds Kubernetes may take to start a scheduled Job. This margin also covers clock skew.
 const START_ALLOWANCE: i64 = 300;
 
 /// One schedule of a chain.
@@ -40,11 +40,11 @@ pub enum ScheduleState {
     Suspended,
     /// The last run ended without success.
     Failed,
-    /// A run that is due has not started, or no run has succeeded within the deadline.
+    /// The schedule is late: either a due run has not started, or no run has succeeded within the deadline.
     Overdue,
 }
 
-/// Returns the schedules of a chain whose primary namespace has these objects.
+/// Returns the status of each schedule of a chain. `objects` holds the objects of the chain's primary namespace.
 pub(super) fn schedules(
     objects: &NamespaceObjects,
     chain: &str,

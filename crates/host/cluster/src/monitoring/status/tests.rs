@@ -242,7 +242,7 @@ fn chains_are_kept_apart_and_nodes_sorted_as_people_count() {
     assert_eq!(names, ["node1", "node2", "node10"]);
 }
 
-/// Returns the state of a three-node chain, with the fields in `more` overridden.
+/// Returns the state of a three-node chain. The argument `more` overrides individual fields.
 fn head(more: Value) -> Head {
     let node = |ordinal: u8| json!({"kind": "node", "ordinal": ordinal, "bornMs": 1, "namespace": "default", "pod": true, "parent": "chain"});
     let mut head = json!({

@@ -1,12 +1,12 @@
-//! The failures that a chain survives.
+//! Describes how many failures a chain can tolerate.
 
 use serde::Serialize;
 
-/// The failures that a chain survives, in addition to the nodes that are already down.
+/// How many more failures a chain can tolerate, in addition to the nodes that are already down.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FaultTolerance {
-    /// The requirements, such as a quorum, that already have too few running nodes.
+    /// The requirements, such as a quorum, that are already unmet because too few nodes are running.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unavailable: Vec<String>,
     /// How many more voters may fail.

@@ -1,4 +1,5 @@
-//! Finds a container whose failure ends a wait before the timeout, such as one that compiles the user's code.
+//! Detects container failures that make it pointless to wait until the timeout. An example is a container that fails to compile the user's
+//! code.
 
 use chain_process::text::LINE;
 use serde_json::Value;
@@ -6,10 +7,11 @@ use serde_json::Value;
 use crate::labels::{annotation, meta};
 use crate::readiness::{owner, readiness};
 
-/// The pod annotation in which a plugin lists the containers whose failure ends a wait, separated by commas.
+/// The pod annotation with a comma-separated list of container names. A plugin sets it. If a listed container fails, the command stops
+/// waiting for the pod.
 const FAIL_FAST: &str = "chain.dev/fail-fast";
 
-/// A container that has exited with an error, and that its pod lists in the annotation `chain.dev/fail-fast`.
+/// A container that has exited with an error and is listed in its pod's `chain.dev/fail-fast` annotation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailedContainer {
     /// The pod's namespace.
@@ -40,8 +42,8 @@ impl std::fmt::Display for FailedContainer {
     }
 }
 
-/// Returns the failed container of the pod that has the workload's current template. Older pods may have failed for a cause
-/// that the current template fixes. `pods` must be at least as recent as `workload`.
+/// Looks for a failed container in the pod with the workload's current template. Ignores older pods, because the current template may fix
+/// their failure. The list `pods` must not have been read before `workload`.
 pub(super) fn find<'a>(
     workload: &Value,
     pods: impl IntoIterator<Item = &'a Value>,

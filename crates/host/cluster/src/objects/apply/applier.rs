@@ -17,7 +17,7 @@ use crate::object_api::{ApiKind, show_object};
 use crate::request::ApplyMode;
 use chain_model::state::ObjectId;
 
-/// A plan, with the connection and the hooks that are used to apply it.
+/// Applies a plan. Holds the plan, the connection and the caller's callbacks.
 pub(crate) struct Applier<'a, H> {
     pub connection: &'a Connection,
     pub plan: &'a ApplyPlan<'a>,
@@ -44,7 +44,7 @@ const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 const MAX_CONCURRENT_SERVICES: usize = 16;
 
 impl<H: Hooks> Applier<'_, H> {
-    /// Applies items concurrently. If one object fails, the rest of the wave is still attempted. After a fatal error, no new requests
+    /// Applies objects concurrently. If one object fails, the other objects are still attempted. After a fatal error, no new requests
     /// start.
     pub(super) async fn apply_all(
         &self,
@@ -79,8 +79,8 @@ impl<H: Hooks> Applier<'_, H> {
         }
     }
 
-    /// Applies Services. When a node port moves between Services, the API server rejects the new owner until the old owner is updated.
-    /// Rejected Services are therefore retried as long as other Services succeed.
+    /// Applies Services. When a node port moves from one Service to another, the API server rejects the second Service until the first has
+    /// released the port. Rejected Services are therefore retried as long as each round applies at least one Service.
     async fn apply_services(
         &self,
         mut items: Vec<&Item<'_>>,
@@ -189,7 +189,8 @@ impl<H: Hooks> Applier<'_, H> {
                 }
                 None => match self.patch(item, true, false).await {
                     Ok(_) => return Ok(Outcome::Created),
-                    // The object exists although the list by label did not return it. It has another owner, or was just created.
+                    // The object exists, but was not in the list of objects with the chain's label. Either it has another owner, or it was
+                    // just created.
                     Err(
                         error
                         @ (ClusterError::Conflict { .. } | ClusterError::FieldConflict { .. }),
@@ -208,7 +209,8 @@ impl<H: Hooks> Applier<'_, H> {
         }
     }
 
-    /// Deletes a PVC that was never bound if its immutable fields must change. Returns whether the PVC is deleted.
+    /// Deletes a PVC so that it can be recreated with different immutable fields. Only a PVC that was never bound is deleted. Returns
+    /// whether the PVC is deleted.
     async fn delete_unbound_claim(
         &self,
         item: &Item<'_>,

@@ -1,8 +1,8 @@
-//! Applies and previews objects that a tool such as Argo CD or Flux applied from Git.
+//! Applies and previews objects that a GitOps tool, such as Argo CD or Flux, has applied.
 //!
-//! While the chain is managed through Git, the tool is the only writer. Once it no longer is, the first apply takes over the tool's
-//! fields. Sharing them does not work: the server defaults parts of atomic fields such as `fieldRef`, so two managers conflict even
-//! when they send the same value.
+//! While the chain is managed through Git, only the GitOps tool writes these objects. After the chain leaves Git, the first apply takes
+//! over the fields that the GitOps tool owns. Shared ownership does not work. The server adds defaults inside atomic fields such as
+//! `fieldRef`, so two field managers conflict even when they send the same value.
 
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Value, json};
@@ -15,20 +15,22 @@ use crate::request::FIELD_MANAGER;
 use chain_model::object::{fill_missing, get, set};
 
 impl<H: Hooks> Applier<'_, H> {
-    /// Returns the object that the GitOps tool's next sync would store if `item` were committed to Git. Writes nothing.
+    /// Predicts the stored object after `item` is committed to Git and the GitOps tool syncs it. Writes nothing.
     pub(super) async fn preview_sync(
         &self,
         item: &Item<'_>,
         live: &Value,
     ) -> Result<Value, ClusterError> {
-        // Ignore the labels and annotations that the GitOps folder and tool add. They are not differences.
+        // Ignore the labels and annotations that were added when the manifests were written to Git or synced from Git. They are not real
+        // differences.
         let mut object = item.object.clone();
         for map in ["labels", "annotations"] {
             if let Some(values) = get(live, &["metadata", map]) {
                 fill_missing(&mut object, json!({"metadata": {map: values}}));
             }
         }
-        // Do the dry run as the owning field manager. Only then does it show the fields that would be removed.
+        // Use the name of the field manager that owns the object. A dry run by any other manager would not show the fields that the sync
+        // removes.
         let manager = git_managers::manager(live).unwrap_or(FIELD_MANAGER);
         let request = self
             .connection
@@ -40,7 +42,7 @@ impl<H: Hooks> Applier<'_, H> {
         Ok(merged)
     }
 
-    /// Reports the objects of a chain that a GitOps tool applies, and does not change their values.
+    /// Reports whether each object is in sync, for a chain that is managed through Git. Does not change the values of any object.
     pub(super) async fn leave_to_git(&self, items: &[Item<'_>]) -> Result<Applied, ClusterError> {
         self.rewrite_managers(items, git_managers::released).await?;
         let previews: Vec<_> = items.iter().map(|item| self.preview_one(item)).collect();
@@ -60,8 +62,8 @@ impl<H: Hooks> Applier<'_, H> {
         Ok(total)
     }
 
-    /// Takes over the fields of a chain that is no longer managed through Git, or that another tool has recreated. Sends no request for
-    /// other chains.
+    /// Makes our field manager the owner of the objects' fields. This is needed after a chain leaves Git, or after another tool has
+    /// recreated its objects. In all other cases, sends no request.
     pub(super) async fn take_over_fields(&self, items: &[Item<'_>]) -> Result<(), ClusterError> {
         self.rewrite_managers(items, |live| {
             recreated::taken_over(live, self.plan.options.force_conflicts)

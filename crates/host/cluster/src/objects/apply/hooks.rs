@@ -58,7 +58,7 @@ pub trait Hooks {
         async { Ok(()) }
     }
 
-    /// Called with the new workloads that will have pods, after their PVCs and before the workloads are created.
+    /// Called before new workloads are created, and after their PVCs are created. Receives only the workloads that will have pods.
     fn before_create(
         &self,
         _workloads: &[(&ObjectId, &Value)],
@@ -81,8 +81,8 @@ pub trait Hooks {
         async { Ok(BTreeSet::new()) }
     }
 
-    /// Returns the limits that currently override the group's `max_unavailable` for some of `members`, as computed by their plugins.
-    /// `down` lists the members that are down.
+    /// Asks the plugins how many of the `members` may be down at once. The returned limits override the group's `max_unavailable` for the
+    /// members that they cover. `down` lists the members that are down now.
     fn limits(
         &self,
         _group: &str,
@@ -93,14 +93,14 @@ pub trait Hooks {
         async { Ok(Vec::new()) }
     }
 
-    /// Returns whether the last call of [`Self::limits`] found that this member is ready but does not participate. Such a member is
-    /// updated first.
+    /// Returns whether a member's pod is ready although the node does not participate in the chain. The answer comes from the last call of
+    /// [`Self::limits`]. Such a member is updated first.
     fn is_broken(&self, _member: &ObjectId) -> bool {
         false
     }
 
-    /// Called before a running `member` of `group` is updated. From then on, the member's health check is pending, even for a later run
-    /// that finds the member already updated.
+    /// Called before a running `member` of `group` is updated. Records that the member still needs a health check. If this command is
+    /// interrupted, the next command runs that check, even if the member is already updated.
     fn before_update(
         &self,
         _group: &str,
@@ -109,7 +109,8 @@ pub trait Hooks {
         async { Ok(()) }
     }
 
-    /// Returns whether an interrupted run updated this member but did not see it pass its health check.
+    /// Returns whether a member still needs its health check. That happens if an earlier command updated the member and was interrupted
+    /// before the check passed.
     fn is_gate_pending(&self, _member: &ObjectId) -> bool {
         false
     }

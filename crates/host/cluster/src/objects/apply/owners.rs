@@ -2,7 +2,7 @@
 //!
 //! `--adopt` takes over objects that no chain owns. A chain owns its objects as long as its state `ConfigMap` or one of its reference
 //! `ConfigMap`s exists. This includes a chain that was deleted without `--purge`. `create` can recreate such a chain from its keys and
-//! volumes, which would fail if another chain had adopted its objects.
+//! volumes. That would fail if another chain had adopted these objects.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -29,7 +29,7 @@ pub(super) enum Owner {
     Chain {
         /// The chain's primary namespace and whether the chain was deleted, for the error message.
         description: String,
-        /// The command that frees the name. `None` if it would harm a running chain.
+        /// The command that deletes the owner's objects, so that the name becomes free. `None` if the command would harm a running chain.
         remedy: Option<String>,
     },
 }
@@ -60,8 +60,8 @@ impl Owners {
     }
 }
 
-/// Looks for a chain's state or reference `ConfigMap` in the object's namespace. It may have been deleted there, so the search
-/// continues in all namespaces that the user may list.
+/// Finds the chain that owns an object, by looking for the chain's state or reference `ConfigMap`. Searches the object's namespace first.
+/// The `ConfigMap` may have been deleted there, so it then searches all namespaces that the user may list.
 async fn find_owner(
     connection: &Connection,
     namespace: &str,
@@ -95,7 +95,7 @@ async fn find_owner(
     })
 }
 
-/// Describes the chain whose state or reference `ConfigMap` was found in a namespace.
+/// Describes the chain that owns an object, based on the chain's state or reference `ConfigMap`.
 async fn describe_owner(
     connection: &Connection,
     namespace: &str,
@@ -111,7 +111,8 @@ async fn describe_owner(
         };
         Owner::Chain {
             description: format!("{how} namespace {home:?}"),
-            // Suggest no command if the other cluster's context is unknown, because the command would target this cluster.
+            // If the chain is in another cluster and that cluster's context is unknown, suggest no command. Without `--context`, the
+            // command would run against this cluster.
             remedy: (deleted && context != Some("")).then(|| {
                 let purge = suggest!("delete", chain, "--purge").in_namespace(home);
                 let purge = purge.in_context(context.unwrap_or_default());

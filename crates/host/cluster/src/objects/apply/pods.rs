@@ -1,7 +1,7 @@
-//! Validates the pods of the plan's workloads with a server dry run of one pod per shape.
+//! Validates the pods of the plan's workloads with server dry runs. Similar pods share one dry run.
 //!
-//! The API server may reject a pod because of Pod Security, a quota on resources that its containers do not set, a `LimitRange`, or a
-//! missing priority class. The dry run also fills in the defaults of a `LimitRange`.
+//! The API server may reject a pod because of Pod Security, a `LimitRange`, or a missing priority class. It also rejects a pod that omits a
+//! request or limit that a quota requires. The dry run also fills in the defaults of a `LimitRange`.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,10 @@ use crate::error::ClusterError;
 use crate::object_api::ApiKind;
 use chain_model::state::ObjectId;
 
-/// The dry-run result for the pods of one shape.
+/// The result of one dry run that represents a group of similar pods.
 #[derive(Debug)]
 pub struct PodSample {
-    /// The workloads whose pods have this shape.
+    /// The workloads whose pods this sample represents.
     pub workloads: Vec<ObjectId>,
     /// Whether one of these workloads has no pods yet.
     pub has_new_workload: bool,
@@ -42,7 +42,8 @@ pub(super) fn adds_pods(item: &Item<'_>) -> bool {
     starts_pods(item) && item.live.is_none_or(|live| replicas(live) == Some(0))
 }
 
-/// Creates one pod of each shape in a dry run. `workloads` pairs each workload with its shape.
+/// Groups similar workloads, and creates one pod per group in a dry run. `workloads` pairs each workload with its shape, which is its
+/// manifest without the node-specific parts.
 pub(super) async fn try_pods<'a>(
     connection: &Connection,
     workloads: Vec<(&'a Item<'a>, String)>,
@@ -52,7 +53,8 @@ pub(super) async fn try_pods<'a>(
     };
     let mut shapes: BTreeMap<(String, String), Vec<&Item<'_>>> = BTreeMap::new();
     for (item, mut shape) in workloads {
-        // A shape omits digits, but quotas and limits depend on the resource amounts.
+        // Add the resource amounts to the grouping key, because quotas and limits depend on them. The key (`shape`) otherwise omits all
+        // digits.
         for list in ["containers", "initContainers"] {
             shape.push_str(&amounts(item.object, list));
         }

@@ -28,8 +28,8 @@ pub struct Preview {
     pub result: Result<Value, ClusterError>,
 }
 
-/// Applies the plan in a server dry run, for `--dry-run=server`, `diff` and the plan's checks. Unchanged objects are included only if
-/// `all` is set.
+/// Applies the plan in a server dry run, for `--dry-run=server`, `diff` and the preflight checks. The result includes unchanged objects
+/// only if the argument `all` is true.
 ///
 /// An error that concerns a single object is returned in its [`Preview`].
 pub async fn preview(
@@ -84,7 +84,8 @@ pub async fn planned_outcomes(
     for mut preview in preview(connection, plan, false).await? {
         let outcome = match std::mem::replace(&mut preview.result, Ok(Value::Null)) {
             Ok(result) => preview.outcome(&result),
-            // A node port that moves within the chain becomes free once its old Service is updated.
+            // Ignore a node port conflict, because the port may be moving between two Services of the chain. It becomes free when the old
+            // Service is updated.
             Err(error) if error.is_about_node_ports() => match preview.live {
                 Some(_) => Outcome::Configured,
                 None => Outcome::Created,
@@ -116,7 +117,7 @@ pub async fn compared_outcomes(
             None => Outcome::Created,
             Some(there) => {
                 applier.check_owner(&item, there).await?;
-                // The name of an immutable object contains a hash of its content.
+                // Treat an immutable object as unchanged, because its name contains a hash of its content.
                 let immutable = item.object.get("immutable") == Some(&Value::Bool(true));
                 let is_synced = (is_applied_from_git(there) || is_recreated(there))
                     && covers(there, item.object);
@@ -135,8 +136,9 @@ pub async fn compared_outcomes(
 /// The dry-run results for a representative sample of the plan.
 #[derive(Debug)]
 pub struct Samples {
-    /// The existing objects that would change, and one new object of each shape. The objects of different nodes differ only in numbers,
-    /// so one sample covers all nodes. Files that change in place are sampled in the same way.
+    /// The dry-run results. Covers the existing objects that would change, and one sample from each group of similar new objects. The
+    /// objects of different nodes differ only in numbers, so one sample covers all nodes. Mounted files that are updated without a pod
+    /// restart are sampled in the same way.
     pub objects: Vec<Preview>,
     /// A sample pod for each distinct pod spec that the plan would start.
     pub pods: Vec<PodSample>,
@@ -146,8 +148,8 @@ pub struct Samples {
     pub new_workloads: BTreeSet<ObjectId>,
 }
 
-/// Like [`preview`], but sends only a sample, for the plan's checks. The sample includes pods, because the API server accepts a
-/// workload even if it will reject the pods, and reports that only in events.
+/// Like [`preview`], but sends only a sample of the objects. The preflight checks use this. The sample includes pods, because the API
+/// server accepts a workload even if it will reject the workload's pods. Such a rejection would otherwise appear only in events.
 pub async fn preview_samples(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -194,7 +196,8 @@ pub async fn preview_samples(
     })
 }
 
-/// Sends each sample pod as a dry run, so that the server repeats its warnings about workloads that do not change.
+/// Creates each sample pod in a dry run, only to receive the API server's warnings. The user then also sees the warnings about unchanged
+/// workloads.
 pub async fn request_warnings(
     connection: &Connection,
     plan: &ApplyPlan<'_>,
@@ -220,8 +223,8 @@ fn is_own_config_map(live: &Value, uid: &str) -> bool {
         && is_ours_alone(live)
 }
 
-/// Returns an object's shape: its text without the parts that differ between nodes, namely decimal and hexadecimal digits and file
-/// contents.
+/// Returns a key for grouping similar objects (the object's "shape"). The key is the object's text without the parts that differ between
+/// nodes: decimal digits, hexadecimal digits and file contents.
 fn shape(object: &Value) -> String {
     fn plain(value: &Value) -> Value {
         match value {
@@ -281,7 +284,8 @@ impl<H: Hooks> Applier<'_, H> {
                             Err(error) => break Err(error),
                         }
                     }
-                    // Ignore this error. The server looks up the Role of a binding, and a dry run has not created that Role.
+                    // Ignore this error. The server checks that the Role of a `RoleBinding` exists, but a dry run has not created that
+                    // Role.
                     Err(error) if item.id.kind == "RoleBinding" && error.is_not_found() => {
                         break Ok(item.object.clone());
                     }

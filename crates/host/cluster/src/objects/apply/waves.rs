@@ -6,7 +6,8 @@ pub(super) const WAVE_COUNT: usize = 4;
 
 pub(super) const WORKLOAD_WAVE: usize = 2;
 
-/// Returns the wave of a kind. Dependencies come before the objects that need them.
+/// Returns the number of the wave (parallel batch) in which objects of this kind are applied. Dependencies are in earlier waves than the
+/// objects that need them.
 pub(super) fn wave_of(kind: &ApiKind) -> usize {
     match (kind.group.as_str(), kind.kind.as_str()) {
         ("" | "rbac.authorization.k8s.io", "Role" | "ClusterRole") => 0,

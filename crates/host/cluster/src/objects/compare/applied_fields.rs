@@ -7,8 +7,8 @@ use serde_json::{Map, Value, json};
 
 use super::{entries, has_keys, is_ours, recreated};
 
-/// Returns the fields of `live` that our field manager owns, or takes over at its next apply. The result has no
-/// `apiVersion`, `kind`, name or namespace.
+/// Extracts from an existing object the fields that our field manager owns, and the fields that our next apply will take over. The result
+/// has no `apiVersion`, `kind`, name or namespace.
 pub fn applied_fields(live: &Value) -> Value {
     let managers =
         recreated::taken_over(live, false).unwrap_or_else(|| entries(live).cloned().collect());

@@ -23,8 +23,8 @@ fn is_server_side(entry: &Value) -> bool {
     text(entry, &["operation"]) == "Apply"
 }
 
-/// Whether a `managedFields` entry comes from applying the GitOps folder. A copy made by `kubectl create` has the annotation too, but
-/// does not count.
+/// Returns whether a `managedFields` entry was created by applying manifests from Git. Such manifests are recognized by an annotation. A
+/// copy made by `kubectl create` has that annotation too, but does not count.
 fn is_git_entry(entry: &Value, live: &Value) -> bool {
     let is_applied = is_server_side(entry) || !annotation(live, LAST_APPLIED).is_empty();
     is_applied && !is_ours(entry) && owns_annotation(entry, FOLDER_ANNOTATION)
@@ -41,7 +41,8 @@ pub fn manager(live: &Value) -> Option<&str> {
     Some(text(entry, &["manager"]))
 }
 
-/// The `managedFields` after our field manager takes over all fields from Git. None if there are no such fields.
+/// Returns new `managedFields` in which our field manager owns all fields that were applied from Git. Returns `None` if there are no such
+/// fields.
 ///
 /// Our next apply then removes the fields that it does not send, except for [`KEEP_ANNOTATIONS`].
 pub fn taken_over(live: &Value) -> Option<Vec<Value>> {
@@ -66,7 +67,8 @@ pub fn taken_over(live: &Value) -> Option<Vec<Value>> {
     )
 }
 
-/// Returns a `managedFields` entry that gives our field manager the `fields` of the entry `replaced`.
+/// Builds a `managedFields` entry in which our field manager owns `fields`. The new entry is a substitute for the existing entry
+/// `replaced`.
 pub(super) fn our_entry(replaced: &Value, fields: &Value) -> Value {
     json!({
         "manager": FIELD_MANAGER,
@@ -77,9 +79,10 @@ pub(super) fn our_entry(replaced: &Value, fields: &Value) -> Value {
     })
 }
 
-/// The `managedFields` without our field manager. None if it shares no fields with a tool that applies from Git.
+/// Returns the object's `managedFields` without our field manager. Returns `None` unless both our field manager and a GitOps tool manage
+/// the object.
 ///
-/// A shared field stays in the cluster when it is removed in Git. Earlier releases created shared fields.
+/// Earlier releases created such shared ownership. It is harmful, because a shared field stays in the cluster when it is removed in Git.
 pub fn released(live: &Value) -> Option<Vec<Value>> {
     let is_shared = is_applied_from_git(live) && entries(live).any(is_ours);
     let others = entries(live).filter(|entry| !is_ours(entry));

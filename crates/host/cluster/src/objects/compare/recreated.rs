@@ -1,7 +1,7 @@
 //! Takes back the objects that another tool has recreated, as in a cluster migration.
 //!
-//! The tool's field manager owns every field of such an object, so each change would conflict. An edit never makes a manager the
-//! owner of the chain's UID label, so that label identifies the tool.
+//! That tool's field manager owns every field of such an object, so each of our changes would conflict. We recognize that field manager
+//! because it owns the label with the chain's UID. An ordinary edit never takes ownership of this label.
 
 use serde_json::{Value, json};
 
@@ -40,8 +40,8 @@ fn is_applied(live: &Value) -> bool {
     entries(live).any(|entry| is_ours(entry) && owns_uid(entry))
 }
 
-/// Finds the `managedFields` entry of the tool that recreated an object. A server-side apply on top of ours may be a deliberate edit,
-/// so it counts only with `force`.
+/// Finds the `managedFields` entry of the tool that recreated an object. If another manager used server-side apply after our own apply, the
+/// user may have made a deliberate edit. Such an entry is returned only if `force` is true.
 fn creator(live: &Value, force: bool) -> Option<&Value> {
     entries(live).find(|entry| {
         !is_ours(entry)
@@ -55,7 +55,7 @@ pub(crate) fn is_recreated(live: &Value) -> bool {
     creator(live, false).is_some()
 }
 
-/// Returns whether another tool has recreated an object with all values of `sent`.
+/// Returns whether another tool has recreated the existing object (`live`), and the object still has all values of the manifest (`sent`).
 pub fn is_copy_of(sent: &Value, live: &Value) -> bool {
     is_recreated(live) && covers(live, sent)
 }
@@ -90,7 +90,7 @@ pub(crate) fn taken_over(live: &Value, force: bool) -> Option<Vec<Value>> {
     if ["PersistentVolumeClaim", "Job"].contains(&text(live, &["kind"])) {
         keep("/f:spec", &|name| name == "f:suspend");
     }
-    // Drop empty field sets, because an empty set would own the whole map.
+    // Remove empty field sets. In `managedFields`, an empty set means that the manager owns the whole map.
     for (parent, name) in [
         ("", "f:spec"),
         ("/f:metadata", "f:annotations"),

@@ -1,4 +1,5 @@
-//! Checks that a predecessor can be stopped safely: its data must survive, and its Services must reach the new pod.
+//! Checks that another tool's workload can be safely replaced by a workload of the chain. The old workload's data must survive, and its
+//! Services must reach the new pod.
 
 use chain_model::object::{get, list, set, text};
 use chain_model::state::ObjectId;
@@ -15,7 +16,7 @@ use crate::request::ListQuery;
 const HOST_LABEL: &str = "kubernetes.io/hostname";
 const POD: [&str; 3] = ["spec", "template", "spec"];
 
-/// Returns the objects of a core kind. A user without the permission sees none.
+/// Lists the objects of a kind in the core API group. Returns an empty list if the user may not list them.
 async fn visible(
     connection: &Connection,
     kind: &str,
@@ -59,7 +60,8 @@ fn port_number<'a>(workload: &'a Value, name: &str) -> Option<&'a Value> {
         .get("containerPort")
 }
 
-/// Replaces each port name that the `new` workload lacks with its number, which works for both pods. Returns whether it replaced any.
+/// Makes a Service work for both the old and the new pod. If the Service targets a port name that the new workload lacks, replaces the name
+/// with the port number. Returns whether the Service changed.
 fn use_port_numbers(service: &mut Value, old: &Value, new: &Value) -> bool {
     let ports = service
         .pointer_mut("/spec/ports")
@@ -107,7 +109,7 @@ impl Predecessor {
         Ok((!release.is_empty()).then(|| release.to_owned()))
     }
 
-    /// Returns the message and the hint of each reason why the `successor` would not find the node's data.
+    /// Checks that the new workload (`successor`) would find the node's data. Returns a message and a hint for each problem.
     #[doc(hidden)]
     pub async fn obstacles(
         &self,
@@ -154,7 +156,8 @@ impl Predecessor {
             };
             let name = text(&claim, &["spec", "volumeName"]);
             let is_pinned = get(pod_spec(successor), &["nodeSelector", HOST_LABEL]).is_some();
-            // Treat this `hostPath` as shared: it is a network file system that all Kubernetes nodes have mounted.
+            // Treat a `hostPath` volume with `ReadWriteMany` as shared. It is a network file system that is mounted on all Kubernetes
+            // nodes.
             let is_shared =
                 list(&claim, &["spec", "accessModes"]).contains(&json!("ReadWriteMany"));
             if name.is_empty() || is_pinned || is_shared {
@@ -173,8 +176,8 @@ impl Predecessor {
         Ok(found)
     }
 
-    /// Returns the message and the hint if a pod with a `hostPath` volume is not pinned to its Kubernetes node. On another Kubernetes
-    /// node, that volume is an empty folder.
+    /// Checks that a pod with a `hostPath` volume is pinned to its Kubernetes node. Returns a message and a hint if it is not. On another
+    /// Kubernetes node, the pod would see an empty folder.
     async fn unpinned_volume(
         &self,
         connection: &Connection,
@@ -205,8 +208,8 @@ impl Predecessor {
         }))
     }
 
-    /// Changes the ports of the workload's Services so that they also work for the `successor`. Returns the Services that do not select
-    /// the successor's pod.
+    /// Changes the ports of the old workload's Services so that they also work for the new workload (`successor`). Returns the Services
+    /// that do not select the new pod.
     #[doc(hidden)]
     pub async fn share_services(
         &self,

@@ -1,8 +1,8 @@
 //! Finds the members of a disruption group that are down.
 //!
-//! Restarting a member that is down costs nothing, so a rollout does that first, regardless of its limits. But on a loaded Kubernetes
-//! node, a readiness probe can fail while the member still votes. Such a member counts as down, and is restarted out of turn only if it
-//! stays unready.
+//! Restarting a member that is down costs nothing, so a rollout does that first, regardless of its limits. But on a loaded Kubernetes node,
+//! a readiness probe can fail while the member still votes. Such a member counts as down, but it is restarted ahead of the other members
+//! only if it stays unready.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,15 +21,15 @@ use crate::scheduling::condition;
 use chain_model::object::{list, text};
 use chain_model::state::ObjectId;
 
-/// How long a running member must stay unready before it is restarted out of turn.
+/// How long a running member must stay unready before the rollout restarts it ahead of the other members.
 const GRACE: Duration = Duration::from_secs(30);
 
 /// Watches the members of one group.
 #[derive(Default)]
 pub(super) struct DownMembers {
-    /// The unready members that may still work, each with the time at which it was first seen unready.
+    /// The members that are not ready but may still be working. Each entry holds the time when the member was first seen unready.
     unready_since: BTreeMap<ObjectId, Instant>,
-    /// The clusters whose workloads `wakeup` watches.
+    /// The clusters for which a watch on the workloads was already added to `wakeup`.
     watched: BTreeSet<String>,
     wakeup: Wakeup,
 }
@@ -40,7 +40,7 @@ impl DownMembers {
         self.wakeup.changed().await;
     }
 
-    /// The members that are down now, each with the reason that its workload shows.
+    /// Returns the members that are down now. Each has a reason, which comes from the status of its workload.
     pub async fn read<H: Hooks>(
         &mut self,
         applier: &Applier<'_, H>,
@@ -89,8 +89,8 @@ impl DownMembers {
         Ok(down)
     }
 
-    /// Returns whether an unready member is still in its grace period, during which the cause may be a slow probe. The grace period
-    /// ends before `timeout`, the rollout's time limit.
+    /// Returns whether an unready member is still in its grace period. During that period, the member may only have a slow readiness probe.
+    /// The grace period is always shorter than `timeout`, the rollout's time limit.
     pub fn is_in_grace(&self, id: &ObjectId, timeout: Duration) -> bool {
         let since = self.unready_since.get(id);
         since.is_some_and(|since| since.elapsed() < GRACE.min(timeout / 2))

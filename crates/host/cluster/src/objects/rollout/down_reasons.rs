@@ -16,7 +16,7 @@ use chain_model::state::ObjectId;
 /// The minimum interval between two reads.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// The most recently found reasons.
+/// Caches the reasons why the members of a group are down.
 pub(super) struct DownReasons {
     asked: Instant,
     known: BTreeMap<ObjectId, String>,
@@ -30,8 +30,8 @@ impl DownReasons {
         }
     }
 
-    /// Writes the known reasons into `down`. Refreshes them first if [`PAUSE`] has elapsed or `is_final_look` is set. Returns whether
-    /// they were refreshed.
+    /// Fills the map `down` with the reason why each member is down. The reasons are cached. They are read again if [`PAUSE`] has elapsed
+    /// or `is_final_look` is true. Returns whether they were read again.
     pub async fn explain<H: Hooks>(
         &mut self,
         applier: &Applier<'_, H>,

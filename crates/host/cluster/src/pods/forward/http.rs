@@ -37,7 +37,7 @@ pub struct HttpRequest {
     pub timeout: Duration,
 }
 
-/// An HTTP response. No status code is treated as an error.
+/// An HTTP response. It can have any status code, including 4xx and 5xx.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpResponse {
     /// The status code.
@@ -130,7 +130,7 @@ where
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(ForwardError::Http)?;
-        // Queue the request before the connection runs, to avoid the race that the module `http2` describes.
+        // Queue the request before the connection task starts. This avoids a race in hyper, which is described in the module `http2`.
         let response = sender.send_request(message);
         let _driver = Driver(tokio::spawn(async { drop(connection.await) }));
         read_response(response.await.map_err(ForwardError::Http)?).await

@@ -1,8 +1,8 @@
 //! An HTTP/2 client connection that concurrent requests can share.
 //!
-//! hyper never answers a request that is queued at the moment when another thread drops the connection
-//! (<https://github.com/hyperium/hyper/issues/4122>). A closed port would then be reported as a timeout. One lock therefore
-//! covers both steps.
+//! If one thread queues a request just as another thread drops the connection, hyper never answers that request
+//! (<https://github.com/hyperium/hyper/issues/4122>). A closed port would then be reported as a timeout. To prevent this, queuing a request
+//! and dropping the connection take the same lock.
 
 use std::sync::Arc;
 

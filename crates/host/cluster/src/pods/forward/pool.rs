@@ -228,7 +228,7 @@ mod tests {
                 let (ours, theirs) = tokio::io::duplex(64 * 1024);
                 let server = *self.servers.get(number).unwrap();
                 tokio::spawn(serve(theirs, server, Arc::clone(&self.asked)));
-                // These tests cover the pool key, so the stream is unencrypted regardless of the TLS settings.
+                // The fake stream is always unencrypted. These tests use the TLS settings only to check which requests share a connection.
                 let sender = handshake(ours, None).await?;
                 let said: BoxFuture<'static, Option<String>> = Box::pin(async { None });
                 let kubelet_error = Some(said.shared());
@@ -281,7 +281,8 @@ mod tests {
             assert_eq!(port.counted(), (asked, asked));
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        // An accepted request may have taken effect without a response, so the caller decides whether to retry.
+        // The pool must not retry a request that the server accepted but did not answer. The request may have taken effect, so the caller
+        // decides whether to retry.
         let port = Port::new(&[Server::Breaks, Server::Answers]);
         assert_eq!(port.ask().await.unwrap_err().kind(), "broken");
         assert_eq!(port.counted(), (1, 1));

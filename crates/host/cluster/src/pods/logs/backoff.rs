@@ -15,8 +15,8 @@ pub struct LogTiming {
     pub give_up: Duration,
     /// The interval for polling a pod that has no running container.
     pub poll_interval: Duration,
-    /// A followed log reconnects after this long without a line. After a laptop has slept, for example, a dead connection would
-    /// otherwise go unnoticed.
+    /// When a log is followed, the reader reconnects after this long without a new line. This detects a dead connection, for example after
+    /// a laptop has slept.
     pub silence: Duration,
     /// The time limit for the server to start its response.
     pub answer: Duration,

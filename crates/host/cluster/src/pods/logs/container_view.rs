@@ -1,4 +1,5 @@
-//! Reads a container's state from its pod's status: which run the log endpoint serves, and whether that run has ended.
+//! Reads a container's state from its pod's status. A container has one run per start. The state shows which run's log the API server
+//! returns, and whether that run has ended.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
@@ -48,7 +49,8 @@ impl Run {
         self.pod_uid == other.pod_uid
     }
 
-    /// Returns whether this run directly follows `before`, so that the `previous` log is the log of `before`.
+    /// Returns whether this run of the container directly follows the given earlier run (`before`). If so, Kubernetes serves the earlier
+    /// run's log as the "previous" log.
     pub fn is_next_after(&self, before: &Self) -> bool {
         self.is_same_pod(before)
             && self.restarts == before.restarts + 1
@@ -62,7 +64,7 @@ impl Run {
         self.restarts > 0
     }
 
-    /// Returns the number of restarts between `before` and this run, which is at least 1.
+    /// Returns how often the container has restarted since the given earlier run (`before`). The result is at least 1.
     pub fn restarts_since(&self, before: &Self) -> i32 {
         (self.restarts - before.restarts).max(1)
     }

@@ -1,7 +1,7 @@
 //! A fake API server on loopback that serves one pod and its logs, and breaks connections on request.
 //!
-//! Like a real server, it truncates `sinceTime` to whole seconds, loses the log of a replaced pod, serves the prior run for `previous`,
-//! and ends a followed log when the container exits.
+//! It behaves like a real server. It truncates `sinceTime` to whole seconds, and loses the log of a replaced pod. With the parameter
+//! `previous`, it serves the log of the container's prior run. It ends a followed log when the container exits.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -148,7 +148,7 @@ impl FakeServer {
         self.with(|server_state| server_state.cuts.extend(after.into_iter().map(Some)));
     }
 
-    /// Accepts `pass` more log requests, then rejects all requests until [`FakeServer::release`] is called.
+    /// Accepts the given number of further log requests (`pass`). Then rejects all requests until [`FakeServer::release`] is called.
     pub fn hold_after(&self, pass: usize) {
         self.with(|server_state| {
             server_state.refusals = std::iter::repeat_n(None, pass)

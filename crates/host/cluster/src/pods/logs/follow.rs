@@ -58,8 +58,8 @@ impl Tail {
             let parameters = self.parameters(since, true, false);
             let log = match self.open(&parameters).await {
                 Ok(log) => log,
-                // 400 means that the container has not started or has exited again, and 404 that the pod is missing. The next iteration
-                // reads the pod to find out more.
+                // Status 400 means that the container has not started or has exited again. Status 404 means that the pod is missing. In
+                // both cases, the next iteration reads the pod's status to find the cause.
                 Err(kube::Error::Api(status)) if matches!(status.code, 400 | 404) => {
                     self.pause(self.timing.poll_interval).await?;
                     continue;
@@ -81,7 +81,7 @@ impl Tail {
                                 .await?;
                         }
                     } else {
-                        // Not an error yet: the pod's status may not show the container's exit so far.
+                        // Wait and try again instead of failing. The container may have exited, and the pod's status may not show that yet.
                         let wait = self.backoff.next().unwrap_or(self.timing.longest);
                         self.pause(wait).await?;
                     }
@@ -163,8 +163,8 @@ impl Tail {
         self.options.since = None;
     }
 
-    /// Reads the previous run's log: only the unread part if `known` is set, and otherwise all of it. Returns whether no lines are
-    /// missing.
+    /// Reads the log of the container's previous run. If part of that log was already read (`known`), reads only the rest. Returns true if
+    /// no lines are missing.
     async fn read_previous_run(&mut self, known: bool) -> TailResult<bool> {
         for _ in 0..ATTEMPTS_AT_PREVIOUS {
             let since = if known {

@@ -55,7 +55,8 @@ impl LogLine {
         &self.bytes
     }
 
-    /// Truncates the line to `left` bytes, counting the newline and, if `stamped` is set, the timestamp. Returns the resulting size.
+    /// Truncates the line to the remaining byte limit (`left`), and returns the resulting size. The size includes the newline. It also
+    /// includes the timestamp if `stamped` is true.
     pub(super) fn limit(&mut self, left: u64, stamped: bool) -> u64 {
         let left = usize::try_from(left).unwrap_or(usize::MAX);
         let hidden = if stamped { 0 } else { self.text_start };

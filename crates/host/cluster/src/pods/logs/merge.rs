@@ -122,7 +122,8 @@ impl LogStream {
                 }
             }
         }
-        // Text without a timestamp belongs to the line before it, so it is printed first.
+        // Pick the line with the earliest timestamp. Text without a timestamp sorts first, because it continues the line that was just
+        // printed.
         let heads = self.inputs.iter().enumerate();
         let heads = heads.filter_map(|(place, input)| Some((input.head.as_ref()?.stamp, place)));
         let (_, place) = heads.min()?;

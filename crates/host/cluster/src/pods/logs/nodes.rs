@@ -141,8 +141,8 @@ fn suggestion(nearest: Option<&String>, known: &[String]) -> String {
     text
 }
 
-/// Finds the nodes called `names`, or all nodes of the chain if `names` is empty. `chain` may be omitted if the names are unique in the
-/// namespace. Also searches `other_namespaces`, except in unreachable clusters.
+/// Finds the nodes that are listed in `names`, or all nodes of the chain if `names` is empty. `chain` may be omitted if the names are
+/// unique in the namespace. Also searches `other_namespaces`, except in unreachable clusters.
 ///
 /// Fails if a name is unknown or ambiguous, or if pods cannot be listed.
 pub async fn find_nodes(
@@ -238,8 +238,8 @@ fn node(namespace: &str, Listed { metadata, spec }: Listed) -> NodePod {
     }
 }
 
-/// Selects nodes by name. A name is matched against nodes, then workloads, then pods. Finally, it may be the part of a node name before
-/// the first dot, if that part is unique: `peer0` matches `peer0.org1`.
+/// Selects nodes by name. Tries each name as a node name, then as a workload name, then as a pod name. Finally, compares it with the part
+/// of each node name before the first dot: `peer0` matches `peer0.org1`. This short form must be unique.
 fn select(
     all: Vec<NodePod>,
     namespace: &str,

@@ -15,8 +15,9 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use jiff::{SignedDuration, Timestamp};
 
-/// How far before the latest timestamp lines are remembered. This covers lines of the other stream that were timestamped earlier but
-/// written later. Rounding down to a whole second, like `sinceTime`, adds up to one more second.
+/// How far back lines are remembered, counted from the latest timestamp. This margin is needed because stdout and stderr are timestamped
+/// separately, so a line may be written after a line with a later timestamp. The start of the window is rounded down to a whole second,
+/// like `sinceTime`, which adds up to one more second.
 const WINDOW: SignedDuration = SignedDuration::from_secs(1);
 
 /// The maximum number of remembered lines. If a container writes more in two seconds, its log resumes from the oldest remembered
@@ -30,12 +31,13 @@ pub enum Decision {
     Emit,
     /// The line was already read.
     Skip,
-    /// The line is new, but the anchor did not precede it, so earlier lines were lost.
+    /// The line is new, and some lines before it were lost. The loss is known because the server did not resend the last line of the
+    /// previous connection.
     EmitAfterGap,
 }
 
-/// Identifies a line by its timestamp and a hash of its text. The text is needed because `--tail` can start among lines with the same
-/// timestamp, and the number of skipped lines is then unknown.
+/// Identifies a line by its timestamp and a hash of its text. Counting the lines per timestamp is not enough: `--tail` can start in the
+/// middle of several lines with the same timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct LineKey {
     stamp: Timestamp,
@@ -56,9 +58,9 @@ impl LineKey {
 /// Remembers the most recently read lines of one container. See the module documentation.
 #[derive(Debug, Clone, Default)]
 pub struct Resume {
-    /// The number of lines read per key, for timestamps at or after `floor`.
+    /// How often each distinct line was read. Covers only lines with a timestamp at or after `floor`.
     seen: BTreeMap<LineKey, u32>,
-    /// The part of `seen` that the current connection has not yet replayed.
+    /// The already read lines (`seen`) that the server has not yet sent again on the current connection.
     replay: BTreeMap<LineKey, u32>,
     /// The `sinceTime` for the next connection.
     floor: Option<Timestamp>,
@@ -68,7 +70,7 @@ pub struct Resume {
     highest: Option<Timestamp>,
     /// The last line read.
     anchor: Option<LineKey>,
-    /// Whether the anchor has yet to be replayed after a reconnection.
+    /// True after a reconnection, until the server resends the last line that was read (`anchor`).
     expects_anchor: bool,
 }
 
@@ -78,14 +80,15 @@ impl Resume {
         Self::default()
     }
 
-    /// Starts a new connection to the same run's log, which may now be the `previous` log. Lines that were already read are skipped,
-    /// and the anchor must precede any new line. Returns the `sinceTime` to request, or `None` if nothing has been read yet.
+    /// Prepares to read the same log again over a new connection. If the container has restarted, that log is now its "previous" log. Lines
+    /// that were already read will be skipped. The server must resend the last read line before any new line, or else a gap is reported.
+    /// Returns the `sinceTime` to request, or `None` if nothing has been read yet.
     pub fn reconnect(&mut self) -> Option<Timestamp> {
         self.begin(true)
     }
 
-    /// Starts a connection to the container's next run in the same pod. Lines that were already read are skipped, but the anchor is not
-    /// expected.
+    /// Prepares to read the log of a restarted container in the same pod. Lines that were already read will be skipped. The new log does
+    /// not need to contain the last line that was read.
     pub fn restarted(&mut self) -> Option<Timestamp> {
         self.begin(false)
     }
@@ -106,13 +109,13 @@ impl Resume {
         self.anchor.map(|anchor| anchor.stamp)
     }
 
-    /// Returns whether the current connection has yet to replay the anchor.
+    /// Returns whether the server has not yet resent the last line that was read before the reconnection.
     pub fn misses_anchor(&self) -> bool {
         self.expects_anchor
     }
 
-    /// Marks an unprinted line as read, in order to start at the end of a log. The number of identical lines before it is unknown, so
-    /// all identical lines count as read.
+    /// Marks the last existing line of a log as read without printing it, so that output starts after that line. All lines with the same
+    /// timestamp and text also count as read, because their number is unknown.
     pub fn join_at(&mut self, stamp: Timestamp, text: &[u8]) {
         self.feed(stamp, text);
         self.seen.insert(LineKey::new(stamp, text), u32::MAX);
@@ -129,7 +132,7 @@ impl Resume {
         } else if !self.expects_anchor {
             Decision::Emit
         } else if self.highest.is_some_and(|highest| key.stamp <= highest) {
-            // A log is replayed in its original order, so a line before the anchor is old.
+            // The server resends lines in their original order. This line comes before the last line that was read, so it is not new.
             Decision::Skip
         } else {
             Decision::EmitAfterGap
@@ -148,8 +151,8 @@ impl Resume {
         self.anchor = Some(key);
         self.highest = self.highest.max(Some(stamp));
         if self.floor.is_some_and(|floor| stamp < floor) {
-            // The Kubernetes node's clock jumped backward, so resume from the new time. Replayed lines from before the jump are
-            // recognized because they precede the anchor.
+            // The Kubernetes node's clock jumped backward, so resume from the new time. If the server resends lines from before the jump,
+            // they are still skipped, because they come before the last line that was read.
             self.seen.clear();
             self.floor = None;
             self.latest = None;
@@ -171,7 +174,8 @@ impl Resume {
     }
 
     fn skip(&mut self, key: LineKey) {
-        // A log loses lines only at its start, so any line equal to the anchor proves that nothing is missing.
+        // The server has resent the last line that was read (`anchor`). This proves that no lines are missing, because a log loses lines
+        // only at its start.
         if self.anchor == Some(key) {
             self.expects_anchor = false;
         }
@@ -193,8 +197,8 @@ impl Resume {
         }
     }
 
-    /// Forgets the older half of the remembered lines. The floor is then not a whole second. Earlier lines of that second are still
-    /// skipped, because they precede the anchor.
+    /// Forgets the older half of the remembered lines. The resume time (`floor`) is then not a whole second, so the server resends some
+    /// forgotten lines of that second. Those lines are still skipped, because they come before the last line that was read.
     fn forget_oldest(&mut self) {
         if let Some(middle) = self.seen.keys().nth(MAX_REMEMBERED / 2).copied() {
             self.raise_floor(middle.stamp);

@@ -24,7 +24,7 @@ pub(super) enum StartReport {
     Nothing,
     /// Report what the pod is waiting for.
     Reason,
-    /// The reason, and the log of a failed init container if it has not been shown yet.
+    /// Report what the pod is waiting for. Also show the log of a failed init container, unless it was already shown.
     ReasonAndLog,
 }
 
@@ -81,7 +81,8 @@ impl Tail {
         self.pod_not_found()
     }
 
-    /// The events of a pod, or of its PVCs if it waits for them. Empty if they may not be read.
+    /// Returns the events of a pod. If the pod is waiting for its PVCs, returns the events of the PVCs instead. The result is empty if the
+    /// user may not read events.
     async fn events_about(&self, pod: &Value) -> Vec<Value> {
         let api = Api::<Event>::namespaced(self.pods.clone().into_client(), &self.target.namespace);
         let volumes = claims(pod).filter(|_| may_wait_for_volume(pod));

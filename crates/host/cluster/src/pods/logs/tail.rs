@@ -59,9 +59,9 @@ pub(super) struct Tail {
     pub sets: Api<StatefulSet>,
     pub resume: Resume,
     pub backoff: Backoff,
-    /// The container run whose lines `resume` remembers.
+    /// The run of the container whose log is being read. The field `resume` tracks the lines of this run.
     pub run: Option<Run>,
-    /// A last line without a newline. It is emitted once no continuation can arrive.
+    /// A final line that has no newline yet. It is held back until it is certain that the rest of the line will not arrive.
     pub partial_line: Option<LogLine>,
     pub start_report: StartReport,
     events: mpsc::Sender<LogEvent>,
@@ -243,8 +243,8 @@ impl Tail {
         })
     }
 
-    /// Reads lines from one connection. If `expected` is set, checks the pod again before accepting the first new line, because a
-    /// container restart would mean that the log belongs to another run.
+    /// Reads lines from one connection. `expected` is the container run whose log the caller wants. If it is set, reads the pod's status
+    /// again before accepting the first new line. This detects a restart, after which the connection would deliver the log of another run.
     pub async fn read_connection(
         &mut self,
         log: impl AsyncBufRead + Unpin,
@@ -292,7 +292,7 @@ impl Tail {
         match self.read_pod().await {
             Ok(Some(view)) => view.run.is_none_or(|run| !run.is_same(expected)),
             Ok(None) => true,
-            // The run is unknown, but `Resume` still prevents duplicate lines.
+            // The pod could not be read, so assume that the container has not restarted. Even if it has, `Resume` prevents duplicate lines.
             Err(_) => false,
         }
     }
@@ -325,7 +325,7 @@ impl Tail {
         self.emit(line).await
     }
 
-    /// Emits the pending partial line, once no continuation can arrive.
+    /// Emits the buffered line that has no newline. Call this when the rest of the line can no longer arrive.
     pub async fn emit_partial_line(&mut self) -> TailResult {
         match self.partial_line.take() {
             Some(line) => self.accept_line(line).await,

@@ -27,7 +27,7 @@ fn packed(from: &Path, name: &str, sparse: bool) -> Vec<u8> {
     archive
 }
 
-/// A header without content. It bypasses the crate's check of the path.
+/// Builds a tar header without content. Writes the path directly, to bypass the path validation of the `tar` crate.
 fn raw_header(path: &str, kind: EntryType, size: u64) -> Vec<u8> {
     let mut header = Header::new_gnu();
     header.as_old_mut().name[..path.len()].copy_from_slice(path.as_bytes());
@@ -140,7 +140,7 @@ fn invalid_truncated_and_oversized_archives_are_refused() {
     let folder = tempfile::tempdir().unwrap();
     let unpack = |archive: &mut dyn Read| unpack(archive, "data", folder.path());
     assert!(unpack(&mut &[b'x'; 1024][..]).is_err());
-    // A tar that fails writes nothing. Its exit code reports the error.
+    // When `tar` fails, it writes no output. Empty input is therefore not an error here; the exit code of `tar` reports the failure.
     assert!(unpack(&mut io::empty()).unwrap().is_empty());
     assert!(unpack(&mut &*raw_header("data", EntryType::Regular, 10)).is_err());
 

@@ -19,7 +19,8 @@ const MAX_PARTS: usize = 100;
 /// The maximum number of parts that are read or written concurrently.
 const MAX_CONCURRENT: usize = 8;
 
-/// The annotation on public data parts that lists the abbreviated digests of the data's folders.
+/// An annotation on the `ConfigMap`s that hold a chain's public data. It lists the abbreviated digests of the folders that the data refers
+/// to.
 pub(super) const FOLDERS: &str = "chain.dev/folders";
 
 /// Returns the digest prefix that is used in object names.
@@ -73,7 +74,7 @@ impl RecordOwner<'_> {
         }
     }
 
-    /// The `ConfigMaps` of a packed folder.
+    /// Builds the `ConfigMap`s that store the archive of a folder.
     pub(crate) fn folder_objects(&self, archive: &[u8]) -> Result<Vec<Value>, StoreError> {
         self.part_objects(&self.folder_parts(&digest_of(archive)), archive, &[])
     }
@@ -228,7 +229,8 @@ impl ClusterStore {
             .map_err(|error| backend(format!("read {}", chunked.what), error))
     }
 
-    /// Creates a part. Returns `None` if the part now exists, or the conflicting object if its name is taken by different content.
+    /// Creates the `ConfigMap` for one part of a record. Returns `None` on success, or if an identical `ConfigMap` already exists. If a
+    /// `ConfigMap` with this name has different content, returns that `ConfigMap`.
     pub(super) async fn create_part(
         &self,
         what: &str,
@@ -275,7 +277,7 @@ impl ClusterStore {
             .await
     }
 
-    /// Creates the parts of a record that is named by its digest.
+    /// Creates the `ConfigMap`s of a content-addressed record. Their names contain the digest of the content.
     pub(super) async fn create_addressed(
         &self,
         what: String,
@@ -289,7 +291,7 @@ impl ClusterStore {
         Ok(())
     }
 
-    /// The metadata of all `ConfigMaps` with one of these values of [`RECORD`].
+    /// Lists the metadata of the `ConfigMap`s whose [`RECORD`] label has one of the given values.
     pub(super) async fn records(&self, values: &[&str]) -> Result<Vec<Value>, StoreError> {
         let record = values.join(" and ");
         let labels = format!("{CHAIN}={},{RECORD} in ({})", self.chain, values.join(","));

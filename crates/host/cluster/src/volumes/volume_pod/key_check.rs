@@ -1,4 +1,5 @@
-//! Tests whether a stopped node can reach its external keys, with a temporary pod that has none of the node's data.
+//! Tests whether a stopped node can access its private keys in an external secret store. The test uses a temporary pod that mounts none of
+//! the node's data.
 
 use std::time::Duration;
 

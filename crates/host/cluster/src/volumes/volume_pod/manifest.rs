@@ -10,7 +10,8 @@ use super::{CONTAINER, INIT, VOLUMES, VolumePod};
 
 /// The pod exits after this time, in case the command is killed.
 const LONGEST: Duration = Duration::from_hours(48);
-/// Idles, and exits at once on SIGTERM, which the first process of a container ignores by default.
+/// A script that sleeps until SIGTERM and then exits immediately. It needs a trap, because the first process of a container ignores SIGTERM
+/// by default.
 const IDLE: &str = "trap 'kill $!; exit' TERM; while :; do sleep 60 & wait $!; done";
 /// The identity and scheduling fields that are copied from the node's pod spec.
 const SHARED: [&str; 10] = [
@@ -26,8 +27,8 @@ const SHARED: [&str; 10] = [
     "tolerations",
 ];
 
-/// The prefixes of the labels and annotations that identify a node, or that refer to its containers. The pod inherits all
-/// others, because admission policies may require them.
+/// The prefixes of the labels and annotations that the helper pod does not copy from the node. They identify the node or refer to its
+/// containers. All other labels and annotations are copied, because admission policies may require them.
 const NOT_INHERITED: [&str; 4] = [
     "chain.dev/",
     "container.apparmor.",
@@ -89,8 +90,8 @@ pub(super) fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> V
     for key in ["imagePullPolicy", "securityContext"] {
         add(&mut container, key, of_node(key));
     }
-    // Copy the node's limits, which the quota already accepts. Without limits, a quota on limits would reject this pod and the node's
-    // next pod.
+    // Copy the node's resource limits, which are known to fit the quota. If a quota restricts limits and this pod set none, the quota would
+    // reject this pod and the node's next pod.
     let resources = of_node("resources").filter(|resources| resources.get("limits").is_some());
     add(&mut container, "resources", resources);
     for key in SHARED {
@@ -101,7 +102,7 @@ pub(super) fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> V
         );
     }
     add(&mut spec, "containers", Some(json!([container])));
-    // Drop the anti-affinity, because the pod that copies a snapshot runs while its node is running too.
+    // Remove the pod anti-affinity. The helper pod that copies a snapshot runs at the same time as the blockchain node's own pod.
     if let Some(affinity) = spec.get_mut("affinity").and_then(Value::as_object_mut) {
         affinity.remove("podAntiAffinity");
     }
@@ -147,7 +148,7 @@ pub(super) fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> V
     })
 }
 
-/// Adds the labels, the scheduling rules and the resources of the node to the pod's manifest.
+/// Builds a placeholder pod that is scheduled like the node's own pod. It has the node's labels, scheduling rules and resources.
 pub(super) fn placeholder(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
     let mut pod = manifest(name, namespace, volumes);
     let node = get(volumes.workload, &["spec", "template"]).unwrap_or(&Value::Null);

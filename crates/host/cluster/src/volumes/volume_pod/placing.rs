@@ -15,7 +15,8 @@ use crate::scheduling::{self, condition};
 use crate::wait::WaitError;
 use crate::{ClusterError, Connection, spread};
 
-/// Returns whether a volume of a workload is already placed. A missing PVC counts as placed, because no pod can bind it.
+/// Returns whether the location of any volume of a workload is already fixed. That is the case if a PVC is bound, or if the scheduler has
+/// selected a Kubernetes node for it. Also returns true if a PVC is missing, because no pod can bind that PVC.
 pub async fn is_placed(connection: &Connection, workload: &Value) -> Result<bool, ClusterError> {
     for name in claims(workload) {
         let claim = scheduling::read(
@@ -35,8 +36,8 @@ pub async fn is_placed(connection: &Connection, workload: &Value) -> Result<bool
     Ok(false)
 }
 
-/// Creates a pod that the scheduler treats exactly like the node's pod, and waits until it is scheduled. That binds the PVCs
-/// where the node can run. The pod must exist until the other nodes are placed too.
+/// Binds a node's PVCs in a location where the node can run. To do so, creates a placeholder pod that the scheduler treats exactly like the
+/// node's pod, and waits until it is scheduled. Keep the placeholder pod until the PVCs of the other nodes are bound too.
 pub async fn place(
     connection: &Connection,
     volumes: VolumePod<'_>,
@@ -54,8 +55,9 @@ pub async fn place(
     }
 }
 
-/// Like [`place`], but the pod must keep its group even across the topology key `across`. `waiting` receives the reason while the
-/// pod cannot be scheduled. After the timeout, fails with [`ClusterError::NotReady`].
+/// Like [`place`], but can also require the pods of the node's group to be spread evenly. The argument `across` is the topology key for
+/// this spread. While the pod cannot be scheduled, the callback `waiting` receives the reason. After the timeout, fails with
+/// [`ClusterError::NotReady`].
 pub async fn place_with(
     connection: &Connection,
     volumes: VolumePod<'_>,
@@ -79,7 +81,8 @@ pub async fn place_with(
         let mut why = "its volumes are not provisioned yet".to_owned();
         match condition(&pod, "PodScheduled", "status") {
             "True" => return Ok(()),
-            // A StorageClass with immediate binding ignores the scheduler.
+            // The pod is not scheduled, but the location of its volume is already fixed. This happens if the StorageClass uses immediate
+            // binding, which ignores the scheduler.
             "False" if is_placed(connection, volumes.workload).await? => return Ok(()),
             "False" => {
                 why = crate::readiness::pod_reason(&pod, &[]).unwrap_or_default();
@@ -109,8 +112,8 @@ pub async fn place_with(
     }
 }
 
-/// Turns the pod's preference for one topology key into a requirement. Requiring a spread across both zones and Kubernetes nodes could
-/// make the pod unschedulable if the zones differ in size.
+/// Makes the pod's preferred spread across the topology key `key` mandatory. Only one key becomes mandatory. Requiring a spread across both
+/// zones and Kubernetes nodes could make the pod unschedulable if the zones differ in size.
 fn require_spread(pod: &mut Value, key: &str) {
     const ANTI_AFFINITY: [&str; 3] = ["spec", "affinity", "podAntiAffinity"];
     let constraints = pod
@@ -120,7 +123,7 @@ fn require_spread(pod: &mut Value, key: &str) {
         .into_iter()
         .flatten()
         .filter(|constraint| text(constraint, &["topologyKey"]) == key);
-    // A second constraint for this key comes from a patch, which then defines the requirement.
+    // Change nothing if there is a second constraint for this topology key. It comes from the user's patch, which takes precedence.
     let (Some(constraint), None) = (of_key.next(), of_key.next()) else {
         return;
     };
@@ -129,7 +132,8 @@ fn require_spread(pod: &mut Value, key: &str) {
         constraint,
         &json!({"minDomains": MIN_DOMAINS, "nodeTaintsPolicy": "Honor", "whenUnsatisfiable": "DoNotSchedule"}),
     );
-    // A constraint counts only the pods of one namespace, so a group that spans namespaces has an anti-affinity too.
+    // Make the group's pod anti-affinity mandatory too. A group that spans namespaces has this rule, because a spread constraint counts
+    // only the pods of one namespace.
     let group = constraint.get("labelSelector").cloned();
     let rules = chain_model::object::get(pod, &ANTI_AFFINITY).unwrap_or_default();
     let term = list(rules, &["preferredDuringSchedulingIgnoredDuringExecution"])

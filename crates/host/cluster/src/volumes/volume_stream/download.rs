@@ -10,7 +10,7 @@ pub(super) struct Download {
     pub job: Job,
     session: Option<TarProcess>,
     received: u64,
-    /// The number of the first segment that the session has not been asked for.
+    /// The number of the next segment to request over the current connection.
     requested: u64,
 }
 

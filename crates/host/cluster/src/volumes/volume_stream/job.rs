@@ -1,7 +1,8 @@
-//! Runs a shell script in a container so that it outlives its connection.
+//! Runs a shell script in a container so that the script keeps running if the connection breaks. Each connection to the script is called a
+//! session.
 //!
-//! The script's stream passes through numbered segments in the pod's `/dev/shm`. A segment stays on the sending side until the
-//! other side has it. So a new connection continues where the last one broke, and the volume is read or written only once.
+//! The script's data stream is split into numbered segments, which pass through the pod's `/dev/shm`. The sender keeps each segment until
+//! the receiver has it. A new session can therefore continue where the last session broke, and the volume is read or written only once.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
@@ -16,11 +17,11 @@ use crate::pods::tar_process::TarProcess;
 pub(super) const SEGMENT: usize = 4 << 20;
 /// The maximum number of segments in flight.
 pub(super) const WINDOW: usize = 3;
-/// The exit code of a killed process, which a session also uses for a job that no longer exists.
+/// The exit code of a killed process. A session also exits with this code if its background script no longer exists.
 const KILLED: i32 = 137;
 /// A connection that carries no data for this long is replaced, because it may have broken silently.
 const SILENCE: Duration = Duration::from_secs(30);
-/// The extra time beyond the timeout for which a job waits for its next session.
+/// How long the background script waits for a reconnection, in addition to the request's timeout.
 const LINGER: Duration = Duration::from_mins(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -41,15 +42,16 @@ pub(super) struct Job {
     script: String,
     arguments: Vec<String>,
     id: String,
-    /// Whether a session has answered. Until then, each session starts a new job.
+    /// Whether any connection has reached the background script. Until then, each new connection starts a new script.
     has_answered: bool,
     advanced_at: Instant,
-    /// The number of failed sessions since the last progress.
+    /// The number of connections that have failed since the last progress.
     failures: u32,
 }
 
 impl Job {
-    /// Creates a job. `relay` is the shell code that connects the shell function `work` to the segments.
+    /// Prepares a background script. `work` is the shell code that reads or writes the data. `relay` is the shell code that passes this
+    /// data to or from the numbered segments.
     pub(super) fn new(
         client: &kube::Client,
         request: &ExecRequest,
@@ -75,7 +77,7 @@ impl Job {
         format!("{}/{}", self.request.pod, self.request.container)
     }
 
-    /// Starts a session at a position of the stream.
+    /// Opens a new connection to the background script, and resumes its data stream at `position`.
     pub(super) async fn connect(
         &mut self,
         session: &str,
@@ -111,12 +113,13 @@ impl Job {
         (self.advanced_at, self.failures) = (Instant::now(), 0);
     }
 
-    /// Records that a session has reached the job.
+    /// Records that a connection has reached the background script.
     pub(super) fn mark_answered(&mut self) {
         self.has_answered = true;
     }
 
-    /// Pauses before the next session. Returns the error instead if another session cannot help, or the timeout has passed.
+    /// Handles a failed connection by pausing before the next attempt. Returns the error instead if reconnecting cannot help, or if the
+    /// timeout has passed.
     pub(super) async fn recover(&mut self, mut error: CopyError) -> Result<(), CopyError> {
         let is_transient = match &mut error {
             CopyError::Disconnected { .. } => true,
@@ -153,7 +156,7 @@ impl Job {
         Ok(())
     }
 
-    /// Ends the job. If that fails, the job ends by itself later.
+    /// Stops the background script. If this request fails, the script later exits by itself.
     pub(super) async fn stop(&self) {
         let command = ["sh", "-c", STOP, "sh", &self.id].map(str::to_owned);
         let request = ExecRequest {

@@ -9,7 +9,8 @@ use crate::pods::tar_process::TarProcess;
 
 /// The size of the first segments of a connection.
 const SMALLEST_SEGMENT: usize = 256 << 10;
-/// Segments grow to this fraction of the bytes that the connection has carried. That limits how much must be resent after a break.
+/// Limits the segment size to `1 / FRACTION` of the bytes sent over the current connection. Segments therefore grow gradually, and little
+/// data must be resent if the connection breaks.
 const FRACTION: usize = 16;
 /// The maximum length of a line in a session.
 const MAX_LINE: usize = 8192;
@@ -90,7 +91,8 @@ impl Upload {
         }
     }
 
-    /// Sends all segments, and waits until at most `most` are unconfirmed or the script has exited.
+    /// Sends all segments. Then waits until the number of unconfirmed segments is no greater than the argument `most`, or until the script
+    /// has exited.
     async fn send(&mut self, most: usize) -> Result<(), CopyError> {
         self.job.restart_timeout();
         while let Err(error) = self.send_once(most).await {

@@ -1,8 +1,8 @@
-//! Finds a free block of node ports. The block replaces a chain's default ports if they are in use, or is suggested in a hint if the
-//! user's ports are in use.
+//! Finds a free block of node ports, which is a range of port numbers for one chain. If a chain's default ports are in use, the chain gets
+//! the free block instead. If the user chose the ports, a hint only suggests the free block.
 //!
-//! Blocks start at regular intervals, so that each chain has room for more nodes. If no block is free, smaller intervals are tried,
-//! down to 1.
+//! Blocks start at regular intervals, so that each chain has room for more nodes. If no block is free, smaller intervals are tried, down
+//! to 1.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -15,10 +15,10 @@ use crate::connect::Connection;
 use crate::error::ClusterError;
 use crate::preflight::claims::{ChainIdentity, other_heads};
 
-/// The intervals between blocks, in order of preference.
+/// The distances between the first ports of two candidate port ranges, in order of preference.
 const STEPS: [u16; 6] = [100, 50, 20, 10, 5, 1];
 
-/// The maximum number of blocks that are probed on the API server.
+/// The maximum number of candidate port ranges to test on the API server.
 const TRIES: usize = 64;
 
 /// The fixed node ports of a chain in one cluster.
@@ -32,10 +32,11 @@ pub struct NodePortBlock<'a> {
     pub ports: BTreeSet<u16>,
 }
 
-/// Returns the first port of a block that is free in all of a chain's clusters, or `None` if no block fits.
+/// Finds a range of node ports that is free in all of a chain's clusters, and returns its first port. Returns `None` if no range fits.
 ///
-/// `blocks` starts with the primary cluster. `first` is the first port of the current block, and all ports keep their offsets from it.
-/// If there is room, `skip` free blocks are left for chains that are being created concurrently.
+/// `blocks` has one entry per cluster, starting with the primary cluster. `first` is the chain's current first port. All other ports keep
+/// their offsets from the first port. If there is room, the search passes over `skip` free ranges, and leaves them for chains that are
+/// being created concurrently.
 pub async fn find_free_node_ports(
     chain: &str,
     uid: &str,
@@ -134,14 +135,14 @@ struct ClusterPorts {
     taken: BTreeSet<u16>,
 }
 
-/// Returns the first port of the first block that is not known to be in use.
+/// Searches for a port range in which no port is known to be in use. Returns the lowest port of the first such range.
 fn first_free_block(
     first: u16,
     range: &RangeInclusive<u16>,
     clusters: &[ClusterPorts],
 ) -> Option<u16> {
     let (least, most) = (*range.start(), *range.end());
-    // In a custom range, keep the block's offset from the start of the default range.
+    // If the cluster has a custom node port range, start at the same offset in that range as in the default range.
     let usual = first.saturating_sub(*NODE_PORTS.start());
     let start = if range.contains(&first) {
         first
@@ -186,7 +187,7 @@ mod tests {
         assert_eq!(find(vec![]), Some(30_004));
         assert_eq!(find(vec![30_004, 30_019]), Some(30_104));
         assert_eq!(find(vec![30_004, 30_150]), Some(30_204));
-        // If one port in every hundred is taken, an interval of 50 finds a block.
+        // If every hundredth port is taken, the search finds free ports by stepping in intervals of 50.
         assert_eq!(find((30_004..=32_767).step_by(100).collect()), Some(30_054));
         assert_eq!(find((30_000..=32_767).step_by(16).collect()), None);
         assert_eq!(find((30_000..=32_767).step_by(17).collect()), Some(30_154));

@@ -20,7 +20,7 @@ pub(super) enum PortAnswer {
     Free,
     /// This port is in use.
     Taken(u16),
-    /// A port is outside the API server's range, which this variant holds.
+    /// A port is outside the API server's node port range. The value is the allowed range.
     Range(RangeInclusive<u16>),
 }
 
