@@ -61,7 +61,7 @@ pub enum EndorsementError {
     Differs {
         /// The peer whose result differs.
         peer: String,
-        /// The peer of the first reply in the list. The other results are compared with its result.
+        /// The peer that sent the first reply in the list. All other replies are compared with that reply.
         other: String,
         /// The parts of the result that differ.
         parts: String,

@@ -3,18 +3,19 @@
 //! For example, the add-on `explorer` has a main subject named `explorer`, of kind `addon`. If its descriptor declares a kind
 //! `addon.SUFFIX`, it also has a subject named `explorer-SUFFIX`.
 
-/// The role of every add-on, and the kind of its main subject.
+/// The role name that all add-ons use. It is also the kind of each add-on's main subject.
 pub const ADDON: &str = "addon";
-/// Label of an add-on's pods: the name of the add-on.
+/// The label on an add-on's pods. Its value is the name of the add-on.
 pub const LABEL: &str = "chain.dev/addon";
 
 /// An annotation on an add-on's Deployment. It holds the number of replicas that the add-on has when it is not stopped. It is omitted if
 /// that number is 1.
 pub const REPLICAS: &str = "chain.dev/replicas";
-/// Marks a subject that belongs to the stack and not to an add-on, even though its kind is named `addon`.
+/// A map key in a subject's stored state. If it is present, the subject belongs to the stack and not to an add-on. It is needed when a
+/// stack names one of its own kinds `addon`.
 pub const STACK_MARK: &str = "chain.dev/of-stack";
 
-/// Returns the replicas of a workload that is not stopped.
+/// Returns how many replicas a workload has when it is not stopped. Reads the number from an annotation, and defaults to 1.
 pub fn running_replicas(workload: &serde_json::Value) -> i64 {
     crate::object::text(workload, &["metadata", "annotations", REPLICAS])
         .parse()
@@ -28,7 +29,8 @@ impl crate::state::SubjectRecord {
     }
 }
 
-/// Returns whether add-ons use this kind. A stack may also name one of its kinds `addon`.
+/// Returns whether `kind` is `addon` or `addon.SUFFIX`. This does not prove that a subject belongs to an add-on, because a stack may use
+/// the same name for its own kind.
 pub fn is_addon_kind(kind: &str) -> bool {
     kind == ADDON || suffix(kind).is_some()
 }
@@ -38,12 +40,12 @@ pub fn suffix(kind: &str) -> Option<&str> {
     kind.strip_prefix(ADDON)?.strip_prefix('.')
 }
 
-/// Returns the name of an add-on's subject of this kind.
+/// Returns the name of an add-on's subject. For example, the add-on `explorer` and the kind `addon.db` give `explorer-db`.
 pub fn subject_name(addon: &str, kind: &str) -> String {
     suffix(kind).map_or_else(|| addon.to_owned(), |suffix| format!("{addon}-{suffix}"))
 }
 
-/// Returns the name of the add-on that owns a subject, or `None` for a subject of the stack.
+/// Returns the name of the add-on that owns a subject. Returns `None` if the subject belongs to the stack.
 pub fn owner<'a>(kind: &str, name: &'a str) -> Option<&'a str> {
     match suffix(kind) {
         Some(suffix) => name.strip_suffix(suffix)?.strip_suffix('-'),
@@ -51,7 +53,7 @@ pub fn owner<'a>(kind: &str, name: &'a str) -> Option<&'a str> {
     }
 }
 
-/// Like [`owner`], for a subject's ID.
+/// Like [`owner`], but takes a subject ID, such as `addon.db/explorer-db`.
 pub fn owner_of_id(id: &str) -> Option<&str> {
     let (kind, name) = id.split_once('/')?;
     owner(kind, name)

@@ -13,8 +13,8 @@ use chain_process::suggestion::{Suggestion, suggest};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
-    /// The value is reserved by a deleted chain. If the value is a default, it is replaced with a free value. If the user has set the
-    /// value, it is accepted.
+    /// A deleted chain still reserves a value that this chain wants, such as a node port. If the value is a default, the command chooses an
+    /// unused value instead. If the user set the value, the command accepts it.
     #[serde(rename = "warning")]
     Reserved,
     /// Something may fail.
@@ -81,13 +81,13 @@ pub enum Code {
     Irreversible,
     VoterAbsent,
     AddressMismatch,
-    /// `plugin/` and the plugin's own code.
+    /// A code that a plugin defines, with the prefix `plugin/`.
     #[serde(untagged)]
     Plugin(String),
 }
 
 impl Code {
-    /// Returns the code for a diagnostic of a plugin.
+    /// Converts a plugin's diagnostic code to a finding code, by adding the prefix `plugin/`.
     pub fn of_plugin(code: &str) -> Self {
         Self::Plugin(format!("plugin/{code}"))
     }
@@ -130,7 +130,7 @@ impl Code {
 #[non_exhaustive]
 #[allow(missing_docs, reason = "each variant is named after its command")]
 pub enum Remedy {
-    /// A person must read the hint and decide.
+    /// No command fixes the problem. The user must read the hint and decide what to do.
     #[default]
     Manual,
     /// `doctor --fix` cleans up after an interrupted command.
@@ -166,12 +166,12 @@ pub enum Remedy {
 }
 
 impl Remedy {
-    /// A plain `apply`.
+    /// The `apply` command without `--force-conflicts`.
     pub const APPLY: Self = Self::Apply {
         force_conflicts: false,
     };
 
-    /// Returns the command for a chain whose primary namespace is `home`.
+    /// Returns the command that the user should run to fix the problem, if there is one. `home` is the chain's primary namespace.
     pub fn command(&self, chain: &str, home: &str) -> Option<Suggestion> {
         let command = match self {
             Self::Manual => return None,
@@ -217,7 +217,7 @@ pub struct Finding {
     /// The suggested fix in machine-readable form.
     #[serde(rename = "action")]
     pub remedy: Remedy,
-    /// The exclusive value, such as a node port, that another chain already uses.
+    /// The value that this chain needs but another chain already uses, such as a node port. Set only for such conflicts.
     #[serde(skip)]
     pub claim: Option<String>,
 }
@@ -229,7 +229,7 @@ impl Finding {
         Code::CheckFailed.error(message, hint)
     }
 
-    /// Creates the error for an exclusive value that is in use, such as a node port.
+    /// Creates the error for a value that another chain already uses. `claim` identifies the value, such as a node port.
     pub fn taken(claim: String, message: String) -> Self {
         Self {
             claim: Some(claim),

@@ -67,8 +67,8 @@ pub fn split_api_version(api_version: &str) -> (&str, &str) {
     api_version.split_once('/').unwrap_or(("", api_version))
 }
 
-/// Returns the wave in which objects of this kind are applied: service accounts and RBAC first, then the dependencies of workloads, then
-/// workloads, and routes last.
+/// Returns the position of this kind in the apply order. Objects with lower numbers are applied first. The order is: service accounts and
+/// RBAC, the objects that workloads depend on, workloads, and routes.
 pub fn apply_wave(kind: &str) -> u8 {
     match kind {
         "ServiceAccount" => 0,
@@ -81,8 +81,8 @@ pub fn apply_wave(kind: &str) -> u8 {
     }
 }
 
-/// Returns the sort key for printing and applying objects: cluster, wave, namespace, kind, name. Trailing digits in a name compare as a
-/// number, so `node-2` comes before `node-10`.
+/// Returns the sort key for printing and applying objects. Sorts by cluster, apply order of the kind, namespace, kind and name. Trailing
+/// digits in a name compare as a number, so `node-2` comes before `node-10`.
 pub fn apply_order(object: &Object) -> impl Ord + use<> {
     let name = object.name();
     let (head, digits) = name.split_at(name.trim_end_matches(|c: char| c.is_ascii_digit()).len());
@@ -187,7 +187,7 @@ pub fn fill_missing(target: &mut Value, defaults: Value) {
     }
 }
 
-/// Recursively merges `over` into `target`. Lists and scalars are replaced, and nulls in `over` are ignored.
+/// Recursively merges the overrides (`over`) into `target`. Lists and scalars are replaced. Null overrides are ignored.
 pub fn override_with(target: &mut Value, over: &Value) {
     match (target, over) {
         (_, Value::Null) => {}

@@ -27,9 +27,9 @@ use crate::state::store::StoreError;
 
 /// The folder with one file per Secret.
 pub const VAULTS: &str = "vaults";
-/// The folder that Argo CD and Flux apply. The folders of other clusters add a dot and the cluster's name.
+/// The name of the folder that Argo CD and Flux apply. Each additional cluster has its own folder, named `gitops.CLUSTER`.
 pub const GITOPS: &str = "gitops";
-/// The folder with one subfolder of records per chain.
+/// The name of the folder that stores the state of chains. It has one subfolder per chain.
 const STATE: &str = "state";
 
 /// A file, link or empty folder to write.
@@ -103,21 +103,21 @@ impl FileError {
     }
 }
 
-/// Selects which part of a chain's files one call writes. If a file of this part was written earlier but is not written again, it becomes
+/// Selects which group of a chain's files to write. If an earlier run wrote a file in this group and the current run does not, the file is
 /// obsolete.
 #[derive(Debug, Clone, Copy)]
 pub enum Part<'a> {
-    /// The manifests, and the files of the subjects.
+    /// The Kubernetes manifests, and the files of each node or other subject.
     Main,
     /// The GitOps folders.
     GitOps {
-        /// Files that an earlier release may have written without recording them. If such a file exists with this content, it is treated as
-        /// recorded.
+        /// Files that an earlier release may have written without adding them to the list of written files. If such a file exists with the
+        /// given content, it is treated as this program's own output.
         unrecorded: &'a [File<'a>],
     },
 }
 
-/// The effect of [`OutputFolder::write`].
+/// The files that [`OutputFolder::write`] changed, removed or left in place.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Changes {
@@ -175,7 +175,7 @@ impl OutputFolder {
         self.open(true)?.state_folder(&format!("{STATE}/{chain}"))
     }
 
-    /// Opens the folder for public files or for secrets.
+    /// Opens the folder that stores public files. If `is_secret` is true, opens the folder that stores secret files instead.
     fn open(&self, is_secret: bool) -> Result<Disk, FileError> {
         match self.secrets.as_ref().filter(|_| is_secret) {
             Some(secrets) => Disk::open_without_link(secrets),
@@ -183,7 +183,7 @@ impl OutputFolder {
         }
     }
 
-    /// Opens each folder that receives some of `files`, and returns it with those files.
+    /// Groups `files` by their destination: the output folder or `DIR.secrets`. Returns each opened folder with its files.
     fn by_folder<'f, 'c>(
         &self,
         files: impl IntoIterator<Item = &'f File<'c>>,
@@ -232,8 +232,8 @@ impl OutputFolder {
         Ok(changes)
     }
 
-    /// Removes each of the chain's recorded files that contains exactly one of these private keys. Call this only if the user has asked to
-    /// erase the keys.
+    /// Removes the files that contain one of these private keys and nothing else. Only files that were written for this chain are removed.
+    /// Call this only if the user has asked to erase the keys.
     pub fn remove_copies(&self, chain: &str, keys: &[Vec<u8>]) -> Result<(), FileError> {
         Record::claim(self, chain, &[])?.remove_copies(keys)
     }
@@ -244,7 +244,7 @@ impl OutputFolder {
         Record::claim(self, chain, files).map(drop)
     }
 
-    /// Writes files without checking who owns them, for `OutputDir::write` of earlier releases.
+    /// Writes files, even if that overwrites the user's own files. This exists only to support `OutputDir::write` from earlier releases.
     #[deprecated = "use `write`, which protects the user's files"]
     pub fn overwrite(&self, files: &[File<'_>]) -> Result<Vec<PathBuf>, FileError> {
         let mut paths = Vec::new();

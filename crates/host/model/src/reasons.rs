@@ -16,7 +16,8 @@ pub struct Reason {
 }
 
 impl Reason {
-    /// Creates the reason for one node. `own` lists the node's names and addresses, which are masked in the pattern.
+    /// Creates the reason why one node is not ready. `own` lists the node's names and addresses. They are replaced with `*` when the
+    /// reasons of different nodes are compared.
     pub fn new(text: impl Into<String>, own: &[&str]) -> Self {
         let text: String = text.into();
         let mut pattern = own
@@ -89,7 +90,7 @@ pub fn group_by_reason<'a>(all: impl IntoIterator<Item = (&'a str, &'a Reason)>)
     groups(all).into_iter().map(|(_, line)| line).collect()
 }
 
-/// Returns each line of [`group_by_reason`] with the names that it covers.
+/// Like [`group_by_reason`], but also returns the node names that belong to each line.
 pub fn groups<'a>(
     all: impl IntoIterator<Item = (&'a str, &'a Reason)>,
 ) -> Vec<(Vec<&'a str>, String)> {

@@ -1,4 +1,4 @@
-//! Calls the chain-wide hooks that return a table, such as the list of voters or the nodes' observed state.
+//! Calls the plugin hooks that report structured data about the whole chain, such as the list of voters or the nodes' block heights.
 
 use chain_process::text::compose;
 use serde::de::DeserializeOwned;
@@ -17,13 +17,14 @@ use chain_runtime::{PluginError, Runtime};
 pub struct HookAnswer<T> {
     /// The plugin's name.
     pub plugin: String,
-    /// The table in the plugin's report.
+    /// The structured data that the hook returned, parsed from the `table` field of its report.
     pub table: T,
     /// The plugin's diagnostics.
     pub notes: Vec<Diagnostic>,
 }
 
-/// Returns a new seed for one call of a hook. Plugins derive request IDs from the seed, and nodes reject duplicate IDs.
+/// Returns a random seed for one call of a plugin hook. Each call needs a new seed, because plugins derive request IDs from it and nodes
+/// reject duplicate IDs.
 ///
 /// # Panics
 /// Panics if the operating system provides no random bytes.
@@ -34,8 +35,8 @@ pub fn random_seed() -> [u8; 32] {
     seed
 }
 
-/// Calls `hook` in each plugin that implements it, sequentially and without secrets. Fails if a plugin fails or returns an invalid
-/// table.
+/// Calls `hook` in each plugin that implements it, one plugin at a time. Passes no secrets. Fails if a plugin fails, or if its result
+/// cannot be parsed as `T`.
 pub async fn call<T: DeserializeOwned, A: StepExecutor>(
     hook: &str,
     args: &Value,
@@ -47,7 +48,8 @@ pub async fn call<T: DeserializeOwned, A: StepExecutor>(
     call_with_secrets(hook, args, Vec::new(), services, scope, runtime, executor).await
 }
 
-/// Like [`call`], with the secrets of each operation in the order of [`hooks`].
+/// Like [`call`], but passes secrets to the plugins. `secrets` has one entry per operation, in the order that [`hooks`] returns the
+/// operations.
 pub async fn call_with_secrets<T: DeserializeOwned, A: StepExecutor>(
     hook: &str,
     args: &Value,

@@ -1,4 +1,5 @@
-//! Determines what services inherit from their stack, and which features a chain loses if a plugin does not provide them.
+//! Determines which default operations of a stack apply to a chain, and which of them other plugins override. Also finds the features that
+//! are unavailable because a third-party plugin does not support them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,48 +11,50 @@ use serde_json::Value;
 
 use crate::service::ResolvedService;
 
-/// The keyword at the top level of a stack's options schema.
+/// The schema keyword under which a stack declares its default operations and optional features. It appears at the top level of the stack's
+/// options schema.
 pub const KEYWORD: &str = "x-chain-inheritance";
 
 /// The value of [`KEYWORD`] in a stack's options schema.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Inheritance {
-    /// The names of the default operations, each with the roles that can override it.
+    /// The stack's default operations, by name. Each value lists the roles whose plugins may override the operation.
     #[serde(rename = "operations")]
     _operations: BTreeMap<String, Vec<String>>,
     on_demand: OnDemand,
-    /// The features that depend on a role's plugin, by role.
+    /// For each role, the features that work only if the role's plugin supports them.
     features: BTreeMap<String, Vec<Feature>>,
 }
 
-/// Optional phases and images of a stack. A chain uses them only if the plugin that fills `role` lists the stack under `needs`.
+/// The phases and images of a stack plugin that are used only on request. The plugin that fills `role` requests them by listing the stack
+/// under `needs` in its descriptor.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct OnDemand {
     role: String,
-    /// Phases of the stack plugin.
+    /// The stack plugin's phases that run only on request.
     pub phases: Vec<Phase>,
-    /// The names of the stack plugin's images.
+    /// The names of the stack plugin's images that are used only on request.
     pub images: Vec<String>,
 }
 
-/// A feature that depends on a service's plugin.
+/// A feature of a chain that works only if a service's plugin supports it.
 #[derive(Debug, Deserialize)]
 #[non_exhaustive]
 pub struct Feature {
-    /// What the chain loses, such as `repair of a forked node`.
+    /// The feature's name for messages, such as `repair of a forked node`.
     pub name: String,
-    /// What the plugin's author can do.
+    /// A hint that tells the plugin's author how to support the feature.
     pub hint: Option<String>,
-    /// The alternative ways to provide the feature. Each alternative is a space-separated list of declarations. The plugin must have all
-    /// declarations of at least one alternative.
+    /// What a plugin must declare to support the feature. Each entry is a space-separated list of requirements in the form `KIND:NAME`. The
+    /// plugin supports the feature if it meets all requirements of any one entry.
     requires: Vec<String>,
 }
 
 impl Inheritance {
-    /// Reads the declaration of a stack. Fails if it is malformed.
+    /// Parses `x-chain-inheritance` from a stack's options schema. Fails if the value is malformed.
     pub fn parse(stack: &Descriptor) -> Result<Self, serde_json::Error> {
         let declared = stack.options.get(KEYWORD).filter(|_| stack.role.is_empty());
         declared.map_or_else(|| Ok(Self::default()), Self::deserialize)
@@ -62,14 +65,15 @@ impl Inheritance {
     }
 }
 
-/// Returns the roles that can override a default operation. This runs for every operation, so it parses nothing.
+/// Returns the roles whose plugins may override one of the stack's default operations. Returns `None` for any other operation. This
+/// function is called for every operation, so it reads the JSON directly instead of deserializing it.
 fn overriding_roles<'a>(owner: &'a ResolvedService, operation: &Operation) -> Option<&'a [Value]> {
     let stack = Some(&owner.plugin.descriptor).filter(|plugin| plugin.role.is_empty())?;
     let roles = get(&stack.options, &[KEYWORD, "operations", &operation.name])?;
     roles.as_array().map(Vec::as_slice)
 }
 
-/// Returns whether an operation is a default that a service can override.
+/// Returns whether this is one of the stack's default operations, which other plugins may override.
 pub fn is_default(owner: &ResolvedService, operation: &Operation) -> bool {
     overriding_roles(owner, operation).is_some()
 }
@@ -104,7 +108,7 @@ pub fn is_listed(
         || (is_name_taken && is_default(owner, operation)))
 }
 
-/// Returns the parts of a stack that these services do not use.
+/// Returns the stack plugin's optional phases and images that can be skipped, because none of these services needs them.
 pub fn unused(stack: &ResolvedService, services: &[ResolvedService]) -> OnDemand {
     let parts = Inheritance::of(stack).on_demand;
     let is_needed = services
@@ -119,7 +123,7 @@ pub fn unused(stack: &ResolvedService, services: &[ResolvedService]) -> OnDemand
     }
 }
 
-/// Returns the features that a chain loses with a third-party service.
+/// Returns the features that are unavailable because the service's third-party plugin does not support them.
 pub fn lost_features(
     stack: &ResolvedService,
     service: &ResolvedService,
@@ -148,7 +152,8 @@ pub fn lost_features(
     features
 }
 
-/// Returns what a service declares, each as `KIND:NAME`.
+/// Returns the properties of a service's plugin that a feature can require. Each has the form `KIND:NAME`, where the kind is `plugin`,
+/// `container` or `fact`, for example.
 fn declarations(service: &ResolvedService, public: &PublicData) -> BTreeSet<String> {
     let (plugin, key) = (&service.plugin.descriptor, service.key());
     let keys = plugin.keys();

@@ -1,5 +1,5 @@
-//! The interpreter of plugin operations. It calls a plugin turn by turn, checks each step, and passes the step to a
-//! [`StepExecutor`](operate::StepExecutor). It needs no cluster, so rendering and the simulators use it too.
+//! Runs plugin operations. Repeatedly asks the plugin for its next steps, checks that each step is allowed, and passes the step to a
+//! [`StepExecutor`](operate::StepExecutor). This crate needs no cluster, so rendering and the simulators use it too.
 
 pub mod chain_hook;
 pub mod inheritance;

@@ -1,5 +1,5 @@
-//! Calls the `observe` hook, which asks a chain's nodes about their blocks and peers. The host knows no protocol or consensus, and only
-//! merges the plugins' answers.
+//! Calls the `observe` plugin hook, which asks a chain's nodes about their blocks and network connections. Only the plugins understand the
+//! blockchain's protocol. The host just merges their answers.
 
 use chain_plugin_sdk::observe::{Answer, Arguments};
 use chain_plugin_sdk::transactions;
@@ -10,7 +10,7 @@ use super::operate::{OBSERVE, OperateError, OperationScope, StepExecutor, hooks,
 use crate::service::ResolvedService;
 use chain_runtime::Runtime;
 
-/// Returns whether any plugin can observe subjects of this kind.
+/// Returns whether any plugin has an `observe` hook for subjects of this kind.
 pub fn is_observed(services: &[ResolvedService], kind: &str) -> bool {
     hooks(services, OBSERVE).any(|(_, operation)| serves(operation, kind))
 }
@@ -31,7 +31,7 @@ pub async fn observe<A: StepExecutor>(
     Ok(answer.await?.observe)
 }
 
-/// Like [`observe`], but also returns the transactions after the cursors in `asked`.
+/// Like [`observe`], but also returns new transactions. The cursors in `asked` mark the last transactions that the caller has seen.
 pub async fn observe_with_transactions<A: StepExecutor>(
     services: &[ResolvedService],
     scope: &OperationScope<'_>,

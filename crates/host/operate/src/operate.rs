@@ -38,12 +38,13 @@ use chain_runtime::{Runtime, Sandbox};
 
 pub use error::OperateError;
 
-/// The maximum number of turns per operation, which stops endless loops. Polling hundreds of nodes once per second for the longest
-/// allowed wait takes tens of thousands of turns.
+/// The maximum number of times that the host calls the plugin during one operation. The limit stops endless loops. It is high because
+/// polling hundreds of nodes once per second can take tens of thousands of calls.
 pub const MOST_TURNS: usize = 100_000;
-/// The hook for the health check between restarts in a disruption group. The next restart waits until it succeeds.
+/// The plugin hook that checks a node's health during a rolling restart. The next node in the same group restarts only after this hook
+/// succeeds.
 pub const GATE: &str = "gate";
-/// The hook that updates the ledger before subjects change, or refuses the change.
+/// The plugin hook that is called before subjects are added, changed or removed. It can update the ledger first, or refuse the change.
 pub const BEFORE_APPLY: &str = "before-apply";
 /// The hook that checks whether an option change is allowed on a running chain.
 pub const BEFORE_CHANGE: &str = "before-change";
@@ -55,7 +56,7 @@ pub const BEFORE_RESTART: &str = "before-restart";
 pub const READY: &str = "ready";
 /// The hook that `status` calls.
 pub const STATUS: &str = "status";
-/// The hook that lists the voters and how many of them must run.
+/// The plugin hook that lists the consensus voters, and reports how many of them must be running.
 pub const QUORUM: &str = "quorum";
 /// The hook that describes the metrics and where they are served.
 pub const METRICS: &str = "metrics";
@@ -73,9 +74,10 @@ pub const CONNECT: &str = "connect";
 pub const TEST: &str = "test";
 /// The hook that plans and runs a key rotation.
 pub const ROTATE: &str = chain_plugin_sdk::rotate::HOOK;
-/// The hook for a node that is added to a running chain. It does not wait for any pod to be ready.
+/// The plugin hook that is called when a node is added to a running chain. The host calls it without waiting for any pod to be ready.
 pub const AFTER_START: &str = "after-start";
-/// The hooks, which are operations that the host calls by itself. [`AFTER_START`] is omitted because this array's length is public API.
+/// The names of the plugin hooks. A hook is an operation that the host calls automatically. [`AFTER_START`] is omitted, because adding it
+/// would change the length of this public array and break the API.
 pub const HOOKS: [&str; 19] = [
     "before-add",
     "after-ready",
@@ -133,7 +135,7 @@ pub trait StepExecutor {
         timeout: Duration,
     ) -> impl Future<Output = Result<Response, Failure>>;
 
-    /// Waits for an object of the chain.
+    /// Waits until one of the chain's Kubernetes objects meets `condition`.
     fn wait(
         &self,
         on: &Subject,
@@ -152,14 +154,14 @@ pub trait StepExecutor {
     /// Merges a patch into the user's spec and applies the resulting changes.
     fn amend(&self, patch: Value) -> impl Future<Output = Result<Response, Failure>>;
 
-    /// Regenerates items of a subject and applies the resulting changes.
+    /// Regenerates some of a subject's stored items, such as certificates, and applies the resulting changes.
     fn renew(
         &self,
         on: &Subject,
         items: &[String],
     ) -> impl Future<Output = Result<Response, Failure>>;
 
-    /// Runs a step of an additional kind. `host-features` lists the supported kinds.
+    /// Runs a step that has no dedicated method in this trait. `kind` names the type of step. `host-features` lists the supported types.
     fn other(
         &self,
         _on: &Subject,
@@ -169,7 +171,8 @@ pub trait StepExecutor {
         std::future::ready(Err(unknown_act(kind)))
     }
 
-    /// Loads the secrets of an operation that authenticates its requests. Returns None if the executor has no store.
+    /// Loads the secrets that an operation needs to authenticate to the nodes. Returns `None` if this executor has no access to the chain's
+    /// Secrets.
     #[doc(hidden)]
     fn credentials(
         &self,
@@ -220,7 +223,7 @@ pub struct OperationScope<'a> {
     pub topology: &'a Topology,
     /// The public data of the current revision.
     pub public: &'a PublicData,
-    /// The chain's state, which holds the stored state of operations.
+    /// The chain's state record. It includes the data that earlier operations have stored.
     pub head: Option<&'a Head>,
     /// Permissions that the user granted, by plugin.
     pub granted: &'a BTreeMap<String, BTreeSet<String>>,
@@ -336,14 +339,15 @@ async fn run_in_sandbox<A: StepExecutor>(
     })
 }
 
-/// Returns whether an operation needs its secrets to reach the nodes. Such an operation gets its secrets even when it runs as a hook that
-/// normally gets none.
+/// Returns whether an operation needs its secrets to authenticate to the nodes. Some plugin hooks normally run without secrets, but such an
+/// operation always receives them.
 #[doc(hidden)]
 pub fn authenticates(operation: &Operation) -> bool {
     operation.args.get(chain_runtime::AUTHENTICATES) == Some(&Value::Bool(true))
 }
 
-/// Builds the view that the plugin reads during an operation: the chain's records and the permitted secrets.
+/// Builds the `ServiceView` through which a plugin reads data during an operation. The view contains the chain's stored data and the
+/// secrets that the plugin may read.
 fn operation_view(
     service: &ResolvedService,
     operation: &Operation,
@@ -357,14 +361,14 @@ fn operation_view(
     ));
     restore_public_data(&run_state, scope.public);
     for (subject, services) in &scope.public.facts {
-        // The facts were already checked for conflicts when they were produced.
+        // Ignore the result. The facts cannot conflict here, because they were checked when the plugins first reported them.
         let _ = restore_facts(&run_state, subject, services);
     }
     let view = ServiceView::new(run_state, service, Phase::Operate, scope.consents);
     Arc::new(view.for_whole_chain(operation.secrets_of == WHOLE_CHAIN))
 }
 
-/// The failure of a step.
+/// Builds the error that a plugin receives when a step fails.
 pub fn failure(kind: &str, message: impl Into<String>) -> Failure {
     Failure {
         kind: kind.to_owned(),
@@ -372,7 +376,7 @@ pub fn failure(kind: &str, message: impl Into<String>) -> Failure {
     }
 }
 
-/// The failure of a step that this host does not know.
+/// Builds the error for a step whose type this host does not support.
 pub fn unknown_act(kind: &str) -> Failure {
     failure("unsupported", format!("this host knows no act `{kind}`"))
 }
@@ -413,7 +417,8 @@ pub fn about(operation: &Operation) -> &str {
     }
 }
 
-/// Returns whether a hook applies to subjects of `kind`, because it targets or covers that kind.
+/// Returns whether a plugin hook applies to subjects of `kind`. That is the case if `kind` is the operation's target kind, or is listed in
+/// the operation's `covers` field.
 pub fn serves(operation: &Operation, kind: &str) -> bool {
     about(operation) == kind || operation.covers.iter().any(|covered| covered == kind)
 }

@@ -1,5 +1,5 @@
-//! Restores the state of a run from a chain's records. Restores the revision's facts, public items and configured files, the stored state
-//! of operations, and any key Secrets from an interrupted run.
+//! Loads a chain's stored data into a `RunState`, so that plugins can read the output of earlier runs. The data includes facts,
+//! certificates, configuration files, the state of operations, and any key Secrets from an interrupted run.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -12,7 +12,8 @@ use super::run_state::{FactConflict, Item, RunState};
 use crate::service::split_key;
 use chain_model::state::{Head, ItemAddress, PublicData};
 
-/// Returns the stored state of operations for [`RunState::new`], keyed by subject and service key.
+/// Returns the data that earlier operations have stored, in the form that [`RunState::new`] expects. Each map key is a subject ID and a
+/// service (`role` or `role/instance`).
 pub fn operation_states(head: Option<&Head>) -> HashMap<(String, String), Value> {
     let mut state = HashMap::new();
     for (id, record) in head.iter().flat_map(|head| &head.subjects) {
@@ -23,7 +24,8 @@ pub fn operation_states(head: Option<&Head>) -> HashMap<(String, String), Value>
     state
 }
 
-/// Adds the facts about a subject. `services` is keyed by `role` or `role/instance`. Fails if they contradict existing facts.
+/// Loads the stored public values (facts) of one subject into `run_state`. `services` is keyed by `role` or `role/instance`. Fails if a
+/// fact is already loaded with a different value.
 pub fn restore_facts(
     run_state: &RunState,
     subject: &str,
@@ -38,7 +40,8 @@ pub fn restore_facts(
     Ok(())
 }
 
-/// Adds public items, configured files and the names of secrets.
+/// Loads a revision's public data into `run_state`. This includes public items such as certificates, and the files from the `configure`
+/// phase. For secret items, only the names are loaded.
 pub fn restore_public_data(run_state: &RunState, public: &PublicData) {
     for (subject, services) in &public.items {
         for (key, items) in services {

@@ -1,6 +1,7 @@
-//! Holds what plugins have produced so far in a run (facts, kept items and configured files), and controls which plugin may read what.
+//! Holds the output that plugins have produced so far in a run, and controls which plugin may read what. The output consists of public
+//! values (facts), stored keys and certificates (kept items), and files from the `configure` phase.
 //!
-//! All guest reads go through [`ServiceView`], so visibility is enforced in one place.
+//! Plugins read this data only through [`ServiceView`], so access control is enforced in one place.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -13,12 +14,12 @@ use chain_model::state::ItemAddress;
 use chain_runtime::GuestView;
 use chain_runtime::contract::{Ref, Subject, host};
 
-/// Converts a plugin's reference to an item address.
+/// Converts an item reference from the plugin API (`Ref`) to the host's `ItemAddress`.
 pub fn address_of(from: &Ref) -> ItemAddress {
     ItemAddress::new(&from.subject, &from.role, &from.instance, &from.name)
 }
 
-/// A kept item as the pipeline holds it.
+/// The in-memory form of a stored key, certificate or password (a kept item).
 #[derive(Clone)]
 pub struct Item {
     /// The item's content. `None` for a stored secret that has not been read.
@@ -39,17 +40,18 @@ pub trait SecretReader: Send + Sync {
     fn read(&self, place: &ItemAddress) -> Result<Option<Vec<u8>>, String>;
 }
 
-/// The facts of each instance of a role about one subject.
+/// The public values (facts) that the plugins in one role reported about one subject, by instance name.
 type Instances = BTreeMap<String, Facts>;
 
-/// Facts together with their JSON text. The text is cached because the plugin call for each node reads the facts of all other nodes.
+/// The public values (facts) that a plugin reported, together with their JSON text. The text is cached, because the plugin call for each
+/// node reads the facts of all other nodes.
 #[derive(Default)]
 struct Facts {
     values: Map<String, Value>,
     text: String,
 }
 
-/// The state of a run, shared by all its sandboxes.
+/// The data that plugins have produced or loaded during one run. All plugin sandboxes of the run share it.
 pub struct RunState {
     parents: HashMap<String, Option<String>>,
     kinds: HashMap<String, String>,
@@ -102,7 +104,7 @@ impl RunState {
         }
     }
 
-    /// Adds facts to the facts from earlier phases. Fails if a fact would change its value.
+    /// Merges a plugin's new public values (facts) with the values from earlier phases. Fails if an existing fact has a different value.
     pub fn add_facts(
         &self,
         subject: &str,
@@ -140,7 +142,7 @@ impl RunState {
         Ok(())
     }
 
-    /// Adds a kept item.
+    /// Adds a key, certificate or password, so that plugins can read it later in this run.
     pub fn keep(&self, place: ItemAddress, item: Item) {
         lock(self.items.write()).insert(place, item);
     }
@@ -150,7 +152,7 @@ impl RunState {
         lock(self.items.read()).contains_key(place)
     }
 
-    /// Returns an item. A secret has its bytes only if they were loaded.
+    /// Returns a stored key, certificate or password. For a secret item, `bytes` is `None` if the content is not available in this run.
     pub fn item(&self, place: &ItemAddress) -> Option<Item> {
         let mut item = lock(self.items.read()).get(place).cloned()?;
         item.bytes = item
@@ -159,7 +161,7 @@ impl RunState {
         Some(item)
     }
 
-    /// Adds a configured file.
+    /// Adds a file that a plugin produced in the `configure` phase.
     pub fn configure(&self, place: ItemAddress, bytes: Vec<u8>) {
         lock(self.configured.write()).insert(place, bytes);
     }
@@ -189,17 +191,17 @@ impl RunState {
         }
     }
 
-    /// Removes and returns all kept items. Call this when the run is over.
+    /// Removes and returns all stored keys, certificates and passwords. Call this when the run is over.
     pub fn take_items(&self) -> HashMap<ItemAddress, Item> {
         std::mem::take(&mut *lock(self.items.write()))
     }
 
-    /// Removes and returns all configured files. Call this when the run is over.
+    /// Removes and returns all files from the `configure` phase. Call this when the run is over.
     pub fn take_configured(&self) -> HashMap<ItemAddress, Vec<u8>> {
         std::mem::take(&mut *lock(self.configured.write()))
     }
 
-    /// Returns the warnings that guests logged, without duplicates.
+    /// Returns the warnings that plugins logged, without duplicates.
     pub fn warnings(&self) -> Vec<String> {
         let logged: BTreeSet<String> = lock(self.logged.lock()).iter().cloned().collect();
         logged.into_iter().collect()
@@ -230,7 +232,8 @@ pub struct ServiceView {
     takes: BTreeSet<(String, String)>,
     whole_chain: bool,
     current: Mutex<String>,
-    /// Replaces stored items while a new key is generated. `None` hides an item.
+    /// The contents that the plugin sees instead of the stored items while a new cryptographic key is generated. A `None` value makes the
+    /// item appear to be missing.
     overlay: Mutex<HashMap<ItemAddress, Option<Vec<u8>>>>,
 }
 
@@ -297,7 +300,7 @@ impl ServiceView {
         self.run_state.warnings()
     }
 
-    /// Sets the subject of the next call.
+    /// Sets the subject that the next plugin call works on. The subject determines which secrets the plugin may read.
     pub fn about(&self, subject: &str) {
         *lock(self.current.lock()) = subject.to_owned();
     }
@@ -382,7 +385,8 @@ impl GuestView for ServiceView {
         }
         match (item.bytes, &self.run_state.secrets) {
             (Some(bytes), _) => Ok(Some(bytes)),
-            // Do not load the subject's own secrets just to derive facts.
+            // During `provision`, do not load the current subject's secrets from the store. They are not needed just to compute the
+            // subject's public values (facts).
             (None, _)
                 if self.phase == Phase::Provision && *lock(self.current.lock()) == from.subject =>
             {
@@ -412,12 +416,14 @@ impl GuestView for ServiceView {
     }
 }
 
-/// Returns whether a name in a descriptor matches an item, either exactly or as a folder prefix that ends with `/`.
+/// Returns whether an item name from a plugin's descriptor (`named`) matches `item`. A name that ends with `/` matches every item in that
+/// folder. Any other name must match exactly.
 pub fn covers(named: &str, item: &str) -> bool {
     named == item || (named.ends_with('/') && item.starts_with(named))
 }
 
-/// Returns the declaration that covers a kept item of a subject kind, by exact name or by folder.
+/// Finds the descriptor entry that declares a stored item, such as a private key. The entry must list the subject's `kind`, and must match
+/// `name` exactly or as a folder prefix.
 pub fn kept_spec<'a>(specs: &'a [KeptSpec], name: &str, kind: &str) -> Option<&'a KeptSpec> {
     specs
         .iter()

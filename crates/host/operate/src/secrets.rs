@@ -1,10 +1,11 @@
 //! Loads the secrets that an operation may use, before the operation starts.
 //!
-//! An operation lists the secrets that it uses under `secrets`. That is enough for secrets of its own role. Another role's secret also
-//! requires an entry in `takes` for the `operate` phase, and the consent of that role and the user.
+//! An operation lists the secrets that it uses under `secrets` in the plugin's descriptor. That is enough for the plugin's own secrets. To
+//! read another role's secret, the plugin must also list it under `takes` for the `operate` phase. The owning plugin and the user must both
+//! agree.
 //!
-//! Only the secrets of the operation's subject, its ancestors and its descendants are loaded, unless the operation declares the whole
-//! chain. An operation without `secrets` reads no key Secret.
+//! By default, only the secrets of the operation's subject, its ancestors and its descendants are loaded. An operation can request the
+//! secrets of the whole chain with `secretsOf`. An operation without `secrets` reads no key Secret.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -37,7 +38,8 @@ pub struct SecretsUser<'a> {
 }
 
 impl SecretsUser<'_> {
-    /// Whether the operation declares an item, and has consent for it if it belongs to another role.
+    /// Returns whether the operation may read a secret. The operation must declare the secret in the descriptor. If another role owns the
+    /// secret, sharing it must also be approved.
     pub fn may_read(&self, role: &str, instance: &str, name: &str) -> bool {
         let (service, declared) = (self.service, &self.operation.secrets);
         if role == service.role && instance == service.instance {
@@ -78,7 +80,7 @@ impl Secrets {
         self.items.values().map(Vec::as_slice)
     }
 
-    /// Returns the items that a plugin tried to read since the last call, but that were not loaded.
+    /// Returns and clears the list of secrets that a plugin tried to read but that were not loaded.
     pub fn take_missed(&self) -> BTreeSet<ItemAddress> {
         std::mem::take(&mut self.missed.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -145,7 +147,8 @@ impl Secrets {
                 .filter(|vault| vaults.contains(vault.name.as_str()))
             {
                 match store.read_vault(record.location(), id, listed).await {
-                    // The user may have deleted the namespace of a removed subject.
+                    // Ignore a missing or unreadable Secret if the subject was removed from the chain. The user may have deleted the
+                    // subject's namespace.
                     Err(StoreError::VaultMissing { .. } | StoreError::VaultUnreadable { .. })
                         if record.retired => {}
                     vault => secrets.add_some(&vault?, wanted),

@@ -1,4 +1,4 @@
-//! A plugin in its role, with its options and images.
+//! Defines a service: a plugin that fills one role in a chain, together with the plugin's options and images.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -8,7 +8,7 @@ use chain_plugin_sdk::spec::ServiceSpec;
 use chain_runtime::SharedPlugin;
 use serde_json::{Map, Value};
 
-/// A role with its plugin, options and images.
+/// A service after its settings are resolved. Holds the role, the loaded plugin, and the plugin's options and images.
 #[derive(Debug, Clone)]
 pub struct ResolvedService {
     /// The role, or `stack` for the stack plugin.
@@ -23,23 +23,24 @@ pub struct ResolvedService {
     pub images: Vec<(String, String)>,
     /// The Kubernetes `resources` of the main container. Null selects the descriptor's defaults.
     pub resources: Value,
-    /// Whether the entry is in `spec.addons`. A stack may also name one of its roles `addon`.
+    /// Whether the service is listed in `spec.addons`. The role name cannot show this, because a stack may also name one of its roles
+    /// `addon`.
     pub is_addon: bool,
 }
 
 impl ResolvedService {
-    /// Whether this is an add-on. Its instance is then the add-on's name.
+    /// Returns whether this service is an add-on. For an add-on, `instance` holds the add-on's name.
     pub fn is_addon(&self) -> bool {
         self.is_addon
     }
 
-    /// Returns the service's key: `role`, or `role/instance` for a named instance.
+    /// Returns the service's identifier: `role`, or `role/instance` for a named instance.
     pub fn key(&self) -> String {
         service_key(&self.role, &self.instance)
     }
 }
 
-/// Returns a service key: `role`, or `role/instance` for a named instance.
+/// Returns the identifier of a service: `role`, or `role/instance` for a named instance.
 pub fn service_key(role: &str, instance: &str) -> String {
     if role == instance {
         role.to_owned()
@@ -48,7 +49,7 @@ pub fn service_key(role: &str, instance: &str) -> String {
     }
 }
 
-/// Splits a key from [`service_key`] into role and instance.
+/// Splits an identifier from [`service_key`] into role and instance.
 pub fn split_key(key: &str) -> (&str, &str) {
     key.split_once('/').unwrap_or((key, key))
 }
@@ -81,20 +82,21 @@ impl fmt::Debug for Secret {
 pub struct Options {
     /// The options that may be shown and stored, with defaults filled in.
     pub public: Map<String, Value>,
-    /// Shortened copies of large JSON files, by option name. The copies omit the JSON keys that `x-chain-bulk` lists.
+    /// Smaller copies of the options that contain large JSON files, by option name. Each copy omits the JSON fields that the schema lists
+    /// under `x-chain-bulk`. Most plugin calls receive these copies instead of the full files.
     pub abridged: Map<String, Value>,
-    /// The options that must not be shown or stored, by property.
+    /// The secret options, by option name. They must not be shown or stored.
     pub secret: BTreeMap<String, Secret>,
     /// The names of the options that the user set.
     pub given: BTreeSet<String>,
-    /// The settings that the spec lists, such as `options/rate`, `image` or `images/proxy`. The value is true if a command-line flag set
-    /// the setting.
+    /// The settings that appear explicitly in the spec, such as `options/rate`, `image` or `images/proxy`. The map value is true if the
+    /// setting came from a command-line flag.
     pub listed: BTreeMap<String, bool>,
 }
 
 impl Options {
-    /// Returns the JSON for a call about a subject of this kind. Only `provision` gets secrets, and only a call about the chain
-    /// gets large files in full.
+    /// Returns the options as JSON for one plugin call. Secret options are included only in the `provision` phase. Large files are included
+    /// in full only if the subject's `kind` is `chain`.
     pub fn for_call(&self, phase: Phase, kind: &str) -> String {
         self.to_value(phase == Phase::Provision, kind == "chain")
             .to_string()
@@ -105,12 +107,12 @@ impl Options {
         self.to_value(true, true).to_string()
     }
 
-    /// Returns the JSON for an operation: without secrets, and with large files abridged.
+    /// Returns the options as JSON for an operation. Omits secret options, and replaces large files with their smaller copies.
     pub fn without_secrets(&self) -> String {
         self.to_value(false, false).to_string()
     }
 
-    /// Returns the options as JSON. Large files are abridged unless `is_complete` is set.
+    /// Returns the options as JSON. Large files are replaced with their smaller copies, unless `is_complete` is true.
     pub fn to_value(&self, has_secrets: bool, is_complete: bool) -> Value {
         let public = self.public.iter().map(|(name, value)| {
             let abridged = self.abridged.get(name).filter(|_| !is_complete);

@@ -12,13 +12,15 @@ use chain_runtime::addon::addon_of;
 /// The generic subject kind. An add-on lists this kind to select all pods of any stack.
 const NODE: &str = "node";
 
-/// Returns the kind that a subject has for a plugin, or `None` if the plugin does not see the subject.
+/// Returns the subject's kind as this plugin sees it. For example, an add-on may see a `peer` as a generic `node`. Returns `None` if the
+/// subject is hidden from the plugin.
 pub fn kind_for<'a>(service: &ResolvedService, subject: &'a Subject) -> Option<&'a str> {
     let kind = subject.kind.as_str();
     if let addon @ Some(_) = addon_of(subject) {
         return is_own(service, addon).then_some(kind);
     }
-    // For an add-on, the kind `addon` always means the add-on's own subject. So rename a stack's kind that has the same name.
+    // If the stack has its own kind named `addon`, show it to add-ons as `stack-addon`. For an add-on, the kind `addon` must always mean
+    // the add-on's own subject.
     let kind = if service.is_addon() && chain_model::addon::is_addon_kind(kind) {
         "stack-addon"
     } else {
@@ -36,7 +38,8 @@ fn is_own(service: &ResolvedService, addon: Option<&str>) -> bool {
     service.is_addon() && addon == Some(service.instance.as_str())
 }
 
-/// Returns the topology as a plugin sees it. An add-on receives `connect` as `extra.connect`.
+/// Returns the topology without the subjects that are hidden from this plugin. An add-on also receives the chain's connection settings
+/// (`connect`) in the field `extra.connect`.
 pub fn topology_for<'a>(
     service: &ResolvedService,
     all: &'a Topology,

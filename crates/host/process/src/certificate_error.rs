@@ -5,7 +5,8 @@ use std::io;
 
 use tokio_rustls::rustls::{self, CertificateError};
 
-/// Returns a message if `error` is a rejected certificate, also inside I/O errors. Does not look at sources.
+/// Returns a readable message if `error` reports a rejected TLS certificate. Also checks an error that is wrapped in an `io::Error`, but
+/// does not follow `Error::source`.
 pub fn describe(error: &(dyn Error + 'static)) -> Option<String> {
     if let Some(wrapper) = error.downcast_ref::<io::Error>() {
         return describe(wrapper.get_ref()?);

@@ -11,17 +11,18 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// first.
 static OFFSETS: Mutex<Vec<(String, i64)>> = Mutex::new(Vec::new());
 
-/// Returns [`cluster_ms`], unless a test has fixed the time.
+/// Returns the current time from [`cluster_ms`]. A test can override the time with `CHAIN_TEST_NOW`.
 pub fn now_ms() -> u64 {
     test_override("CHAIN_TEST_NOW").unwrap_or_else(cluster_ms)
 }
 
-/// Like [`now_ms`], for the API server with this URL.
+/// Like [`now_ms`], but uses the clock of the API server with this URL.
 pub fn now_ms_at(server: &str) -> u64 {
     test_override("CHAIN_TEST_NOW").unwrap_or_else(|| corrected(|known| known == server))
 }
 
-/// Returns the time of the first API server that has responded, or else the local time, in milliseconds since 1970.
+/// Returns the current time in milliseconds since 1970, according to the first API server that responded. If no server has responded yet,
+/// returns the local time.
 pub fn cluster_ms() -> u64 {
     corrected(|_| true)
 }
@@ -41,7 +42,8 @@ pub fn local_ms() -> u64 {
     now.saturating_add(test_override("CHAIN_TEST_CLOCK_AHEAD_MS").unwrap_or(0))
 }
 
-/// Records the `Date` of a response that has just arrived. `sent_ms` is the [`local_ms`] of its request.
+/// Updates the estimated clock offset of an API server. Call this as soon as a response arrives. `date_ms` is the response's `Date` header,
+/// and `sent_ms` is the [`local_ms`] at which the request was sent.
 pub fn observe(server: &str, sent_ms: u64, date_ms: i64) {
     let request = sent_ms.cast_signed()..=local_ms().cast_signed();
     let mut offsets = OFFSETS.lock().unwrap_or_else(PoisonError::into_inner);

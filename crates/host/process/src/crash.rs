@@ -4,13 +4,14 @@
 //! [`EXIT_CODE`] at the point whose number is in `CHAIN_CRASH_AT` (counted from 1), and every point passed is appended
 //! as a line to the file named by `CHAIN_CRASH_COUNT`. Other builds ignore these variables.
 //!
-//! `CHAIN_HOLD_AT` holds the command at a point instead: the process creates the file `CHAIN_HOLD_FILE`, and continues when
-//! the test removes that file. The value `7` is the seventh point, and `2,after,POST` is the second point whose name contains
-//! both words. Background tasks, such as the renewal of the lock, pass no points and keep running.
+//! `CHAIN_HOLD_AT` pauses the command at a crash point instead. The process creates the file `CHAIN_HOLD_FILE`, and continues when the test
+//! removes that file. The value `7` selects the seventh point. The value `2,after,POST` selects the second point whose name contains
+//! `after` and `POST`. Background tasks, such as the lock renewal, have no crash points and keep running.
 
 use std::fmt;
 
-/// Whether this build has the feature `crash-points`, or is a debug build in a clone (`.cargo/config.toml`).
+/// Whether crash points are enabled. They are enabled by the feature `crash-points`. They are also enabled in debug builds from a Git clone
+/// of this repository, where `.cargo/config.toml` sets `CHAIN_CLONE`.
 #[doc(hidden)]
 pub const IS_TEST_BUILD: bool = cfg!(feature = "crash-points")
     || (cfg!(debug_assertions) && option_env!("CHAIN_CLONE").is_some());
@@ -18,7 +19,7 @@ pub const IS_TEST_BUILD: bool = cfg!(feature = "crash-points")
 /// The exit code of a process that stopped at a crash point. `kubectl chain` uses it for nothing else.
 pub const EXIT_CODE: i32 = 86;
 
-/// Passes a crash point. `name` describes the adjacent write, such as `before POST secrets/x`.
+/// Marks a place where a test can crash or pause the process. `name` describes the adjacent write, such as `before POST secrets/x`.
 ///
 /// Call it as `crash::point(format_args!("before {what}"))`, so that the arguments are formatted only in test builds.
 pub fn point(name: fmt::Arguments<'_>) {

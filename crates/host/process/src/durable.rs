@@ -1,4 +1,4 @@
-//! Makes many new files durable with one wait for the disk, where the system allows that.
+//! Flushes a batch of new files to disk. If the system supports it, one sync call covers the whole batch.
 //!
 //! | System | For each file | For the batch |
 //! | --- | --- | --- |
@@ -14,7 +14,7 @@ use cap_std::fs::{Dir, File};
 /// programs.
 const MIN_FILES: usize = 32;
 
-/// Files below one directory. Their content is durable once [`Batch::sync`] returns.
+/// A group of files under one directory that are flushed to disk together. Their content is durable once [`Batch::sync`] returns.
 pub struct Batch {
     /// The directory and its device ID. Set only if a single sync of the directory makes the whole batch durable.
     deferred: Option<(File, u64)>,
@@ -31,7 +31,7 @@ impl Batch {
         Self { deferred }
     }
 
-    /// Adds a file that has all its content. Several threads may call this.
+    /// Adds a completely written file to the batch. Several threads may call this concurrently.
     pub fn add(&self, file: &File) -> io::Result<()> {
         match &self.deferred {
             Some((_, device)) if system::device(file) == Some(*device) => system::add(file),
@@ -68,7 +68,7 @@ mod system {
 
     #[cfg(target_os = "macos")]
     pub fn batch_device(directory: &File) -> Option<u64> {
-        // Ignore errors, because not every file system supports `F_FULLFSYNC` on a directory.
+        // Test whether the file system supports `F_FULLFSYNC` on a directory. If the call fails, each file is synced separately.
         directory.sync_all().ok().and_then(|()| device(directory))
     }
 
@@ -82,7 +82,7 @@ mod system {
     pub fn sync(directory: &File) -> io::Result<()> {
         #[cfg(target_os = "linux")]
         rustix::fs::syncfs(directory)?;
-        // This flushes the drive's cache: on macOS, it is `F_FULLFSYNC`.
+        // Flush the drive's cache. On macOS, `sync_all` uses `F_FULLFSYNC`.
         directory.sync_all()
     }
 }

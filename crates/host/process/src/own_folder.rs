@@ -3,9 +3,9 @@
 //! Such a folder and its files must belong to this user or to root, and must not be writable by other users. Files are accessed through
 //! a handle to the checked folder, so a later change of the path has no effect. Files are written atomically.
 //!
-//! This module also locates all XDG base directories. The `etcetera` crate (0.11) would find other folders. If `HOME` is unset,
-//! it uses the home from the user database. If that has no entry either, as in a container with an arbitrary user ID, it fails
-//! even when the XDG variable is set.
+//! This module also locates all XDG base directories. We do not use the `etcetera` crate (0.11), because it behaves differently if `HOME`
+//! is unset. It then takes the home directory from the user database. If the user has no entry there, it fails even when the XDG variable
+//! is set. That happens in containers with an arbitrary user ID.
 
 use std::ffi::OsString;
 use std::io::{self, Read as _, Write as _};
@@ -27,8 +27,8 @@ pub fn data_of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathB
     of_user(variable, "XDG_DATA_HOME", ".local/share")
 }
 
-/// Returns this program's folder under the path in the environment variable `base`, or else under `$HOME/in_home`. Returns `None` if
-/// the user has no home directory.
+/// Returns this program's folder inside an XDG base directory. `base` names the environment variable, such as `XDG_DATA_HOME`. If that
+/// variable has no absolute path, uses the path `in_home` under the home directory. Returns `None` if there is no home directory either.
 pub fn of_user(
     variable: impl Fn(&str) -> Option<OsString>,
     base: &str,
@@ -39,7 +39,7 @@ pub fn of_user(
             .map(PathBuf::from)
             .filter(|path| path.is_absolute())
     };
-    // For users without a home directory, as in containers, `HOME` is `/` or a folder that does not exist.
+    // Ignore `HOME` if it is `/` or does not exist. Users without a home directory have such values, for example in containers.
     let home = || absolute(HOME).filter(|home| home.parent().is_some() && home.is_dir());
     absolute(base)
         .or_else(|| home().map(|home| home.join(in_home)))
@@ -120,7 +120,7 @@ pub fn read(folder: &Dir, name: &str) -> io::Result<Vec<u8>> {
 
 /// Writes a file atomically. Its content is the concatenation of `parts`.
 pub fn replace(folder: &Dir, name: &str, parts: &[&[u8]]) -> io::Result<()> {
-    // Containers that share a home directory may have the same process ID, so add the time.
+    // Put the time in the temporary file name. The process ID alone is not unique if several containers share a home directory.
     let nanos = UNIX_EPOCH.elapsed().unwrap_or_default().subsec_nanos();
     let temporary = format!("{name}.{}-{nanos}.tmp", std::process::id());
     let mut options = OpenOptions::new();
@@ -139,7 +139,7 @@ fn fill(mut file: File, parts: &[&[u8]]) -> io::Result<()> {
     for part in parts {
         file.write_all(part)?;
     }
-    // Some file systems report a full disk only on sync.
+    // Sync the file to detect a full disk. Some file systems do not report that error on write.
     file.sync_all()
 }
 

@@ -11,10 +11,10 @@ use std::thread::{available_parallelism, scope};
 use rayon::prelude::*;
 use rayon::{ThreadPool, ThreadPoolBuilder};
 
-/// More threads bring no speedup, and each thread needs its own sandboxes and heap.
+/// The maximum number of worker threads. More threads bring no speedup, and each thread needs its own plugin sandboxes and heap.
 const MAX_THREADS: usize = 8;
 
-/// A separate thread pool. rayon's global pool has a thread for every core, and panics if the system cannot start them.
+/// Our own rayon thread pool. We avoid rayon's global pool, because it starts a thread for every core and panics if that fails.
 static POOL: LazyLock<Option<ThreadPool>> =
     LazyLock::new(|| ThreadPoolBuilder::new().num_threads(threads()).build().ok());
 

@@ -27,7 +27,7 @@ use url::Url;
 pub type Socket = MaybeHttpsStream<TokioIo<TcpStream>>;
 /// Opens a [`Socket`].
 pub type Connector = BoxCloneSyncService<Uri, Socket, BoxError>;
-/// Chooses the name that a TLS certificate must have.
+/// Chooses the server name to verify in a TLS certificate.
 pub type TlsServerName = Arc<dyn ResolveServerName + Send + Sync>;
 
 /// A proxy cannot be used. No message contains the proxy's user or password.
@@ -42,7 +42,7 @@ pub enum ProxyError {
     /// The proxy is unreachable, or refused the connection.
     #[error("cannot connect through {proxy}")]
     Connect {
-        /// The proxy and the setting that names it.
+        /// The proxy's address, and the environment variable or kubeconfig field that configured it.
         proxy: String,
         /// The underlying error.
         #[source]
@@ -78,7 +78,8 @@ impl fmt::Display for Proxy {
 }
 
 impl Proxy {
-    /// Parses the value of `setting`. The scheme defaults to `http`, and the port to the scheme's standard port.
+    /// Parses a proxy URL. `setting` names the environment variable or kubeconfig field that the URL came from. The scheme defaults to
+    /// `http`. The port defaults to the scheme's standard port.
     pub fn parse(value: &str, setting: &'static str) -> Result<Self, ProxyError> {
         let invalid = || ProxyError::Invalid(setting);
         let url = if value.contains("://") {
@@ -90,7 +91,7 @@ impl Proxy {
         let (protocol, default_port) = match url.scheme() {
             "http" => (Protocol::Http, 80),
             "https" => (Protocol::Https, 443),
-            // As in Go, the proxy resolves host names with both schemes.
+            // Treat both SOCKS schemes alike, as Go does. In both cases, the proxy resolves the hostname.
             "socks5" | "socks5h" => (Protocol::Socks5, 1080),
             _ => return Err(ProxyError::Scheme(setting)),
         };
@@ -108,7 +109,8 @@ impl Proxy {
         })
     }
 
-    /// Returns the proxy in the first of `variables` that is set, unless `server` is a loopback address or matches `NO_PROXY`.
+    /// Returns the proxy for `server`, taken from the first environment variable in `variables` that is set. Returns `None` if `server` is
+    /// a loopback address or matches `NO_PROXY`.
     pub fn from_env(variables: &[&'static str], server: &Uri) -> Result<Option<Self>, ProxyError> {
         let (_, exceptions) = first_set(&["NO_PROXY", "no_proxy"]).unwrap_or_default();
         let host = server.host().unwrap_or_default();
@@ -171,7 +173,8 @@ impl Proxy {
                 };
                 let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
                 let login = anonymous.clone().with_auth(text(user), text(password));
-                // Try both authentication methods in turn. Go offers both at once, but `SocksV5` offers only one per connection.
+                // Try the password first, and then try an anonymous connection. Go offers both methods at once, but `SocksV5` offers only
+                // one per connection.
                 let socket = match login.oneshot(server.clone()).await {
                     Ok(socket) => socket,
                     Err(error) => anonymous.oneshot(server).await.map_err(|_| error)?,

@@ -23,7 +23,8 @@ macro_rules! suggest {
 }
 pub use suggest;
 
-/// What the running command is connected to. It has no tokens or passwords, because messages must not print them.
+/// The cluster, namespace and chain that the running command targets. They are added to suggested commands as flags. Tokens and passwords
+/// are excluded, because messages must not print them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Scope {
     /// Flags that apply to every context, such as `--kubeconfig` and `--as`, as separate words.
@@ -36,15 +37,15 @@ pub struct Scope {
     pub namespace: Option<String>,
     /// The chain that the command works on.
     pub chain: Option<String>,
-    /// The flags with which the command writes to a folder instead of a cluster, as separate words.
+    /// The flags that make the command write to a folder instead of a cluster, such as `--output-dir`, as separate words.
     pub folder: Vec<String>,
 }
 
-/// The scope of the running command. It is global because a process runs one command, and errors are formatted far from the parsed
-/// flags.
+/// The connection settings of the running command. They are global, because a process runs only one command and the code that formats
+/// errors has no access to the parsed flags.
 static SCOPE: RwLock<Option<Scope>> = RwLock::new(None);
 
-/// The arguments of the running command, if [`Suggestion::repeat_with`] may suggest it.
+/// The arguments of the running command. [`Suggestion::repeat_with`] uses them to suggest the same command with a different flag.
 static ARGUMENTS: OnceLock<Vec<String>> = OnceLock::new();
 
 /// Whether any argument of the running command is a secret.
@@ -63,7 +64,7 @@ pub fn record_secret_argument() {
     HAS_SECRET.store(true, Ordering::Relaxed);
 }
 
-/// Removes flags that take a value.
+/// Removes each of `flags` and its value from `arguments`. Handles both `--flag value` and `--flag=value`.
 fn without_flags(arguments: impl IntoIterator<Item = String>, flags: &[&str]) -> Vec<String> {
     let (mut words, mut kept) = (arguments.into_iter(), Vec::new());
     while let Some(word) = words.next() {
@@ -80,7 +81,7 @@ fn without_flags(arguments: impl IntoIterator<Item = String>, flags: &[&str]) ->
 }
 
 impl Scope {
-    /// Makes this the scope of all later suggestions.
+    /// Stores these connection settings globally, so that all later suggested commands include them.
     pub fn install(self) {
         *SCOPE.write().unwrap_or_else(PoisonError::into_inner) = Some(self);
     }
@@ -127,7 +128,7 @@ impl Scope {
             words.extend(self.identity.iter().map(String::as_str));
         }
         if !has(&["--context"]) {
-            // For `connect`, --user names an identity in the chain.
+            // Write `--kube-user` instead of `--user` for the `connect` command. That command uses `--user` for a blockchain identity.
             let server = self
                 .server
                 .iter()
@@ -169,7 +170,7 @@ pub struct Suggestion {
 }
 
 impl Suggestion {
-    /// A command of `kubectl chain`.
+    /// Creates a suggested `kubectl chain` command with these arguments.
     pub fn chain(arguments: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self {
             program: "kubectl chain",
@@ -199,7 +200,7 @@ impl Suggestion {
         self
     }
 
-    /// A command of `kubectl` itself.
+    /// Creates a suggested plain `kubectl` command with these arguments.
     pub fn kubectl(arguments: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let mut suggestion = Self::chain(arguments);
         suggestion.program = "kubectl";

@@ -1,8 +1,8 @@
 //! Formats messages for a terminal, so that untrusted text cannot imitate a new line or a hint of the host.
 //!
 //! Write [`HINT`] and [`LINE`] in a format string, as in `#[error("no chain{HINT}create one")]`. `Display` prints them as plain text.
-//! [`Text::of`] instead collects the hints as data. It recognizes both constants by their address, so no text from a plugin, a
-//! cluster or a file can imitate them. Every other line break gets a margin.
+//! [`Text::of`] instead collects the hints as data. It recognizes both constants by their memory address, so no text from a plugin, a
+//! cluster or a file can imitate them. After any other line break, the next line is prefixed with a margin (`|`).
 //!
 //! Many public fields are strings, which would lose that structure. To fill such a field, use [`compose!`] instead of `format!`.
 //! Otherwise the hint is treated as untrusted text, and gets a margin.
@@ -11,19 +11,22 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The text of both separators. It is a static, so that it has a unique address.
+/// The text of the `HINT` separator. Its first byte is the text of the `LINE` separator. It is a static, because the separators are
+/// recognized by their memory address.
 static SEPARATOR: [u8; 7] = *b"\nhint: ";
 
 /// The margin before each continuation line of untrusted text.
 const MARGIN: &str = "  | ";
 
-/// The maximum number of composed strings to remember. A long-running command forgets them at this limit.
+/// The maximum number of strings from `compose!` whose structure is cached. At this limit, the cache is cleared, so that a long-running
+/// command does not use ever more memory.
 const MAX_COMPOSED: usize = 4096;
 
-/// The structure of each string from [`compose!`].
+/// Maps each string from [`compose!`] to its text pieces and separators. This allows the hints and line breaks to be recovered from a plain
+/// `String` later.
 static COMPOSED: Mutex<BTreeMap<String, Vec<Piece>>> = Mutex::new(BTreeMap::new());
 
-/// A part of a format string that structures a message.
+/// A marker in a format string that starts a new line or a hint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Separator {
     /// See [`LINE`].
@@ -58,7 +61,7 @@ impl Separator {
         pieces.into_string()
     }
 
-    /// Returns each part with this separator and `indent` before it.
+    /// Concatenates the parts, and writes this separator and `indent` before each part.
     pub fn before_each(
         self,
         indent: &str,
@@ -153,7 +156,7 @@ pub fn to_string(value: &(impl fmt::Display + ?Sized)) -> String {
     LINE.join([value])
 }
 
-/// Edits each line of a string from [`compose!`], and keeps its structure.
+/// Applies `edit` to each line of a string from [`compose!`]. The hints and line breaks stay recognizable in the result.
 pub(crate) fn map_lines(text: &str, edit: impl Fn(&str) -> String) -> String {
     let Text { message, hints } = Text::of(text);
     let edited = |Lines(lines): Lines| Lines(lines.iter().map(|line| edit(line)).collect());
@@ -196,7 +199,7 @@ impl Text {
         text
     }
 
-    /// Returns the hints of a field that contains only hints.
+    /// Splits a string into its hints. Use this for a string that has no message, so that its first line is already a hint.
     pub fn hints_in(field: &str) -> Vec<Lines> {
         Self::of(&format_args!("{HINT}{field}")).hints
     }

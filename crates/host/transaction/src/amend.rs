@@ -1,11 +1,11 @@
-//! Changes of the spec that an operation requests.
+//! Applies the spec changes (amendments) that a plugin operation requests.
 
 use serde_json::Value;
 
 use chain_model::spec::ChainSpec;
 use chain_model::state::{Store, StoreError};
 
-/// Why an amendment is refused.
+/// The reason why a plugin's change to the spec was refused.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum AmendError {
@@ -44,8 +44,8 @@ pub fn affects_schedules(before: &ChainSpec, after: &ChainSpec) -> bool {
     before.schedules != after.schedules || (changes_pods && !after.schedules.is_empty())
 }
 
-/// Restores the `files` of each folder that an operation specifies only by its digest. Copies them from the folder with the same field name
-/// and digest in the previous spec (`before`).
+/// Fills in the missing `files` of folder values in `spec`. A plugin operation may refer to a folder by its digest alone. The file list is
+/// then copied from the previous spec (`before`), from the folder with the same field name and digest.
 fn complete_folders(spec: &mut Value, before: &Value) {
     let known = folder_values(before);
     let key = |pointer: &str| pointer.rsplit('/').next().map(str::to_owned);
@@ -61,7 +61,8 @@ fn complete_folders(spec: &mut Value, before: &Value) {
     }
 }
 
-/// Returns the JSON pointer and the digest of each value in `value` that has the form of a folder.
+/// Finds the folder values in `value`, at any depth. A folder value is a map with only a `digest` and, optionally, `files`. Returns the
+/// JSON pointer and the digest of each folder.
 pub fn folder_values(value: &Value) -> Vec<(String, String)> {
     let children: Vec<(String, &Value)> = match value {
         Value::Array(items) => (0..)

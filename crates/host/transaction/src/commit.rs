@@ -15,29 +15,29 @@ use chain_model::state::{
     VaultCreation, VaultRef,
 };
 
-/// The records of one rendered revision.
+/// Everything that must be written to store a new revision of a chain.
 pub struct Commit<'a> {
-    /// The state from which the revision was rendered. `None` for a new chain.
+    /// The state record that was read before the revision was rendered. `None` for a new chain.
     pub base: Option<&'a Head>,
-    /// The state with the new subjects.
+    /// The updated state record, which includes the new subjects.
     pub head: &'a Head,
     /// The revision. It is written only if its number is new.
     pub revision: &'a Revision,
     /// The public data of the revision.
     pub public: &'a PublicData,
-    /// The archives of the revision's folders.
+    /// The archives of the folders that the revision uses.
     pub folders: Vec<&'a [u8]>,
-    /// The new keys.
+    /// The key Secrets to create.
     pub vaults: Vec<NewVault<'a>>,
     /// The key Secrets from an interrupted command. They already exist, but the state record does not list them yet.
     pub found: Vec<NewVault<'a>>,
-    /// The values that no other chain may have.
+    /// The resources that this chain reserves, such as node ports. No other chain may use them.
     pub claims: &'a BTreeSet<String>,
-    /// The claims to check against other chains.
+    /// The reserved resources that must be checked for conflicts with other chains.
     pub contested: BTreeSet<String>,
     /// The objects of earlier revisions that may still exist.
     pub previous: &'a Inventory,
-    /// The phase after the commit.
+    /// The chain's life cycle phase after the commit.
     pub phase: Phase,
     /// The chain's fingerprint.
     pub fingerprint: Option<&'a str>,
@@ -60,7 +60,8 @@ pub enum CommitError {
 }
 
 impl Commit<'_> {
-    /// Returns the first state to write. It has the subjects and claims of both the last revision and this one.
+    /// Returns the state record for the first write of the commit. It lists the subjects and the reserved resources of both the previous
+    /// revision and the new revision.
     pub fn first_head(&self) -> Head {
         let mut head = self.head.clone();
         let claims: BTreeSet<&String> = self.head.claims.iter().chain(self.claims).collect();
@@ -101,7 +102,8 @@ impl Commit<'_> {
             .ok_or_else(|| self.conflict())
     }
 
-    /// Stores the revision as applied, in a separate transaction. Meant for a chain that has no cluster.
+    /// Stores the revision and immediately marks it as applied. Acquires and releases the lock itself. Use this for a chain that is not in
+    /// a cluster, such as a chain in an output folder.
     pub async fn store<S: Store>(
         &self,
         store: &S,
@@ -123,7 +125,8 @@ impl Commit<'_> {
         self.revision.inventory.iter().chain(self.previous)
     }
 
-    /// Updates the state to refer to the keys and the revision, and retires the removed subjects.
+    /// Makes the final changes to the state record. Adds the new key Secrets, sets the current revision, and marks the removed subjects as
+    /// `retired`.
     fn complete(&self, head: &mut Head) {
         self.copy_retirement(self.head, head);
         for NewVault { name, vault, .. } in self.found.iter().chain(&self.vaults) {
@@ -146,7 +149,8 @@ impl Commit<'_> {
 }
 
 impl Transaction {
-    /// Does the first writes of [`commit`](Self::commit): the state with the new subjects and claims, and the references to it.
+    /// Performs the first writes of [`commit`](Self::commit). Adds the new subjects and reserved resources to the state record. Then writes
+    /// a reference `ConfigMap` to each of the chain's secondary namespaces.
     pub async fn claim<S: Store>(&self, store: &S, commit: &Commit<'_>) -> Result<(), CommitError> {
         let first = commit.first_head();
         if let Some(base) = commit.base {
@@ -188,7 +192,8 @@ impl Transaction {
         };
         let written = try_join3(self.add_vaults(store, &commit.vaults), records, claims).await;
         if let Err(CommitError::Claimed(_)) = &written {
-            // Release the newly claimed values. If two chains compete for the same value, one of them can then succeed in its next attempt.
+            // Release the resources that this commit has just reserved. If two chains compete for the same resource, such as a node port,
+            // one of them can then succeed in its next attempt.
             self.edit(store, |head| head.claims.clone_from(&commit.head.claims))
                 .await?;
         }
@@ -196,7 +201,7 @@ impl Transaction {
         Ok(self.edit(store, |head| commit.complete(head)).await?)
     }
 
-    /// Writes immutable records. They have no effect until the state names them.
+    /// Writes folder archives, public data and revisions. These records have no effect until the state record refers to them.
     pub async fn add_records<S: Store>(
         &self,
         store: &S,
@@ -225,7 +230,7 @@ impl Transaction {
         try_join(data, revisions).await.map(drop)
     }
 
-    /// Writes key Secrets. Fails if one of them exists with other keys.
+    /// Creates key Secrets. Fails if a Secret with the same name already exists with different content.
     pub async fn add_vaults<S: Store>(
         &self,
         store: &S,
@@ -245,7 +250,7 @@ impl Transaction {
         Ok(())
     }
 
-    /// Replaces a key Secret that the state lists as erased.
+    /// Overwrites a key Secret in order to erase its private keys. The state record must already list the Secret as erased.
     #[doc(hidden)]
     pub async fn replace_vault<S: Store>(
         &self,
@@ -284,7 +289,7 @@ impl Transaction {
         marking.await
     }
 
-    /// Deletes the revisions that are obsolete once `applied` is applied.
+    /// Deletes the old revisions that are no longer needed. `applied` is the number of the revision that was just applied.
     pub async fn trim_history<S: Store>(&self, store: &S, applied: u32) -> Result<(), LockError> {
         if applied > 1 {
             self.check(store).await?;
@@ -294,8 +299,8 @@ impl Transaction {
     }
 }
 
-/// Returns whether two state records are equal. Ignores the lock and each subject's `state` map, which holds marks of the host and state of
-/// plugins.
+/// Returns whether two state records are equal, apart from the fields that may change concurrently. These fields are the lock and each
+/// subject's `state` map.
 pub fn has_same_records(one: &Head, other: &Head) -> bool {
     let records = |head: &Head| {
         let mut head = head.clone();

@@ -1,4 +1,4 @@
-//! The ownership of a chain by one command.
+//! A transaction gives one command the exclusive right to change a chain.
 //!
 //! The lock is part of the state record, and each write of that record is a compare-and-swap. So a former holder cannot change the
 //! state. Before any other write, the holder calls [`Transaction::check`].
@@ -18,8 +18,8 @@ use chain_process::clock::test_override;
 
 /// How long a lock lasts after its last renewal, in milliseconds.
 pub const LOCK_MS: u64 = 60_000;
-/// How long a lock holder may assume that it still has the lock, after it last read the lock. A command that takes over the lock waits
-/// twice as long before it writes.
+/// How long a command may skip rechecking its lock after a successful check. A command that takes over the lock waits twice this long
+/// before it writes, so that the previous holder notices the takeover first.
 const TRUSTED_FOR: Duration = Duration::from_secs(1);
 /// The maximum number of attempts for a write. A write competes with the lock renewal, and with operations that call [`remember`].
 const ATTEMPTS: u32 = 64;
@@ -38,7 +38,8 @@ pub enum WhenBusy {
     TakeOver,
 }
 
-/// The permission to change one chain. Clones share the lock. Each method takes a store of that chain.
+/// Holds the lock that a command needs to change a chain. Clones share the lock. The `store` argument of each method must belong to the
+/// same chain.
 #[derive(Clone)]
 pub struct Transaction(Arc<Shared>);
 
@@ -48,8 +49,8 @@ struct Shared {
     /// The latest known state record, and the time at which it was requested. The time is a `SystemTime`, because an `Instant` does not
     /// advance while a laptop sleeps.
     seen: Mutex<(StoredHead, SystemTime)>,
-    /// Makes the command send its requests for the state record one at a time. The lock renewal bypasses this queue, because a busy command
-    /// may stop polling a request that is in the queue.
+    /// A mutex that makes the command send its requests for the state record one at a time. The lock renewal does not use this mutex. A
+    /// busy command may stop polling a future that holds the mutex, which would block the renewal.
     queue: futures::lock::Mutex<()>,
     loss: watch::Sender<Option<Loss>>,
     has_ended: AtomicBool,
@@ -94,7 +95,7 @@ impl Transaction {
         Ok(Self::new(request, replaced, (stored, asked)))
     }
 
-    /// Creates the state record of a new chain, with the lock. Returns `None` if the name is taken.
+    /// Creates the state record of a new chain, already locked by this command. Returns `None` if a chain with this name exists.
     pub async fn create<S: Store>(
         store: &S,
         request: LockRequest,
@@ -200,7 +201,8 @@ impl Transaction {
         }
     }
 
-    /// Changes the latest state. `edit` runs again after a conflict.
+    /// Applies `edit` to the latest state record and writes the result. If another write happens in between, calls `edit` again on the new
+    /// record.
     pub async fn edit<S: Store>(
         &self,
         store: &S,
@@ -222,8 +224,8 @@ impl Transaction {
         self.swap(store, change).await
     }
 
-    /// Writes the state with compare-and-swap. The first attempt starts from the cached state, which saves a request. Only a successful
-    /// write proves that this state is current.
+    /// Applies `change` to the state record, and writes the result with compare-and-swap. The first attempt uses the cached record, which
+    /// saves a request. The cache may be outdated, so its result counts only if the write succeeds.
     async fn swap<S: Store, E: From<LockError>>(
         &self,
         store: &S,
@@ -290,7 +292,7 @@ impl Transaction {
         }
     }
 
-    /// Runs `work` and releases the lock, even after an error. An error of `work` takes precedence.
+    /// Runs `work` and then releases the lock, even if `work` fails. If both steps fail, returns the error from `work`.
     pub async fn end_after<S: Store, T, E: From<StoreError>>(
         &self,
         store: &S,
@@ -330,8 +332,8 @@ fn busy(store: &impl Store) -> LockError {
     .into()
 }
 
-/// Stores the state of a plugin about a subject. This is the only write that needs no lock, because application transactions
-/// record their progress with it. A concurrent [commit](Transaction::commit) preserves the entry.
+/// Stores a plugin's data about a subject in the state record. This is the only write that needs no lock, because operations that send
+/// blockchain transactions use it to record their progress. A concurrent [commit](Transaction::commit) preserves the entry.
 pub async fn remember<S: Store>(
     store: &S,
     subject: &str,

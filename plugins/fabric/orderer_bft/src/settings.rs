@@ -9,7 +9,8 @@ use fabric_service::fault::refuse_with;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// The batch size in the metadata, in requests. It is not configurable, because orderers use the channel's batch size instead.
+/// The maximum number of requests per batch, as written to the BFT consensus metadata. Users cannot set it, because orderers ignore it and
+/// use the channel's `BatchSize`.
 const BATCH_COUNT: u64 = 100;
 /// The batch size in the metadata, in bytes; see [`BATCH_COUNT`].
 const BATCH_BYTES: u64 = 10 * 1024 * 1024;

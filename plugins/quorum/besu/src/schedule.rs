@@ -113,7 +113,8 @@ pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics>
     .map(Some)
 }
 
-/// Adds the times to `config`, which is a copy of `original`.
+/// Adds the activation time of each fork to `config`, a copy of the genesis config `original`. Fails if a fork is already active or out of
+/// order.
 fn add_forks(
     config: &mut Map<String, Value>,
     original: &Value,

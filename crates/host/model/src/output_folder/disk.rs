@@ -26,7 +26,8 @@ const MAX_FILE_BYTES: u64 = 256 << 20;
 pub struct Disk {
     path: PathBuf,
     root: Dir,
-    /// Whether the folder holds state. Several processes may write there at once, and the order of writes must survive a crash.
+    /// Whether this folder stores a chain's state. Several processes may write to such a folder at once. Each write must also reach the
+    /// disk before the next write starts.
     is_state: bool,
 }
 
@@ -89,7 +90,8 @@ impl Disk {
         move |source| FileError::new(self.path.join(path), source)
     }
 
-    /// Fails unless `folders` and their ancestors are real directories or missing. With a `mode`, creates the missing directories.
+    /// Checks that each path in `folders`, and each of its parents, is a real directory or does not exist. If `mode` is set, creates the
+    /// missing directories with that mode.
     fn check_folders<'a>(
         &self,
         folders: impl IntoIterator<Item = &'a Path>,
@@ -115,7 +117,7 @@ impl Disk {
         #[cfg(unix)]
         cap_std::fs::DirBuilderExt::mode(&mut builder, mode);
         crash::point(format_args!("before mkdir {}", folder.display()));
-        // With `recursive`, it is no error if another process has just created the folder.
+        // Use `recursive`, so that the call succeeds even if another process has just created the folder.
         self.root.create_dir_with(folder, builder.recursive(true))
     }
 
@@ -157,7 +159,8 @@ impl Disk {
         read.map(|_| Some(bytes)).map_err(self.failed(path))
     }
 
-    /// Returns the digest of a file's content, or of the text of a symbolic link. Returns `None` if neither is readable.
+    /// Returns the digest of a file's content. For a symbolic link, returns the digest of the target path. Returns `None` if the file
+    /// cannot be read.
     pub fn digest(&self, path: &str) -> Option<String> {
         self.check_folders(Path::new(path).parent(), None).ok()?;
         match self.root.read_link_contents(path) {
@@ -245,7 +248,7 @@ impl Disk {
             Ok(is_new?.then_some(file.path.as_str()))
         });
         let written = placed.into_iter().filter_map(Result::transpose).collect();
-        // The new names are durable only after the folder is synced.
+        // Sync the folder, so that the renamed files survive a crash.
         if cfg!(unix) && self.is_state && !files.is_empty() {
             let synced = self.root.open(".").and_then(|folder| folder.sync_all());
             synced.map_err(self.failed(""))?;
@@ -286,7 +289,7 @@ impl Disk {
             Content::Bytes(bytes) => return create(bytes),
             Content::Folder => return Ok(()),
             Content::HardLink(target) => (target, root.hard_link(target, root, &temporary)),
-            // Windows gets a copy, because a symbolic link needs a privilege there.
+            // On Windows, copy the target instead, because creating a symbolic link requires a special privilege.
             #[cfg(windows)]
             Content::SymbolicLink(target) => (target, Err(ErrorKind::Unsupported.into())),
             #[cfg(not(windows))]
@@ -298,14 +301,14 @@ impl Disk {
         linked.or_else(|_| create(&root.read(target)?))
     }
 
-    /// Gives a staged file its name. Returns false if an existing file is kept.
+    /// Moves a temporary file to its final path. Returns false if a file already exists there and must not be replaced.
     fn place(&self, file: &File<'_>, existing: Existing) -> io::Result<bool> {
         let (root, temporary) = (&self.root, self.temporary_path(file));
         crash::point(format_args!("between temporary file and {}", file.path));
         if existing == Existing::Replace {
             return root.rename(&temporary, root, &file.path).map(|()| true);
         }
-        // Unlike a rename, a hard link fails if the name exists.
+        // Create a hard link instead of renaming. A hard link fails if the file exists, so it never overwrites a file.
         let is_new = match root.hard_link(&temporary, root, &file.path) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => false,
             linked => linked.map(|()| true)?,
@@ -344,7 +347,7 @@ impl Disk {
     }
 }
 
-/// Returns the folder that must exist for an entry.
+/// Returns the folder to create before writing `file`. This is the parent folder, unless `file` is itself a folder.
 fn folder_of<'a>(file: &'a File<'_>) -> Option<&'a Path> {
     match file.content {
         Content::Folder => Some(Path::new(&file.path)),
@@ -352,7 +355,7 @@ fn folder_of<'a>(file: &'a File<'_>) -> Option<&'a Path> {
     }
 }
 
-/// Returns the path from the folder of the link at `path` to `target`.
+/// Returns the relative path to store in a symbolic link. For example, a link at `a/link` to the target `b/file` stores `../b/file`.
 pub fn link_text(path: &str, target: &str) -> String {
     "../".repeat(path.matches('/').count()) + target
 }

@@ -1,6 +1,7 @@
 //! Writes a `.gitignore`, so that `git add -A` does not add private keys.
 //!
-//! Lines are only added. The user's lines must stay, and the keys of removed nodes remain in the folder.
+//! This module adds lines but never removes any. The user may have written some of the lines. Old lines also still protect the private keys
+//! of removed nodes, which remain in the folder.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -22,7 +23,7 @@ impl OutputFolder {
             Some(_) => BTreeSet::from(["*".to_owned()]),
             None => patterns(files),
         };
-        // Releases up to 0.3.0 wrote only the file's name.
+        // Skip a pattern if `.gitignore` already lists the bare file name. Releases up to 0.3.0 wrote such lines.
         let has_name = |pattern: &str| {
             let parts = pattern.split_once("/**/");
             parts.is_some_and(|(_, name)| known.contains(name))

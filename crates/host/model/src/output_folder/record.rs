@@ -1,7 +1,7 @@
-//! The record of the files that a chain has written into an output folder.
+//! Tracks which files in an output folder were written for a chain. The list of these files is called the record.
 //!
-//! A new path is recorded as pending before its file is written. A pending path belongs to the chain only if the file has the recorded
-//! content. So an interrupted run never claims a file that the user creates later.
+//! Before a new file is written, its path and digest are recorded as pending. The next run accepts a pending entry only if the file has
+//! that digest. So if a run is interrupted and the user then creates a file at that path, the user's file is safe.
 //!
 //! Release 0.4 listed its paths without digests, and omitted the GitOps folders. Older releases listed nothing. Output from these releases
 //! is recognized by its manifest, which contains the chain's UID but is missing from the record.
@@ -17,9 +17,9 @@ use super::disk::{Disk, Existing, link_text};
 use super::{Content, File, FileError, GITOPS, OutputFolder, Part};
 use crate::state::store::digest_of;
 
-/// The record's name in the chain's state folder.
+/// The name of the file that lists the written files. It is stored in the chain's state folder.
 const RECORD: &str = "written.json";
-/// The list of release 0.4, with one path per line.
+/// The name of the file in which release 0.4 listed the written files, one path per line.
 const OLD_LIST: &str = "files";
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -27,17 +27,17 @@ const OLD_LIST: &str = "files";
 struct Entry {
     /// The digest of the content, or "" if it is unknown.
     digest: String,
-    /// Whether the file may be a key, which is never removed.
+    /// Whether the file must stay even when it is obsolete, because it may contain a private key.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     keep: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pending: bool,
 }
 
-/// Entries by path. A path below `DIR.secrets` starts with a slash.
+/// The written files, by path. The path of a file in `DIR.secrets` starts with a slash.
 type Entries = BTreeMap<String, Entry>;
 
-/// A recorded file that the chain no longer has.
+/// A file that an earlier run wrote, but that the chain no longer needs.
 pub struct Obsolete {
     pub path: String,
     /// Whether the file is in `DIR.secrets`.
@@ -45,7 +45,7 @@ pub struct Obsolete {
     pub is_modified: bool,
 }
 
-/// A chain's record during one write.
+/// The list of files that were written for a chain, together with the open folders that contain the files.
 pub struct Record {
     state: Disk,
     public: Disk,
@@ -105,7 +105,7 @@ impl Record {
         Ok(record)
     }
 
-    /// Returns the open folder for public files, or `DIR.secrets`.
+    /// Returns `DIR.secrets` if `is_separate` is true. Otherwise, returns the folder for public files.
     pub fn disk(&self, is_separate: bool) -> &Disk {
         if is_separate {
             &self.secrets
@@ -119,7 +119,7 @@ impl Record {
         self.disk(is_separate).digest(path)
     }
 
-    /// Reads the record from a state folder. Drops the pending entries whose files were never written.
+    /// Reads the list of written files from a state folder. Drops the files that an interrupted run planned but never wrote.
     fn load(&self, state: &Disk, has_secrets_folder: bool) -> Result<Entries, FileError> {
         let parsed = state
             .read(RECORD)?
@@ -142,7 +142,8 @@ impl Record {
         Ok(entries)
     }
 
-    /// Returns a function that decides whether an earlier release wrote the file at an unrecorded path.
+    /// Returns a function that checks whether an existing file was written by an earlier release. Earlier releases did not record all of
+    /// the files that they wrote.
     fn adoption(&self, chain: &str) -> Result<impl FnMut(&File<'_>) -> bool, FileError> {
         let head = self.state.read("head.json")?.unwrap_or_default();
         let head: serde_json::Value = serde_json::from_slice(&head).unwrap_or_default();
@@ -155,7 +156,8 @@ impl Record {
             })
         };
         Ok(move |file: &File<'_>| {
-            // Identities and links never change, so a file with different content belongs to the user.
+            // Treat a differing key, certificate or symbolic link as the user's file. This program never changes such files after writing
+            // them.
             if file.is_identity || matches!(file.content, Content::SymbolicLink(_)) {
                 return false;
             }
@@ -171,7 +173,8 @@ impl Record {
         })
     }
 
-    /// Takes the obsolete files of `part` out of the record, and returns those that exist. Keys stay in the record.
+    /// Removes the obsolete files of one group (`part`) from the list of written files. Returns the obsolete files that still exist on
+    /// disk. Files that may contain private keys stay in the list.
     pub fn take_obsolete(&mut self, part: Part<'_>) -> Vec<Obsolete> {
         let mut all = std::mem::take(&mut self.entries);
         if let Part::GitOps { unrecorded } = part {
@@ -201,7 +204,7 @@ impl Record {
         obsolete
     }
 
-    /// Removes the recorded files that have one of these contents.
+    /// Deletes each previously written file whose content equals one of the entries in `contents`.
     pub fn remove_copies(&self, contents: &[Vec<u8>]) -> Result<(), FileError> {
         let digests: BTreeSet<String> = contents.iter().map(|bytes| digest_of(bytes)).collect();
         for key in self.entries.keys() {
@@ -216,7 +219,7 @@ impl Record {
         Ok(())
     }
 
-    /// Records that the claimed files are written.
+    /// Marks the pending files as written, and saves the list of written files.
     pub fn confirm(mut self) -> Result<(), FileError> {
         self.entries.append(&mut self.current);
         self.save()
@@ -237,7 +240,7 @@ impl Record {
 }
 
 impl Entry {
-    /// The entry of a file that an earlier release wrote.
+    /// Returns the entry for a file that an earlier release wrote. The file's content is unknown, so the file is never removed.
     fn unknown() -> Self {
         Self {
             keep: true,
@@ -251,7 +254,7 @@ fn key(file: &File<'_>, has_secrets_folder: bool) -> String {
     format!("{}{}", if is_separate { "/" } else { "" }, file.path)
 }
 
-/// Parses a key of the record. Returns whether the file is in `DIR.secrets`, and the file's path.
+/// Parses a path from the list of written files. Returns whether the file is in `DIR.secrets`, and the path without its leading slash.
 fn split(key: &str) -> (bool, &str) {
     key.strip_prefix('/')
         .map_or((false, key), |path| (true, path))

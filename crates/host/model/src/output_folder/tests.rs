@@ -90,7 +90,7 @@ fn a_batch_that_cannot_be_staged_changes_no_file_and_claims_no_later_file() {
     std::fs::remove_dir_all(place.path("out/.b.chain.tmp")).unwrap();
     place.put("out/b", "mine");
     place.assert_refused(place.write(&files), "out/b");
-    // The interrupted run could have written this content.
+    // Now give the file the content that the interrupted run planned to write. The next run may then overwrite the file.
     place.put("out/b", "new");
     place.write(&[file("b", "newer")]).unwrap();
 }

@@ -1,4 +1,4 @@
-//! The secrets that this process has seen. Every message passes [`hide`] before a user reads it.
+//! Remembers the secrets that this process has seen. [`hide`] removes them from every message before the message is shown.
 
 use std::collections::HashSet;
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
@@ -11,7 +11,7 @@ use super::Redactor;
 /// break the commands in hints.
 const MIN_DISTINCT_LENGTH: usize = 12;
 
-/// Who has written a text.
+/// The author of a message. It determines how strictly secrets are hidden.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Author {
     /// The host or a built-in plugin.
@@ -23,11 +23,12 @@ pub enum Author {
 #[derive(Default)]
 struct Known {
     seen: HashSet<Vec<u8>>,
-    /// Secrets whose fragments are not computed yet. Most commands print few messages, so the fragments are computed on demand.
+    /// Secrets that have not yet been split into searchable fragments. The split happens on demand, because most commands print few
+    /// messages.
     pending: Vec<Vec<u8>>,
-    /// The fragments of secrets that are distinctive enough not to occur in an ordinary message.
+    /// The parts of secrets that are unlikely to occur in a message by chance. They are hidden in all messages.
     distinct: Redactor,
-    /// All parts of secrets, including the short and the ordinary parts.
+    /// All parts of secrets, even short parts and ordinary words. They are hidden in messages from third-party plugins.
     all: Redactor,
 }
 
@@ -36,7 +37,7 @@ fn known() -> MutexGuard<'static, Known> {
     KNOWN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Records a key, a password, or a file that contains one.
+/// Registers a secret, so that later messages hide it. The secret can be a private key, a password, or a file that contains either.
 pub fn remember(secret: &[u8]) {
     let mut known = known();
     if known.seen.insert(secret.to_vec()) {
@@ -114,7 +115,7 @@ impl Known {
             self.distinct.add(word.as_bytes());
         }
         for part in lines.iter().chain(&whole) {
-            // Error messages quote a value in one of these ways.
+            // Also register the escaped forms of the secret, because error messages may escape quotes and backslashes.
             let backslashes = part.replace('\\', "\\\\");
             for form in [
                 part,

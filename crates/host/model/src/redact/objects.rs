@@ -1,6 +1,7 @@
 //! Removes secrets from Kubernetes objects and from the bodies of API requests.
 //!
-//! A Secret keeps only the fields on an allowlist, so a value is safe wherever a client or the server has put it.
+//! In a Secret, every field is masked unless it is on an allowlist. So a secret value stays hidden even if a client or the server copies it
+//! to an unexpected field.
 
 use serde_json::{Map, Value};
 
@@ -24,7 +25,7 @@ const PUBLIC_FIELDS: [&str; 13] = [
     "uid",
 ];
 
-/// The suffixes of option and variable names whose values are hidden in all objects.
+/// If the name of an option or variable ends with one of these words, its value is hidden. This applies to objects of every kind.
 const SECRET_SUFFIXES: [&str; 12] = [
     "accesskey",
     "apikey",
@@ -70,7 +71,8 @@ pub fn object(kind: &str, value: &mut Value) {
 
 fn redact_fields(kind: &str, fields: &mut Map<String, Value>) {
     fields.remove("managedFields");
-    // Other tools keep private keys in ConfigMaps. The host checks its own ConfigMaps for keys before it writes them.
+    // Hide the data of ConfigMaps from other tools, because it may contain private keys. Our own ConfigMaps are safe to show, because the
+    // host checks them for private keys before writing them.
     let labels = fields.get("metadata").and_then(|meta| meta.get("labels"));
     let is_foreign = kind == "ConfigMap" && labels.and_then(|all| all.get(CHAIN)).is_none();
     let name = fields.get("name").and_then(Value::as_str);
@@ -111,7 +113,7 @@ fn keep_public_fields(value: &mut Value) {
     }
 }
 
-/// Masks a value. A map keeps its keys.
+/// Replaces a value with `<redacted>`. For a map, replaces only the values, so the field names stay visible.
 fn mask(value: &mut Value) {
     match value {
         Value::Object(fields) => {

@@ -1,6 +1,7 @@
 //! Removes known secret values from free text.
 //!
-//! A log may wrap or truncate a key, so the search is for fragments of each secret. A match is extended to the whole word.
+//! A log may wrap or truncate a secret, so this module searches for short fragments of each secret. If a fragment matches, the whole word
+//! around it is hidden.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::LazyLock;
@@ -14,11 +15,12 @@ use crate::spec::redact::hide_url_passwords;
 
 /// The length of the fragments to search for. Any excerpt of a secret with twice this length contains at least one whole fragment.
 const FRAGMENT_LENGTH: usize = 12;
-/// Shorter secrets would match almost any text.
+/// The minimum length of a secret to hide. A shorter secret would match almost any text.
 const MIN_SECRET_LENGTH: usize = 4;
-/// The maximum length of a key. Longer secrets are files, such as databases, which also contain padding.
+/// The maximum length of a cryptographic key, in bytes. A longer secret is treated as a file, such as a database. A file may contain
+/// padding, which is not secret.
 const MAX_KEY_LENGTH: usize = 256;
-/// The length of 128 bits in base64.
+/// The minimum length of a word that may be an encoded key. A 128-bit key has this length in base64.
 const MIN_ENCODED_LENGTH: usize = 22;
 
 static PEM_PRIVATE_KEY: LazyLock<Option<Regex>> = LazyLock::new(|| {
@@ -28,7 +30,7 @@ static PEM_PRIVATE_KEY: LazyLock<Option<Regex>> = LazyLock::new(|| {
 /// A set of secrets to remove from text.
 #[derive(Default)]
 pub struct Redactor {
-    /// Fragments by length.
+    /// The byte sequences to search for, grouped by their length.
     fragments: BTreeMap<usize, HashSet<Vec<u8>>>,
 }
 
@@ -109,7 +111,8 @@ impl Redactor {
     fn add_encodings(&mut self, secret: &[u8]) {
         let is_file = secret.len() > MAX_KEY_LENGTH;
         let mut encodings = vec![hex::encode(secret), hex::encode_upper(secret)];
-        // Inside a longer base64 text, the secret can start at any of three offsets.
+        // Encode the secret at each of the three base64 alignments. If the secret is part of longer data, its encoding depends on its
+        // position.
         for offset in 0..3 {
             let rest = secret.get(offset..).unwrap_or_default();
             let whole_groups = rest.get(..rest.len() / 3 * 3).unwrap_or_default();
@@ -133,13 +136,13 @@ impl Redactor {
     }
 }
 
-/// Masks everything that could be an encoded key: long words, and long lists of numbers such as `[1, 2, …]`.
-/// Use it for text from code that can derive new secrets from known ones.
+/// Masks everything that could be an encoded cryptographic key: long words, and long lists of numbers such as `[1, 2, …]`. Use this for
+/// messages from code that can derive new secrets. A search for the known secrets would miss the derived secrets.
 pub fn mask_encoded_values(text: &str) -> String {
     static ENCODED: LazyLock<Option<Regex>> = LazyLock::new(|| {
         let list = "([0-9a-fA-Fx]{1,4}[,: ] ?){7,}[0-9a-fA-Fx]{1,4}";
         let word = format!("[A-Za-z0-9+/_-]{{{MIN_ENCODED_LENGTH},}}");
-        // Binary data that was converted to text contains replacement characters.
+        // Also mask any text that contains the Unicode replacement character, because such text was probably converted from binary data.
         Regex::new(&format!("{list}|{word}|(?s:.*\u{fffd}.*)")).ok()
     });
     match ENCODED.as_ref() {
@@ -153,7 +156,7 @@ fn is_word_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '+' | '/')
 }
 
-/// Hides the word characters that follow a hidden byte.
+/// Extends each hidden range to the end of its word, so that the rest of a partly matched secret is hidden too.
 fn extend_over_words<'a>(bytes: impl Iterator<Item = (&'a u8, &'a mut bool)>) {
     let mut follows_hidden = false;
     for (byte, is_hidden) in bytes {

@@ -1,6 +1,6 @@
 //! An entry of `spec.addons`.
 
-// The comments of the fields are the descriptions in the schema.
+// Allow names without backticks in doc comments, because the field comments become descriptions in the JSON schema.
 #![allow(clippy::doc_markdown)]
 
 use std::collections::BTreeMap;
@@ -96,13 +96,13 @@ impl Addon {
         self.plugin.as_deref().or(self.name.as_deref())
     }
 
-    /// Returns the add-on's name, given the name in its plugin's descriptor.
+    /// Returns the add-on's name. It defaults to the plugin's name (`plugin`), with `_` replaced by `-`.
     pub fn name_with(&self, plugin: &str) -> String {
         let default = || plugin.replace('_', "-");
         self.name.clone().unwrap_or_else(default)
     }
 
-    /// Returns the settings that an add-on has in common with a service.
+    /// Converts the add-on to a `Service`. Copies only the fields that both types have.
     pub fn service(&self) -> Service {
         Service {
             name: self.name.clone(),
@@ -124,7 +124,7 @@ impl Serialize for Addon {
     }
 }
 
-/// Accepts an entry, or only the name of its plugin.
+/// Accepts either a map with the add-on's settings, or just a plugin name.
 impl<'de> Deserialize<'de> for Addon {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         struct AddonVisitor;

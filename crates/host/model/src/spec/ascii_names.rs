@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::chain_spec::{ChainSpec, Nodes, Stopped};
 
-/// Converts non-ASCII names to ASCII labels, for each kind that the stack lists in `labels`. Converts each name where it is defined, and
-/// where it is referenced under the kind's name or key. Returns a map from the original names to their labels.
+/// Converts non-ASCII names in the spec to ASCII labels. This applies to each subject kind that the stack lists in `labels`. References to
+/// a converted name are updated too, such as the `org` field of a node. Returns a map from the original names to their labels.
 pub fn names_to_ascii(spec: &mut ChainSpec, stack: &Descriptor) -> BTreeMap<String, String> {
     let mut made = BTreeMap::new();
     let mut write = |name: &mut String| {
@@ -47,7 +47,8 @@ pub fn names_to_ascii(spec: &mut ChainSpec, stack: &Descriptor) -> BTreeMap<Stri
     made
 }
 
-/// Renames the entries under `key`, and the references inside those entries.
+/// Calls `write` on each subject name in `value`, including names in nested entries. `key` is the YAML key of `value`. `keys` lists the
+/// YAML keys that hold subject names.
 fn rename_in(key: &str, value: &mut Value, keys: &[&str], write: &mut impl FnMut(&mut String)) {
     let names = keys.contains(&key);
     match value {

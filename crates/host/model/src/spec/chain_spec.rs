@@ -1,6 +1,6 @@
 //! The structure of chain.yaml. Every field has a default, so an empty spec is equivalent to a plain `kubectl chain create`.
 
-// The comments of the fields are the descriptions in the schema.
+// Allow names without backticks in doc comments, because the field comments become descriptions in the JSON schema.
 #![allow(clippy::doc_markdown)]
 
 use std::collections::{BTreeMap, BTreeSet};

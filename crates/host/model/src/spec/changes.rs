@@ -9,7 +9,7 @@ use serde_json::Value;
 /// Values with more characters than this are truncated.
 const LONGEST: usize = 40;
 
-/// The number of equal characters that precede a difference in a long value.
+/// When a long value is shortened, this many characters are shown before the first difference.
 const CONTEXT: usize = 10;
 
 /// Lists the differences by path: `nodes: 3 -> 4`, `services.kms.image: a:v1 -> a:v2`, `expose added`.
@@ -19,7 +19,7 @@ pub fn changes(before: &Value, after: &Value) -> Vec<String> {
     all
 }
 
-/// Joins the first `most` differences into one line, followed by a count of the rest.
+/// Joins the differences into one line. Shows at most `most` differences, and ends with the number of omitted differences.
 pub fn summary(changes: &[String], most: usize) -> String {
     let shown: Vec<&str> = changes.iter().take(most).map(String::as_str).collect();
     match changes.len().saturating_sub(most) {
@@ -64,7 +64,8 @@ fn compare(path: &str, before: &Value, after: &Value, into: &mut Vec<String>) {
     });
 }
 
-/// Returns the entries of a map by key, or the entries of a list by name if they all have unique names.
+/// Returns the entries of a map, indexed by map key. For a list, indexes the entries by their `name` field. Returns `None` if a name is
+/// missing or repeated, or if the value is a scalar.
 fn entries(value: &Value) -> Option<BTreeMap<&str, &Value>> {
     match value {
         Value::Object(map) => Some(
@@ -83,7 +84,8 @@ fn entries(value: &Value) -> Option<BTreeMap<&str, &Value>> {
     }
 }
 
-/// Returns two values as short lines that include their first difference. `absent` stands for null.
+/// Returns a short excerpt of each value, taken around the first position where the two values differ. A null value is shown as the text in
+/// `absent`.
 pub fn excerpts(values: [&Value; 2], absent: &str) -> [String; 2] {
     let texts = values.map(|value| match value {
         Value::Null => absent.to_owned(),

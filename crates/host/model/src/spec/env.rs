@@ -1,4 +1,4 @@
-//! The key `env` of a service or an add-on.
+//! Parses the `env` field of a service or an add-on, which lists environment variables.
 //!
 //! A new field in [`Service`](super::Service) or [`Addon`](super::Addon) would break the code that uses these types. So the variables are
 //! stored inside the existing field `resources`, which also describes the main container. Use [`split`] to read that field. Add new keys to
@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 use crate::object::{list, set, text};
 
 const KEY: &str = "env";
-/// The key under which `resources` holds the variables. A chain file cannot set this key, because `resources` accepts only Kubernetes
-/// keys.
+/// The internal map key that stores the environment variables inside `resources`. A chain file cannot set this key, because `resources`
+/// accepts only the fields that Kubernetes defines.
 const IN_RESOURCES: &str = "\0env";
 /// The fields of a [`Variable`].
 const FIELDS: &[&str] = &["name", "value", "valueFrom"];
@@ -33,7 +33,8 @@ struct Variable {
     value_from: Option<Source>,
 }
 
-/// Variables as Kubernetes or Docker Compose lists them: `{name: NAME, value: VALUE}`, `{NAME: VALUE}` or `NAME=VALUE`.
+/// A list of environment variables. Accepts the forms that Kubernetes and Docker Compose use: `{name: NAME, value: VALUE}`, `{NAME: VALUE}`
+/// or `NAME=VALUE`.
 #[derive(Default)]
 struct Variables(Vec<Variable>);
 
@@ -130,7 +131,8 @@ impl Variable {
     }
 }
 
-/// Splits the `resources` field into the actual resources (null if empty) and the variables.
+/// Splits the `resources` field into the Kubernetes resources and the environment variables that are stored with them. The returned
+/// resources are null if none are set.
 pub fn split(resources: &Value) -> (Value, &[Value]) {
     let mut own = resources.clone();
     if let Some(fields) = own.as_object_mut()
@@ -149,8 +151,8 @@ fn join(mut resources: Value, variables: Vec<Value>) -> Value {
     resources
 }
 
-/// Returns the `resources` field of one node. The node's resources replace the chain's resources, and its variables override the
-/// chain's variables by name.
+/// Merges a node's `resources` field with the chain's `resources` field. The node's requests and limits replace those of the chain. The
+/// node's environment variables override the chain's variables of the same name.
 pub fn merge(chain: &Value, node: &Value) -> Value {
     let ((resources, inherited), (own_resources, own)) = (split(chain), split(node));
     let is_kept = |variable: &&Value| {
@@ -173,7 +175,7 @@ pub fn merge(chain: &Value, node: &Value) -> Value {
     )
 }
 
-/// Returns the kind and the name of each Secret and ConfigMap that a variable refers to, at any depth of `value`.
+/// Finds all `secretKeyRef` and `configMapKeyRef` entries in `value`, at any depth. Returns the kind and name of each referenced object.
 pub fn references(value: &Value) -> Vec<(&'static str, &str)> {
     match value {
         Value::Array(items) => items.iter().flat_map(references).collect(),
@@ -207,7 +209,7 @@ pub(super) fn serialize<S: Serializer>(
     fields.serialize(to)
 }
 
-/// Adds the key to the schema of a service or an add-on.
+/// Adds the `env` property to the JSON schema of a service or an add-on.
 pub(super) fn extend_schema(schema: &mut Schema) {
     let variable = json!({
         "type": ["object", "string"], "required": ["name"], "additionalProperties": false,
@@ -277,7 +279,7 @@ impl<A> WithoutEnv<A> {
     }
 }
 
-/// Deserializes a key with the wrapped serde seed, unless the key is `env`.
+/// Deserializes a map key by passing it to the wrapped `DeserializeSeed`. Returns `None` for the map key `env`.
 struct OtherKey<'a, K>(&'a mut Option<K>);
 
 impl<'de, K: DeserializeSeed<'de>> DeserializeSeed<'de> for OtherKey<'_, K> {

@@ -67,7 +67,8 @@ pub(super) fn belongs_under_spec(fault: &DeserializeError) -> Option<String> {
     (fault.pointer.is_empty() && known).then(|| format!("`{field}` belongs under `spec`"))
 }
 
-/// Returns a hint if the user wrote a pod or container field under a service, or a Service field under `expose`.
+/// Returns a hint to use `spec.patches` if the user wrote a Kubernetes field that chain.yaml does not support. Examples are `envFrom` under
+/// a service, and `loadBalancerIP` under `expose`.
 pub(super) fn needs_patch(fault: &DeserializeError) -> Option<String> {
     let field = fault.message.split('`').nth(1)?;
     let of_service = match field {

@@ -1,4 +1,5 @@
-//! The keys of `expose` that have no field in [`Expose`]. A new field in that type would break the code that uses the type.
+//! Parses `expose.sourceRanges` and `expose.nodes`. These settings are stored outside [`Expose`], because adding fields to that public type
+//! would break the code that uses it.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -44,7 +45,7 @@ pub struct NodeExpose {
     pub source_ranges: Option<Vec<String>>,
 }
 
-/// All keys of `expose`. `#[serde(flatten)]` would lose the line numbers of errors.
+/// All fields of `expose` in one struct, for parsing. We avoid `#[serde(flatten)]`, because it would lose the line numbers of errors.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 struct AllKeys {
@@ -69,7 +70,7 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Expose, 
     })
 }
 
-/// Adds the keys to the schema of `expose`.
+/// Adds `sourceRanges` and `nodes` to the JSON schema of `expose`.
 pub(super) fn extend_schema(schema: &mut Schema) {
     let own = super::schema::derive::<ExposeAccess>();
     if let (Some(Value::Object(keys)), Some(Value::Object(own))) =
@@ -80,13 +81,13 @@ pub(super) fn extend_schema(schema: &mut Schema) {
 }
 
 impl ExposeAccess {
-    /// Takes the keys out of the result of [`deserialize`].
+    /// Removes the temporary annotation that [`deserialize`] added to `expose`, and parses `sourceRanges` and `nodes` from it.
     pub(super) fn take_from(expose: &mut Expose) -> serde_json::Result<Self> {
         let text = expose.annotations.remove(IN_TRANSIT);
         text.map_or_else(|| Ok(Self::default()), |text| serde_json::from_str(&text))
     }
 
-    /// Adds the keys that are set to a serialized spec.
+    /// Writes `sourceRanges` and `nodes` under `expose` in a serialized spec. Skips empty values.
     pub(super) fn add_to(&self, spec: &mut Value) {
         for (key, value) in json!(self).as_object().into_iter().flatten() {
             crate::object::set(spec, &["expose"], key, value.clone());

@@ -12,7 +12,7 @@ impl LoadedSpec {
             }
             rest = here.rsplit_once('/').map(|(above, _)| above);
         }
-        // An error about a whole role is attributed to the flag that chose the role's plugin.
+        // If the pointer refers to a whole role, return the flag that chose the role's plugin.
         let plugin = self.flags.get(&format!("{pointer}/plugin"));
         plugin.map(String::as_str)
     }

@@ -34,7 +34,7 @@ pub fn invalid_host(host: &str) -> Option<String> {
             && !part.ends_with('-')
     };
     let is_name = host.len() <= 253 && host.trim_end_matches('.').split('.').all(fine);
-    // A name with only digits and dots is a malformed IP address.
+    // Reject a name that has only digits and dots, because it is a malformed IP address.
     let numbers = host.chars().all(|c| c.is_ascii_digit() || c == '.');
     if is_name && !numbers {
         None

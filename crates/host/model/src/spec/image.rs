@@ -33,7 +33,7 @@ pub fn invalid_image_reference(text: &str) -> Option<String> {
 /// Returns an error message unless `text` is a valid prefix for image names.
 pub fn invalid_image_prefix(text: &str) -> Option<String> {
     let why = scheme(text).or_else(|| {
-        // Without a separator, the prefix would run into the image name.
+        // Require a trailing separator, because the image name is appended directly to the prefix.
         if !text.ends_with(['/', '-', '_', '.']) {
             return Some("the prefix must end with `/`".to_owned());
         }

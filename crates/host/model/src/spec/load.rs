@@ -59,13 +59,13 @@ pub struct LoadedSpec {
     pub path: Option<PathBuf>,
     /// The file's contents.
     pub text: String,
-    /// The flag that set each value, keyed by the value's JSON pointer.
+    /// The command-line flag that set each value. The map key is the JSON pointer of the value.
     pub flags: BTreeMap<String, String>,
-    /// The plugins for which the user accepts a new build, even though the file or the chain pins another build.
+    /// The plugins that may use a different build than the one pinned in the file or the chain's state. The user has approved this change.
     pub accepted_plugins: BTreeSet<String>,
 }
 
-/// A view of a chain file that validates only its [`Settings`](super::Settings).
+/// A chain file reduced to its [`Settings`](super::Settings). It is parsed only to report invalid settings with their line numbers.
 #[derive(serde::Deserialize)]
 struct SettingsFile {
     #[serde(rename = "spec")]
@@ -127,8 +127,8 @@ impl LoadedSpec {
             flags: BTreeMap::new(),
             accepted_plugins: BTreeSet::new(),
         };
-        // Keep every digit of each value that looks like a number. The value may actually be a string, and only the stack knows the types
-        // of its keys.
+        // Read the stack-specific values again without losing any digits, so that `1.10` does not become `1.1`. Such a value may be a
+        // string, and only the stack knows its type.
         for (key, value) in &mut loaded.file.spec.kinds {
             let spec = tree.get("spec").map(plugin_yaml::Node::single);
             if let Some(said) = spec.and_then(|spec| spec.get(key)) {
@@ -187,7 +187,8 @@ impl LoadedSpec {
     /// Validates the fields that the host owns: names, counts, images, sizes and ports. Plugin options are not checked here.
     pub fn check(&self) -> Result<(), SpecError> {
         let spec = &self.file.spec;
-        // `parse` does not report an invalid host setting, because the key might have belonged to the stack. Report it now.
+        // Report invalid host settings now. `parse` could not report them, because it did not know whether the stack uses the same YAML key
+        // for its own purpose.
         if let Some(path) = self.path.clone().filter(|_| spec.has_stray_key()) {
             let raw = RawFile {
                 path,
@@ -253,7 +254,7 @@ impl LoadedSpec {
         Ok(())
     }
 
-    /// Checks the key `expose` below `pointer`.
+    /// Validates the port and the Service type in `expose`. `pointer` is the JSON pointer of the object that contains `expose`.
     fn check_expose(&self, pointer: &str, expose: &Expose) -> Result<(), SpecError> {
         if expose.port == Some(0) {
             let why = "expose.port `0`: expected a number from 1 to 65535";
@@ -395,7 +396,7 @@ impl LoadedSpec {
         Ok(())
     }
 
-    /// Every service and add-on that the file names, with its place.
+    /// Returns all services and add-ons in the file, each with its JSON pointer.
     fn services(&self) -> Vec<(String, Cow<'_, Service>)> {
         let spec = &self.file.spec;
         let mut all = Vec::new();

@@ -20,8 +20,8 @@ pub struct Source {
 }
 
 impl Source {
-    /// Returns the location of a value, such as `chain.yaml:7`, or `None` if the file does not set it. `pointer` refers to the spec in
-    /// the form that a stack receives.
+    /// Returns the file and line of a value, such as `chain.yaml:7`. Returns `None` if the file does not set the value. `pointer` is a JSON
+    /// pointer into the stack plugin's input, such as `/nodes/0`, so it has no `/spec` prefix.
     pub fn place(&self, pointer: &str) -> Option<String> {
         let path = self.path.as_ref()?;
         let pointer = match pointer {

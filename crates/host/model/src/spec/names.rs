@@ -44,8 +44,7 @@ pub fn invalid_subdomain(name: &str) -> Option<String> {
         .then(|| "only lowercase letters, digits, `-` and `.` are allowed".to_owned())
 }
 
-/// Returns an error message unless `name` is a valid key of `connectSecrets`. The Secret's name is the chain's name followed by this
-/// name.
+/// Returns an error message unless `name` is valid as a map key under `connectSecrets`. The resulting Secret is named `CHAIN-NAME`.
 pub fn invalid_connect_secret(name: &str) -> Option<String> {
     let is_reserved = name.starts_with("vault-");
     invalid_label(name, 63).or_else(|| {

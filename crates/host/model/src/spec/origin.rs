@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{ChainSpec, LoadedSpec, Nodes, Services};
 
-/// The texts of a spec that come from stored state or from a plugin.
+/// The untrusted (foreign) strings in a spec. They come from stored state or from a plugin, so they must not be used as local file paths.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ForeignTexts(Arc<BTreeSet<String>>);
 
@@ -30,14 +30,15 @@ impl ForeignTexts {
         Self(Arc::new(texts))
     }
 
-    /// Returns whether a string is foreign. A multi-line string always counts as foreign, and is not stored in this set. Such a string is
-    /// file content, and cannot be a path.
+    /// Returns whether a string is untrusted (foreign). A multi-line string always counts as untrusted, so the set does not store it. Such
+    /// a string is file content, and cannot be a path.
     fn contains(&self, text: &str) -> bool {
         text.contains('\n') || self.0.contains(text)
     }
 }
 
-/// A value from the flags or the file of this command. Only [`LoadedSpec::user_input`] creates one.
+/// A value that the user wrote in a flag or in the chain file of the current command. Such a value may name a local file or an environment
+/// variable. Only [`LoadedSpec::user_input`] creates this type.
 #[derive(Debug)]
 pub struct UserInput<'a> {
     text: &'a str,
@@ -64,7 +65,8 @@ impl UserInput<'_> {
     }
 }
 
-/// A resource of the user that is passed to a plugin: a file, a folder, an environment variable or a Kubernetes object.
+/// Describes data that is read on the user's behalf and passed to a plugin. The source is a file, a folder, an environment variable or a
+/// Kubernetes object.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct LocalInput {
@@ -80,11 +82,12 @@ pub struct LocalInput {
     /// Whether the value comes from stored state or a plugin.
     #[doc(hidden)]
     pub is_foreign: bool,
-    /// Whether the value is a secret, which no revision stores.
+    /// Whether the value is a secret. Secrets are never stored in a revision.
     pub is_secret: bool,
     /// Whether a flag of this command has set the value.
     pub is_flag: bool,
-    /// Whether the chain file pins a different build of the plugin. That build may not have treated the value as a path.
+    /// Whether the chain file pins a different build of the plugin than the build in use. The pinned build may have treated the value as
+    /// plain text, so the user may not expect a file to be read.
     pub is_for_other_build: bool,
 }
 
@@ -107,23 +110,24 @@ impl LoadedSpec {
 }
 
 impl ChainSpec {
-    /// Returns what third-party plugins have received from this computer when the spec was resolved.
+    /// Returns the user's inputs, such as local files, that were read for third-party plugins while the spec was resolved.
     pub fn local_inputs(&self) -> &[LocalInput] {
         &self.shared.local_inputs
     }
 
-    /// Returns whether any text comes from stored state or a plugin.
+    /// Returns whether any string in the spec comes from stored state or a plugin, rather than from the user.
     #[doc(hidden)]
     pub fn has_foreign_texts(&self) -> bool {
         !self.shared.foreign.0.is_empty()
     }
 
-    /// Records [`Self::local_inputs`].
+    /// Stores the list that [`Self::local_inputs`] returns.
     pub fn set_local_inputs(&mut self, inputs: Vec<LocalInput>) {
         self.shared.local_inputs = inputs;
     }
 
-    /// Returns whether the user has written `name` as the stack, or as the plugin of a service or an add-on.
+    /// Returns whether the user chose the plugin `name` for the stack, a service or an add-on. A name that comes from stored state or from
+    /// a plugin does not count.
     pub fn user_names_plugin(&self, name: &str) -> bool {
         let nodes = match &self.nodes {
             Some(Nodes::List(nodes)) => nodes.as_slice(),
@@ -143,19 +147,21 @@ impl ChainSpec {
                 || services.any(|service| service.plugin.as_deref() == Some(name)))
     }
 
-    /// Replaces the spec with an edited copy. Existing texts keep their origin, and new texts count as the user's.
+    /// Replaces the spec with an edited copy. Strings that came from stored state or a plugin stay untrusted. New strings count as user
+    /// input.
     pub fn replace_keeping_origins(&mut self, mut edited: Self) {
         edited.shared.foreign = std::mem::take(&mut self.shared.foreign);
         *self = edited;
     }
 
-    /// Records that the texts in `value` come from another party, so that none of them can name a local file.
+    /// Marks all strings in `value` as untrusted, so that they are never used as local file paths. Use this for data from another party.
     pub fn mark_foreign(&mut self, value: &Value) {
         let texts = ForeignTexts::of(value);
         Arc::make_mut(&mut self.shared.foreign.0).extend(texts.0.iter().cloned());
     }
 
-    /// Attributes the selected texts to the user, because a plugin has only copied them from the user's file.
+    /// Marks the strings that `is_from_user` selects as trusted user input. Use this for strings that a plugin has only copied from the
+    /// user's file.
     pub fn attribute_to_user(&mut self, is_from_user: impl Fn(&str) -> bool) {
         Arc::make_mut(&mut self.shared.foreign.0).retain(|text| !is_from_user(text));
     }

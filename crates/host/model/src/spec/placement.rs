@@ -1,6 +1,6 @@
 //! The scheduling constraints of pods: `placement`.
 
-// The comments of the fields are the descriptions in the schema.
+// Allow names without backticks in doc comments, because the field comments become descriptions in the JSON schema.
 #![allow(clippy::doc_markdown)]
 
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! The settings that adapt a chain to its clusters: `platform` and `routes`.
 
-// The comments of the fields are the descriptions in the schema.
+// Allow names without backticks in doc comments, because the field comments become descriptions in the JSON schema.
 #![allow(clippy::doc_markdown)]
 
 use schemars::JsonSchema;
@@ -50,7 +50,7 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// Returns the type, which defaults to `Gateway` if a Gateway is named, and otherwise to `Ingress`.
+    /// Returns the route type. If the user set no type, returns `Gateway` when `gateway` is set, and `Ingress` when it is not.
     pub fn route_type(&self) -> RouteType {
         self.kind.unwrap_or(match self.gateway {
             Some(_) => RouteType::Gateway,
@@ -76,7 +76,7 @@ impl ChainSpec {
         std::iter::once(("", self.platform)).chain(others)
     }
 
-    /// Like [`ChainSpec::platforms`], for changing the settings.
+    /// Like [`ChainSpec::platforms`], but returns mutable references.
     pub fn platforms_mut(&mut self) -> impl Iterator<Item = (&str, &mut Option<Platform>)> {
         let others = self.clusters.iter_mut();
         let others = others.map(|(name, entry)| (name.as_str(), &mut entry.platform));

@@ -82,7 +82,7 @@ impl RawFile {
         let mut open = OpenDocument::at(0);
         for (number, line) in self.text.split_inclusive('\n').enumerate() {
             match document_marker(line) {
-                // Directives precede the `---` of their document.
+                // A directive, such as `%YAML`, comes before the `---` of its document. So this marker does not start another document.
                 Some(DocumentMarker::Begins) if open.directive && !open.has_content => {
                     open.text.push_str(line);
                 }
@@ -157,7 +157,7 @@ impl RawFile {
     }
 }
 
-/// A line that separates documents. It ends a document even inside a block scalar.
+/// A line that separates YAML documents. Such a line ends the document even if it occurs inside a block scalar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum DocumentMarker {
     /// The document start marker `---`.
@@ -191,7 +191,7 @@ struct OpenDocument {
 }
 
 impl OpenDocument {
-    /// Starts a document that is preceded by `lines` lines of the file.
+    /// Starts a new document. Pads it with the given number of blank lines, so that its line numbers match the file.
     fn at(lines: usize) -> Self {
         Self {
             text: "\n".repeat(lines),
@@ -205,8 +205,8 @@ impl OpenDocument {
     }
 }
 
-/// Formats a line for an error message, truncating it and hiding any value that may be secret. `in_secret` is true if the enclosing
-/// lines suggest a secret.
+/// Formats a line for an error message. Truncates the line, and hides any value that may be secret. `in_secret` is true if the line is
+/// nested under a sensitive YAML key, such as `password`.
 pub(super) fn line_excerpt(line: &str, in_secret: bool) -> String {
     let line = if is_sensitive(line) {
         hide_value(line)

@@ -58,8 +58,8 @@ pub(super) fn is_sensitive(line: &str) -> bool {
     SENSITIVE.iter().any(|word| lowercase.contains(word)) || has_url_password(line)
 }
 
-/// Whether line `number` (from 1) may hold a secret, judged by the line and by the less indented lines that enclose it. The text
-/// need not be valid YAML.
+/// Returns whether a line may contain a secret. Checks the line itself and its parent lines, which are found by indentation. `number` is
+/// the 1-based line number. The text does not need to be valid YAML.
 pub(super) fn is_sensitive_at(text: &str, number: usize) -> bool {
     let lines: Vec<&str> = text.lines().take(number).collect();
     let mut lines = lines.into_iter().rev().filter(|line| {
@@ -92,7 +92,8 @@ fn indentation(line: &str) -> usize {
     line.len() - line.trim_start_matches([' ', '\t', '-']).len()
 }
 
-/// A line without its value: `  password: …`, or only the ellipsis if the line does not begin with a key.
+/// Replaces the value in a YAML line with an ellipsis, as in `  password: …`. If the line does not start with a YAML key, returns only the
+/// ellipsis.
 pub(super) fn hide_value(line: &str) -> String {
     let is_name = |key: &str| {
         let mut name = key.trim_start_matches([' ', '\t', '-']).chars();
@@ -115,8 +116,8 @@ pub(super) fn hide_quoted_value(message: &str) -> String {
     message.to_owned()
 }
 
-/// Removes the value from an unknown key. If the space after the colon is missing, as in `{password:value}`, YAML reads the value as part
-/// of the key.
+/// Shortens an unknown YAML key for an error message, because the key may contain a password. For example, `{password:value}` lacks a space
+/// after the colon, so YAML reads `password:value` as one key.
 pub fn hide_attached_value(key: &str) -> String {
     match key.split_once([':', '=', '：', ' ']) {
         Some((name, _)) => format!("{name}…"),

@@ -11,20 +11,22 @@ use serde_json::Value;
 
 use super::LoadedSpec;
 
-/// The keyword at the top level of a stack's option schema.
+/// The schema keyword with which a stack declares how to read unquoted YAML values. It appears at the top level of the stack's option
+/// schema.
 const KEYWORD: &str = "x-chain-scalars";
 
-/// The keys whose scalar values have a known type. These keys may occur at any depth in the entries of a stack's kind.
+/// The YAML keys for which a stack declares how to read unquoted values. The declaration is per subject kind, and applies at any nesting
+/// depth.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct DeclaredKeys {
-    /// Keys whose unquoted numbers are read as numbers.
+    /// Under these YAML keys, an unquoted number is read as a number.
     json: Vec<String>,
-    /// Keys whose scalars are read as the text that was written.
+    /// Under these YAML keys, every value is read as a string, exactly as written.
     text: Vec<String>,
 }
 
-/// A declared key in the file.
+/// One value in the file, with two interpretations: the parser's guess, and the correct value according to the stack's declaration.
 struct Reading<'a> {
     key: &'a str,
     guessed: Value,
@@ -32,7 +34,8 @@ struct Reading<'a> {
 }
 
 impl DeclaredKeys {
-    /// Collects the declared keys below `node`, in the order of list items.
+    /// Searches `node` recursively for the YAML keys that the stack declares. Adds the guessed and the correct value of each match to
+    /// `readings`, in list order.
     fn collect<'a>(&self, node: &'a Node, readings: &mut Vec<Reading<'a>>) {
         if let Kind::List(items) = &node.kind {
             for item in items {
@@ -57,8 +60,8 @@ impl DeclaredKeys {
     }
 }
 
-/// Replaces the values whose type the parser has guessed. Finds each value by its content instead of its position, because flags may have
-/// added, removed or reordered entries.
+/// Replaces each guessed value with its correct value from `readings`. Finds each value by its content instead of its position, because
+/// flags may have added, removed or reordered entries.
 fn correct(value: &mut Value, readings: &mut Vec<Reading<'_>>) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(|item| correct(item, readings)),

@@ -1,6 +1,6 @@
-//! An entry of `spec.schedules`: a task that a `CronJob` runs with this program.
+//! Defines the entries of `spec.schedules`. Each entry becomes a `CronJob` that runs kubectl-chain, for example to take a backup.
 
-// The comments of the fields are the descriptions in the schema.
+// Allow names without backticks in doc comments, because the field comments become descriptions in the JSON schema.
 #![allow(clippy::doc_markdown)]
 
 mod cron;
@@ -19,9 +19,9 @@ pub const LABEL: &str = "chain.dev/schedule";
 pub const RENEW_OPERATION: &str = "cert-renew";
 /// The argument that limits [`RENEW_OPERATION`] to the certificates that expire within a number of days.
 pub const RENEW_ARGUMENT: &str = "withinDays";
-/// Where the pod of a backup mounts [`BackupTask::claim`].
+/// The path at which a backup pod mounts the PVC that stores the backups ([`BackupTask::claim`]).
 pub const BACKUP_MOUNT: &str = "/backups";
-/// The kinds that a scheduled run applies. Its Role cannot write the chain's other objects.
+/// The Kubernetes kinds that a scheduled job may apply. The job's RBAC Role does not allow it to write the chain's other objects.
 pub const APPLIED_KINDS: [&str; 5] = [
     "ConfigMap",
     "Secret",
@@ -30,17 +30,17 @@ pub const APPLIED_KINDS: [&str; 5] = [
     "PodDisruptionBudget",
 ];
 
-/// The environment variable of a schedule's pod that has its [`Approval`] as JSON.
+/// The environment variable that passes the [`Approval`] to a scheduled pod, as JSON.
 pub const APPROVAL_VARIABLE: &str = "KUBECTL_CHAIN_APPROVAL";
 
-/// The plugin builds and permissions that the user approved when applying a schedule. The approval is stored in the `CronJob`, so editing
-/// the chain's state cannot add to it.
+/// The plugin builds and permissions that the user approved when applying a schedule. The approval is stored in the `CronJob`, so nobody
+/// can gain more permissions by editing the chain's state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Approval {
-    /// The permissions of each third-party build, by digest.
+    /// The approved permissions of each third-party plugin. The map key is the digest of the plugin build.
     pub builds: BTreeMap<String, std::collections::BTreeSet<String>>,
-    /// The permissions of the user's patches.
+    /// The permissions that the user approved for the entries in `spec.patches`.
     pub patches: std::collections::BTreeSet<String>,
 }
 

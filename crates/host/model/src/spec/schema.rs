@@ -54,7 +54,7 @@ pub(super) fn resources(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "object", "properties": {"requests": amounts, "limits": amounts, "claims": claims}})
 }
 
-/// Adds the key `byKind`, which only the settings of the whole chain have.
+/// Returns a schema transform that adds the `byKind` property. Only chain-wide settings, such as `spec.storage`, have this property.
 pub(super) fn by_kind(example: Value) -> impl FnMut(&mut Schema) {
     move |schema| {
         if let Some(keys) = schema.get_mut("properties") {
@@ -80,7 +80,7 @@ pub(super) fn derive<T: JsonSchema>() -> Value {
 /// Removes keywords that tell users nothing, and forbids unknown keys at every level.
 fn simplify(schema: &mut Schema) {
     if let Some(map) = schema.as_object_mut() {
-        // Only fields have examples. The comments of types are not written for users.
+        // Keep the descriptions of fields, but drop those of types, which are not written for users. A field is recognized by its examples.
         let is_field = map.contains_key("examples");
         let lists_values = map.contains_key("enum") || map.contains_key("const");
         map.retain(|keyword, value| match keyword.as_str() {

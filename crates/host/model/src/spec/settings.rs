@@ -36,7 +36,7 @@ static PROPERTIES: LazyLock<Map<String, Value>> = LazyLock::new(|| {
 });
 
 impl Settings {
-    /// Returns the schema of each key.
+    /// Returns the JSON schema of each setting, by the setting's name.
     pub(super) fn properties() -> &'static Map<String, Value> {
         &PROPERTIES
     }
@@ -50,7 +50,7 @@ impl Settings {
         serde_json::from_value(Value::Object(fields.collect()))
     }
 
-    /// Returns the keys that are set.
+    /// Returns the settings that have a value, as a JSON map.
     pub(super) fn fields(&self) -> Map<String, Value> {
         match json!(self) {
             Value::Object(fields) => fields,
@@ -58,7 +58,7 @@ impl Settings {
         }
     }
 
-    /// Restores the default of a key.
+    /// Resets the setting named `key` to its default.
     pub(super) fn unset(&mut self, key: &str) {
         let mut fields = self.fields();
         fields.remove(key);

@@ -15,7 +15,7 @@ use super::expose::ExposeAccess;
 use super::origin::{ForeignTexts, LocalInput};
 use super::{ChainSpec, Settings};
 
-/// The keys that are fields of [`ChainSpec`]. New keys belong in [`Settings`].
+/// The host settings that are fields of [`ChainSpec`] and whose names a stack may also use. Add new settings to [`Settings`] instead.
 pub const KEYS: [&str; 6] = [
     "addons",
     "connectSecrets",
@@ -24,28 +24,30 @@ pub const KEYS: [&str; 6] = [
     "routes",
     "schedules",
 ];
-/// The prefix of the names that always belong to the host.
+/// The prefix that marks a YAML key as a host setting, as in `chain.dev/addons`. A stack cannot use a key with this prefix.
 pub const PREFIX: &str = "chain.dev/";
 
-/// Returns [`KEYS`] and the keys of [`Settings`].
+/// Returns the names of all host settings that may conflict with a stack's YAML keys: [`KEYS`] and the fields of [`Settings`].
 pub fn keys() -> impl Iterator<Item = &'static str> {
     KEYS.into_iter()
         .chain(Settings::properties().keys().map(String::as_str))
 }
 
-/// Returns whether this is a host setting whose name a stack may also use for its own key.
+/// Returns whether `key` is the name of a host setting that may conflict with a stack's YAML key.
 pub fn is_shared(key: &str) -> bool {
     keys().any(|shared| shared == key)
 }
 
-/// The newer settings, the owner of each key, and the origin of each value.
+/// Additional data of a `ChainSpec`. Holds the settings that have no field in that type. Also tracks which YAML keys belong to the stack,
+/// and which values come from the user.
 #[derive(Debug, Clone, Default)]
 pub struct SharedKeys {
-    /// The keys that have no field in [`ChainSpec`].
+    /// The settings under `spec` that have no field in [`ChainSpec`].
     pub settings: Settings,
-    /// The keys of `expose` that have no field in [`Expose`](super::Expose).
+    /// The settings under `expose` that have no field in [`Expose`](super::Expose).
     pub expose: ExposeAccess,
-    /// The values that were read as the host's settings, as they were written.
+    /// The original values of the YAML keys that were parsed as host settings. If the stack turns out to use such a key, the stack receives
+    /// the original value.
     undecided: BTreeMap<String, Value>,
     of_stack: BTreeSet<String>,
     pub(super) foreign: ForeignTexts,
@@ -59,17 +61,17 @@ impl PartialEq for SharedKeys {
     }
 }
 
-/// Returns the name that always means the host's setting.
+/// Adds the prefix `chain.dev/` to a setting's name. The prefixed name never conflicts with a stack's YAML keys.
 pub fn qualified(key: &str) -> String {
     format!("{PREFIX}{key}")
 }
 
-/// Returns the host's setting in a stored spec.
+/// Returns the value of a host setting in a stored spec. Looks for `chain.dev/KEY` first, and then for `KEY`.
 pub fn host_value<'a>(spec: &'a Value, key: &str) -> Option<&'a Value> {
     spec.get(qualified(key)).or_else(|| spec.get(key))
 }
 
-/// Returns a chain file with only those keys of `spec` that `is_kept` selects.
+/// Returns a copy of a chain file with some entries under `spec` removed. An entry stays if `is_kept` returns true for its YAML key.
 pub(super) fn with_spec_keys(file: &Node, is_kept: impl Fn(&str) -> bool) -> Node {
     let mut file = file.clone();
     if let Kind::Map(entries) = &mut file.kind
@@ -82,9 +84,10 @@ pub(super) fn with_spec_keys(file: &Node, is_kept: impl Fn(&str) -> bool) -> Nod
 }
 
 impl ChainSpec {
-    /// Reads a spec from stored state or from a plugin, so none of its values can name a local file.
+    /// Parses a spec that comes from stored state or from a plugin. Marks all its values as untrusted, so they are never used as local file
+    /// paths.
     ///
-    /// The stack may use some of the host's keys. Fails if any other key is invalid.
+    /// A value that is invalid for a host setting is accepted if the stack may use the same YAML key. Any other invalid value is an error.
     pub fn from_json(mut spec: Value) -> Result<Self, serde_json::Error> {
         let foreign = ForeignTexts::of(&spec);
         let mut short = Vec::new();
@@ -109,8 +112,8 @@ impl ChainSpec {
         Ok(parsed)
     }
 
-    /// Records the values of the keys that were written without the prefix `chain.dev/`. The flag in each entry is true if the key can only
-    /// belong to the stack.
+    /// Stores the values of the settings that were written without the prefix `chain.dev/`. Each entry has the YAML key, the value, and a
+    /// boolean. The boolean is true if the value can only be meant for the stack.
     pub(super) fn note_short_keys(&mut self, short: Vec<(&str, Value, bool)>) {
         for (key, value, is_of_stack) in short {
             let values = if is_of_stack {
@@ -122,7 +125,8 @@ impl ChainSpec {
         }
     }
 
-    /// Hands these keys over to the stack, so that they are no longer read as the host's settings.
+    /// Resolves name conflicts in favor of the stack. `of_stack` lists the stack's YAML keys. If such a key was parsed as a host setting,
+    /// moves its value to the stack and resets the host setting.
     pub fn yield_keys<'a>(&mut self, of_stack: impl Iterator<Item = &'a str>) {
         for key in of_stack.filter(|key| is_shared(key)) {
             self.shared.of_stack.insert(key.to_owned());
@@ -142,7 +146,7 @@ impl ChainSpec {
         }
     }
 
-    /// Returns whether a key is invalid as a host setting, and is not used by the stack either.
+    /// Returns whether the spec has an invalid host setting. An invalid value does not count if the stack uses the same YAML key.
     pub(super) fn has_stray_key(&self) -> bool {
         keys().any(|key| self.kinds.contains_key(key) && !self.shared.of_stack.contains(key))
     }

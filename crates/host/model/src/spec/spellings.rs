@@ -24,7 +24,8 @@ impl SeededNumbers {
 /// Writes a tree as YAML in a random style.
 struct SpellingWriter {
     random: SeededNumbers,
-    /// For each map of scalars: the number of occurrences, which occurrence gets the anchor, and how many have been written.
+    /// Tracks repeated maps, so that they can be written as YAML anchors and aliases. Each value holds the total number of occurrences, the
+    /// index of the occurrence that gets the anchor, and the number written so far.
     repeated_maps: BTreeMap<String, (usize, usize, usize)>,
 }
 

@@ -25,10 +25,10 @@ pub struct DecodeError {
     pub encoding: Option<&'static str>,
 }
 
-/// Decodes Unicode text, removing the byte order mark and preserving line endings. Input that is not Unicode is returned in the inner
-/// `Err`. Fails if the input starts as Unicode but is corrupted later.
+/// Decodes Unicode text, removing the byte order mark and preserving line endings. Returns `Ok(Err(bytes))` if the input is not Unicode.
+/// Fails if the input starts as Unicode but is corrupted later.
 pub fn decode_unicode(mut bytes: Vec<u8>) -> Result<Result<String, Vec<u8>>, DecodeError> {
-    // Old editors and `copy a+b` append this end-of-file byte.
+    // Remove any trailing DOS end-of-file bytes. Old editors and the command `copy a+b` append them.
     while bytes.last() == Some(&0x1a) {
         bytes.pop();
     }
@@ -44,8 +44,8 @@ pub fn decode_unicode(mut bytes: Vec<u8>) -> Result<Result<String, Vec<u8>>, Dec
     }
 }
 
-/// Decodes a file with `#` comments from Unicode, or from the code page that the file declares. Fails if the encoding is unknown. The
-/// error gives the position of the first byte that is not valid UTF-8.
+/// Decodes a file from Unicode, or from the code page that a `#` comment in the file declares. Fails if the encoding is unknown. The error
+/// gives the position of the first byte that is not valid UTF-8.
 pub fn decode(bytes: Vec<u8>) -> Result<String, DecodeError> {
     let bytes = match decode_unicode(bytes)? {
         Ok(text) => return Ok(text),
@@ -124,7 +124,7 @@ fn declared_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
         let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
         let name = name.trim_start();
         let name = name.split(|c: char| !fits(c)).next().unwrap_or_default();
-        // The Encoding Standard has no labels for these Windows code page numbers.
+        // Translate Windows code page numbers to encoding names, because the WHATWG Encoding Standard does not recognize these numbers.
         let name = match name.to_ascii_lowercase().as_str() {
             "cp936" | "936" => "gbk",
             "cp932" | "932" => "shift_jis",
@@ -157,8 +157,8 @@ fn decode_with_odd_comments(bytes: &[u8]) -> Option<String> {
     {
         return None;
     }
-    // An apparent comment may be part of a quoted string or a block scalar. In that case, substituting the bytes changes the parsed
-    // YAML.
+    // Verify that the non-ASCII bytes really are in comments, because a `#` may also occur inside a string. Parse the file twice, replacing
+    // those bytes first with `x` and then with `y`. The results are equal only if the bytes are in comments.
     let with = |letter: u8| -> Option<Vec<plugin_yaml::Node>> {
         let bytes = bytes
             .iter()

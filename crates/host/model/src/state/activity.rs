@@ -34,7 +34,8 @@ impl Head {
         }
     }
 
-    /// Returns whether the current revision has pending writes, objects to apply, or hooks to call.
+    /// Returns whether the last change to the chain is incomplete. For example, key Secrets may still need to be written, objects applied,
+    /// or plugin hooks called.
     pub fn is_unfinished(&self) -> bool {
         match self.phase {
             Phase::Tombstone => false,
@@ -59,7 +60,8 @@ impl Head {
         }
     }
 
-    /// The hint that undoes the current revision, if it has failed. `namespace` is the chain's primary namespace.
+    /// Returns a hint with the `rollback` command if the current revision has failed. If a rollback is unsafe, the hint suggests `doctor`
+    /// instead. `namespace` is the chain's primary namespace.
     pub fn rollback_hint(&self, namespace: &str) -> Option<String> {
         let command = suggest!("rollback", self.chain, self.rollback_target()?);
         if self.is_irreversible() {
@@ -72,7 +74,7 @@ impl Head {
         Some(format!("to undo the change, run: {command}"))
     }
 
-    /// The hint that completes or undoes an unfinished change. `namespace` is the chain's primary namespace.
+    /// Returns a hint that tells the user how to complete or undo an unfinished change. `namespace` is the chain's primary namespace.
     pub fn resume_command(&self, namespace: &str) -> String {
         self.unfinished_finding(namespace).hint.unwrap_or_default()
     }
@@ -142,7 +144,8 @@ impl Head {
         }
     }
 
-    /// Returns what earlier commands have left behind, apart from an unfinished revision. Call this only if no command is running.
+    /// Returns an error for each task that an earlier command left incomplete, such as a key rotation or a repair. An incompletely applied
+    /// revision is not included. Call this only if no command is running.
     pub fn leftovers(&self, home: &str) -> Vec<Finding> {
         let (journal, mut findings) = (self.journal(), Vec::new());
         if self.phase == Phase::Tombstone {
@@ -193,7 +196,7 @@ impl Head {
             );
         }
         if self.is_unfinished() {
-            // Report nothing more. The rollout that completes the unfinished revision also resolves the remaining leftovers.
+            // Stop here, because applying the unfinished revision also fixes the problems that are checked below.
             return findings;
         }
         for node in journal

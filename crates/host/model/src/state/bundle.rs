@@ -1,6 +1,6 @@
-//! A bundle is the file that one party of a chain gives to another. It contains the party's subjects with their facts and addresses,
-//! the chain's configured results, and a fingerprint that lets both parties verify that they share the same chain. A bundle contains
-//! only public data.
+//! A bundle is the file that one party of a chain gives to another. It describes the party's nodes and other subjects, including their
+//! addresses. It also contains the output of the `configure` phase, such as the genesis file. A fingerprint lets both parties verify that
+//! they share the same chain. A bundle contains only public data.
 //!
 //! Each value has a checksum, so that an error can name the field that changed in transit. The checksums are not a signature: the
 //! receiver must authenticate the sender by other means, and compare the digest.
@@ -74,7 +74,7 @@ pub struct ForeignSubject {
     /// The endpoints at which other parties can reach the subject.
     #[serde(default)]
     pub endpoints: Vec<ForeignEndpoint>,
-    /// The subject's facts, by `role/instance`.
+    /// The public values (facts) that plugins reported about the subject. The map key identifies the plugin as `role/instance`.
     #[serde(default)]
     pub facts: BTreeMap<String, Value>,
 }

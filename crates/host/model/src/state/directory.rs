@@ -67,7 +67,7 @@ impl DirectoryStore {
         Self::on_disk(Disk::open_without_link(path), chain)
     }
 
-    /// Creates a store from the result of opening its folder.
+    /// Creates a store in an opened folder. If `disk` is an error, returns it as a `StoreError`.
     pub(crate) fn on_disk(disk: Result<Disk, FileError>, chain: &str) -> Result<Self, StoreError> {
         Ok(Self {
             chain: chain.to_owned(),

@@ -1,4 +1,5 @@
-//! Keys that a chain uses but does not store. A plugin reports them in the fact [`FACT`].
+//! Tracks private keys that are stored outside the chain's Secrets, such as in a hardware token. A plugin lists these external keys in its
+//! public output (facts), under the name [`FACT`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,14 +10,15 @@ use serde_json::{Map, Value, json};
 use super::head::name_of_id;
 use super::{Head, PublicData, Store, StoreError, Vault, VaultRef};
 
-/// The fact that maps the name of each external key to its location.
+/// The field in a plugin's public output (facts) that lists external private keys. It maps the name of each key to its location.
 pub const FACT: &str = "externalKeys";
-/// The key of the state entry that lists a subject's external-only keys. No key Secret contains these cryptographic keys.
+/// The name of an entry in a subject's stored state. The entry lists the private keys that exist only externally, with no copy in a
+/// Kubernetes Secret.
 const ONLY_EXTERNAL: &str = "chain.dev/external-keys";
-/// The key of the state entry (mark) that holds a subject's [`NextKey`].
+/// The name of an entry in a subject's stored state. During a key rotation, the entry holds the [`NextKey`].
 const NEXT_KEY: &str = "chain.dev/next-key";
 
-/// A key in a secret store or a token.
+/// A private key that is stored in an external secret store or a hardware token.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct ExternalKey {
@@ -26,12 +28,12 @@ pub struct ExternalKey {
     /// The service that uses the key.
     #[serde(skip)]
     pub service: String,
-    /// The key's name, as `rotate` takes it.
+    /// The name that selects this key in `rotate --key`.
     #[serde(skip)]
     pub name: String,
-    /// Where the key is, for messages.
+    /// A description of where the key is stored. It is shown in messages.
     pub location: String,
-    /// The names of the options that select a different key in the same store.
+    /// The plugin options that identify this key in its store. Changing these options selects a different key.
     pub options: Vec<String>,
 }
 
@@ -41,7 +43,7 @@ impl fmt::Display for ExternalKey {
     }
 }
 
-/// Returns the external keys, by name, that one service has reported in its facts about a subject.
+/// Parses the list of external private keys from one plugin's public output (`facts`). Returns the keys by name.
 pub fn in_facts(facts: &Value) -> BTreeMap<String, ExternalKey> {
     let keys = facts
         .get(FACT)
@@ -49,7 +51,7 @@ pub fn in_facts(facts: &Value) -> BTreeMap<String, ExternalKey> {
     keys.unwrap_or_default()
 }
 
-/// Returns the external keys of a revision.
+/// Returns all externally stored private keys that the plugins reported in a revision.
 pub fn list(public: &PublicData) -> Vec<ExternalKey> {
     let mut keys = Vec::new();
     for (subject, services) in &public.facts {
@@ -72,17 +74,17 @@ pub fn find(public: &PublicData, subject: &str, name: &str) -> Option<ExternalKe
         .find(|key| key.subject == subject && key.name == name)
 }
 
-/// The new external key of an unfinished rotation, described by the service options that select the key.
+/// The external private key that a rotation will switch to. It is stored as the plugin option values that select the key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NextKey {
-    /// The service that has the options.
+    /// The service whose options must change.
     pub service: String,
-    /// The new values. Null removes an option.
+    /// The new option values, by option name. A null value removes the option.
     pub options: Map<String, Value>,
 }
 
 impl NextKey {
-    /// Changes the options of the service.
+    /// Updates a service's `options` so that they select the new key.
     pub fn apply_to(&self, options: &mut Map<String, Value>) {
         options.extend(self.options.clone());
         options.retain(|name, _| self.options.get(name) != Some(&Value::Null));
@@ -91,12 +93,14 @@ impl NextKey {
 
 #[doc(hidden)]
 impl Head {
-    /// Returns the names of a subject's keys that must stay external, because no key Secret has them.
+    /// Returns the names of a subject's private keys that exist only externally. They must stay external, because no Kubernetes Secret has
+    /// a copy.
     pub fn only_external_keys(&self, subject: &str) -> BTreeSet<String> {
         self.parsed_mark(subject, ONLY_EXTERNAL).unwrap_or_default()
     }
 
-    /// Adds to [`Self::only_external_keys`]. Earlier releases do not know this rule.
+    /// Records that a private key exists only externally. Also prevents earlier releases from changing the chain, because they would ignore
+    /// this record.
     pub fn mark_only_external(&mut self, key: &ExternalKey) {
         let mut names = self.only_external_keys(&key.subject);
         names.insert(key.name.clone());
@@ -109,7 +113,7 @@ impl Head {
         self.parsed_mark(subject, NEXT_KEY)
     }
 
-    /// Sets or clears [`Self::next_key`].
+    /// Stores the external key that a subject's rotation will switch to. `None` removes the stored value.
     pub fn set_next_key(&mut self, subject: &str, next: Option<&NextKey>) {
         self.set_mark(subject, NEXT_KEY, next.map(|next| json!(next)));
         if next.is_some() {
@@ -117,8 +121,8 @@ impl Head {
         }
     }
 
-    /// Returns an empty version of a key Secret that the state record lists. An erased Secret is emptied instead of deleted, because the
-    /// recovery of a lost state record reads the Secrets in version order and stops at the first gap.
+    /// Returns an empty replacement for a key Secret, for erasing its private keys. The Secret is emptied instead of deleted, so that a
+    /// lost state record can still be recovered. Recovery reads the Secrets in version order and stops at the first missing version.
     pub fn without_items(&self, subject: &str, listed: &VaultRef) -> Vault {
         let version = listed
             .name
@@ -133,13 +137,14 @@ impl Head {
         }
     }
 
-    /// Returns the content of a key Secret that counts as erased. An interrupted command may not have replaced the Secret yet.
+    /// Returns an empty `Vault` if the state record says that this key Secret was erased. After an interrupted command, the actual Secret
+    /// may still contain the keys.
     pub fn erased_vault(&self, subject: &str, listed: &VaultRef) -> Option<Vault> {
         self.only_external_keys(subject).first()?;
         Some(self.without_items(subject, listed)).filter(|vault| vault.digest() == listed.digest)
     }
 
-    /// Reads a listed key Secret, unless it is [erased](Self::erased_vault).
+    /// Reads a key Secret from the store. If the Secret was [erased](Self::erased_vault), returns an empty `Vault` without reading it.
     pub async fn read_vault<S: Store>(
         &self,
         store: &S,

@@ -66,10 +66,12 @@ pub struct SubjectRecord {
     /// next run calls them again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub due: BTreeSet<String>,
-    /// The subject's key Secrets, oldest first. Their items are merged, and a later item replaces an earlier one, as in a renewal.
+    /// The subject's key Secrets, oldest first. If several Secrets contain the same item, such as a renewed certificate, the newest Secret
+    /// wins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vaults: Vec<VaultRef>,
-    /// The state that operations stored for this subject, by `role` or `role/instance`.
+    /// Data that plugin operations stored for this subject, keyed by `role` or `role/instance`. The host also stores its own entries here,
+    /// under names that start with `chain.dev/`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub state: BTreeMap<String, Value>,
     /// In a multi-cluster chain, the `host:port` addresses that the cluster assigned, by port name.
@@ -193,15 +195,15 @@ pub struct Head {
     /// The fingerprint with which two parties verify that they share the same chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<String>,
-    /// The kinds that the chain's objects may have, in `ApplySet` notation (`StatefulSet.apps`). Before an apply, this is set to the
-    /// union of the old and new kinds. Afterward, only the new kinds remain.
+    /// The Kubernetes kinds that the chain's objects may have, in `ApplySet` notation (`StatefulSet.apps`). Before an apply, this is set to
+    /// the union of the old and new kinds. Afterward, only the new kinds remain.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub group_kinds: BTreeSet<String>,
-    /// The names that this chain claims exclusively. No other chain may claim them.
+    /// The resources that this chain reserves, such as node ports (`nodeport/c1/30004`). No other chain may use them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub claims: Vec<String>,
-    /// The values that the host chose because another chain uses the default. The keys are JSON pointers into the spec, such as
-    /// `/expose/port`.
+    /// The values that the host chose because another chain already uses the default value, such as a node port. Each map key is a JSON
+    /// pointer into the spec, such as `/expose/port`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub chosen: BTreeMap<String, Value>,
     /// The lock of the command that is changing the chain, if any.
@@ -239,7 +241,8 @@ pub fn name_of_id(id: &str) -> &str {
     id.rsplit('/').next().unwrap_or(id)
 }
 
-/// Returns the command that recovers the keys of a subject from its pod, in the chain that the running command works on.
+/// Returns the `repair` command that recovers a subject's private keys from its pod. The command targets the current chain. Returns `None`
+/// for the chain itself, which has no pod.
 #[doc(hidden)]
 pub fn key_repair(subject: &str) -> Option<Suggestion> {
     subject

@@ -86,7 +86,8 @@ pub struct HomeReference {
 }
 
 impl HomeReference {
-    /// Creates a reference to the primary namespace of `head`, for a namespace with objects of the given kinds.
+    /// Creates the record that points from a secondary namespace to the chain's primary namespace (`home`). `group_kinds` lists the
+    /// Kubernetes kinds that the chain has in the secondary namespace.
     pub fn of(head: &Head, home: HomeLocation, group_kinds: BTreeSet<String>) -> Self {
         Self {
             schema: head.schema,
@@ -121,8 +122,8 @@ impl HomeReference {
     }
 }
 
-/// Returns the object kinds for each namespace in which the chain has subjects or objects. This may include the primary namespace. A
-/// namespace that has only retired subjects is omitted, because the user may delete it.
+/// Returns each namespace that the chain uses, with the Kubernetes kinds of the chain's objects there. The result may include the primary
+/// namespace. A namespace that has only removed subjects is omitted, because the user may delete it.
 pub fn kinds_by_namespace<'a>(
     head: &'a Head,
     objects: impl IntoIterator<Item = &'a ObjectId>,

@@ -1,8 +1,8 @@
 //! The journal, which lists the unfinished work on a chain. A command writes each entry before it acts. If the command is killed, the next
 //! command can clean up or refuse to interfere.
 //!
-//! The journal is stored as extra entries (marks) in the state record, which earlier versions preserve. Rotations and restores use the same
-//! marks as version 0.2.0, so that schedules and users on that version still see them.
+//! The journal is stored as extra entries in the state record. Earlier versions of this program preserve such entries. Key rotations and
+//! restores use the same entries as version 0.2.0, so that scheduled jobs and users on that version still see them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,13 +15,13 @@ use super::{Head, ObjectId, Revision};
 
 const JOURNAL: &str = "chain.dev/journal";
 
-/// The progress of the restore from the backup with this ID.
+/// The current stage of a restore. Each variant holds the ID of the backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Restore {
-    /// The volumes may lack data, so no node may start.
+    /// Data is being copied into the volumes. No node may start yet.
     Filling(String),
-    /// The nodes start in stages.
+    /// The data is restored, and the nodes are being started in stages.
     Starting(String),
 }
 
@@ -32,19 +32,21 @@ pub enum Restore {
 pub struct Journal {
     /// The command that wrote the latest entry, such as `backup by alice`.
     pub command: String,
-    /// The paused nodes, which any command may start again. The flag of each node is true if the node was ready before its pause.
+    /// The nodes that were stopped temporarily, by ID. Any command may start them again. The value is true if the node was ready before it
+    /// was stopped.
     pub paused: BTreeMap<String, bool>,
     /// The nodes under repair, whose data may be inconsistent until `repair` ends. Each value is a digest of the configuration before the
     /// repair.
     pub repairing: BTreeMap<String, String>,
-    /// The repaired or rotated nodes that need a new configuration. The next rollout starts them.
+    /// The nodes that need a new configuration after a repair or a key rotation. They stay stopped until the next rollout.
     pub awaiting_rollout: BTreeSet<String>,
     /// The pods, PVCs and snapshots to delete.
     pub temporary: BTreeSet<ObjectId>,
     /// The nodes that a rotation keeps stopped while the network replaces their keys.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub rotating: BTreeSet<String>,
-    /// The restored nodes that could fork the ledger of other parties. Only `restore` releases them.
+    /// The restored nodes that must stay stopped, because starting them could fork the ledger that is shared with other parties. Only the
+    /// `restore` command may start them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unconfirmed: BTreeSet<String>,
     /// The unfinished rotations, by the IDs of their subjects.
@@ -72,7 +74,7 @@ impl Journal {
         self.held_down().chain(&self.awaiting_rollout)
     }
 
-    /// Removes the entries of these nodes, except those in `unconfirmed`.
+    /// Removes these nodes from the journal, so that they may start again. A node that is listed in `unconfirmed` stays in that list.
     pub fn release(&mut self, nodes: &BTreeSet<String>) {
         self.paused.retain(|id, _| !nodes.contains(id));
         self.repairing.retain(|id, _| !nodes.contains(id));
@@ -80,8 +82,8 @@ impl Journal {
         self.awaiting_rollout.retain(|id| !nodes.contains(id));
     }
 
-    /// Removes the entries about objects, for a chain whose objects will be created again. Keeps repairs, rotations and restores,
-    /// because they concern data.
+    /// Forgets the paused nodes, the nodes that wait for a rollout, and the temporary objects. Call this if the chain's Kubernetes objects
+    /// will be created again. Unfinished repairs, key rotations and restores stay in the journal, because they affect stored data.
     pub fn keep_only_repairs(&mut self) {
         self.paused.clear();
         self.awaiting_rollout.clear();
@@ -104,7 +106,7 @@ impl Journal {
         }
     }
 
-    /// Returns whether there are entries that any command can clean up.
+    /// Returns whether there are paused nodes to start or temporary objects to delete. Any command may do this cleanup.
     pub fn needs_cleanup(&self) -> bool {
         !self.paused.is_empty() || !self.temporary.is_empty()
     }
@@ -127,14 +129,16 @@ impl Head {
             .map(|id| Restore::Filling(id.to_owned()));
         journal.restore =
             filling.or_else(|| Some(Restore::Starting(self.starting_backup()?.to_owned())));
-        // An earlier version may have finished the restore.
+        // If no restore is in progress, forget the unconfirmed nodes. An earlier version of this program may have finished the restore
+        // without clearing them.
         if journal.restore.is_none() {
             journal.unconfirmed.clear();
         }
         journal
     }
 
-    /// Changes the journal on behalf of the holder of the lock. An empty journal is not stored.
+    /// Calls `edit` on the journal and stores the result. If entries were added, records the command that holds the lock as their author.
+    /// An empty journal is not stored.
     pub fn edit_journal(&mut self, edit: impl FnOnce(&mut Journal)) {
         let mut journal = self.journal();
         let entries = |journal: &Journal| {
@@ -156,7 +160,7 @@ impl Head {
         };
         self.mark_restored(filling);
         self.mark_starting(starting);
-        // Require this version of the host, because version 0.2.0 would start the unconfirmed nodes.
+        // Prevent older versions of this program from changing the chain, because version 0.2.0 would start the unconfirmed nodes.
         if !journal.unconfirmed.is_empty() {
             self.require_this_host();
         }

@@ -49,8 +49,8 @@ pub const INGRESS_SPEC: &str = "chain.dev/ingress-spec";
 pub const ARCHITECTURE: &str = "kubernetes.io/arch";
 /// The label with the zone of a Kubernetes node.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
-/// A pod annotation whose value is a topology key, such as the zone label. When volumes are first placed, they must be spread across the
-/// domains of that key.
+/// A pod annotation that requests an even spread across zones or Kubernetes nodes. Its value is the topology key, such as the zone label.
+/// The spread is enforced when the pod's PVC is first bound.
 pub const SPREAD_ACROSS: &str = "chain.dev/spread-across";
 /// The `minDomains` of a required topology spread constraint. If the cluster has fewer zones or Kubernetes nodes than this, each of them
 /// gets at most one pod of a group.
@@ -73,7 +73,7 @@ pub const APPLYSET_TOOLING: &str = "applyset.kubernetes.io/tooling";
 pub const APPLYSET_GROUP_KINDS: &str = "applyset.kubernetes.io/contains-group-kinds";
 /// The label with the workload's name, used in selectors.
 pub const WORKLOAD: &str = "chain.dev/workload";
-/// The label with the disruption group, used in the selector of a disruption budget.
+/// The label that assigns a pod to a group, such as the validators. A `PodDisruptionBudget` selects its pods by this label.
 pub const GROUP: &str = "chain.dev/group";
 /// The annotation with which a plugin marks a Service for external access.
 pub const EXPOSE: &str = "chain.dev/expose";
@@ -83,8 +83,8 @@ pub const CLUSTER: &str = "chain.dev/cluster";
 /// The `type` of key Secrets.
 pub const VAULT_TYPE: &str = "chain.dev/vault";
 
-/// Labels that have the same value on all nodes of a chain. Adding one to a selector changes its text, but not the pods that it
-/// matches.
+/// Labels that have the same value on all pods of a chain. They are ignored when selectors are compared, because they do not affect which
+/// of the chain's pods match.
 pub const NEUTRAL: [&str; 2] = ["app.kubernetes.io/instance", MANAGED_BY];
 
 /// Returns whether two Services of a chain select the same pods.

@@ -163,8 +163,8 @@ pub async fn release<S: Store>(store: &S, holder: &str) -> Result<(), LockError>
     }
 }
 
-/// Rereads the state record, and fails with [`LockError::Held`], [`LockError::Lost`] or [`LockError::Gone`] if this run does not hold
-/// the lock. Call this before each wave of writes.
+/// Rereads the state record, and fails with [`LockError::Held`], [`LockError::Lost`] or [`LockError::Gone`] if this run does not hold the
+/// lock. Call this before each batch of writes.
 pub async fn fence<S: Store>(store: &S, holder: &str) -> Result<StoredHead, LockError> {
     let Some(stored) = store.load_head().await? else {
         return Err(LockError::Gone {

@@ -11,38 +11,40 @@ use super::head::Head;
 use super::store::KEPT_REVISIONS;
 use chain_process::suggestion::suggest;
 
-/// Marks a subject that a backup by version 0.1.0 stopped in the spec. Later versions use the journal.
+/// The name of a state entry that version 0.1.0 sets on a subject when it stops the subject in the spec for a backup. Later versions record
+/// this in the journal instead.
 const BACKUP: &str = "chain.dev/backup";
-/// The key for the ID of the backup that is being restored.
+/// The name of the state entry that holds a backup's ID while that backup is being restored.
 const RESTORE: &str = "chain.dev/restore";
-/// The key of the state entry that holds a backup's ID while `restore` starts the nodes in stages.
+/// The name of the state entry that holds a backup's ID while `restore` starts the nodes in stages.
 const RESTORE_START: &str = "chain.dev/restore-start";
-/// The key of the state entry that holds the voters, as the nodes reported them. This entry exists only in backups.
+/// The name of the state entry that lists the consensus voters, as the nodes reported them. This entry exists only in backups.
 const QUORUMS: &str = "chain.dev/quorums";
-/// The key for the chain's [`OtherCopies`].
+/// The name of the state entry that lists where other copies of this chain exist. See [`OtherCopies`].
 const COPIES: &str = "chain.dev/copies";
-/// The key of the state entry that lists a node's lost volumes, which were replaced by empty volumes.
+/// The name of the state entry that lists a node's lost volumes, which were replaced by empty volumes.
 const LOST_VOLUMES: &str = "chain.dev/lost-volumes";
-/// The key of the state entry that maps each failed revision to the revision to roll back to.
+/// The name of the state entry that lists failed revisions. For each failed revision, the entry holds the rollback target.
 const FAILURES: &str = "chain.dev/failed-revisions";
-/// The key of the state entry that names the last failed revision that upgraded a node's data. A rollback from that revision is unsafe.
+/// The name of the state entry that holds the number of a revision that cannot be rolled back safely. That revision failed after it had
+/// upgraded a node's data.
 const IRREVERSIBLE: &str = "chain.dev/irreversible-revision";
-/// The key of the state entry that lists a subject's missing key Secrets, as of the time of a backup. This entry exists in backups and in
-/// restored chains.
+/// The name of the state entry that lists the key Secrets that were already missing when a backup was taken. This entry exists in backups
+/// and in restored chains.
 const LOST_KEYS: &str = "chain.dev/lost-keys";
-/// The key of the state entry that names the pod of the latest scheduled run of version 0.1.0. That version holds the lock only between the
-/// copies of two nodes.
+/// The name of the state entry in which version 0.1.0 stores the pod name of its latest scheduled job. The lock alone does not show that
+/// such a job is running, because that version releases the lock while it copies a node's data.
 const SCHEDULED_POD: &str = "chain.dev/scheduled-pod";
 /// The subject ID of the chain itself.
 pub(super) const CHAIN: &str = "chain";
 
-/// The places of other copies of a chain, which have the same keys.
+/// The locations of other copies of a chain. Restoring a backup in another location creates such a copy, with the same private keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct OtherCopies<Place: Ord> {
-    /// The copies that this chain replaced.
+    /// The locations of the older copies that this chain was restored from.
     pub restored_from: BTreeSet<Place>,
-    /// The copies that replaced this chain.
+    /// The locations of the newer copies that were restored from this chain's backups.
     pub restored_to: BTreeSet<Place>,
 }
 
@@ -69,12 +71,12 @@ impl Head {
         self.set_mark(CHAIN, RESTORE, backup.map(Value::from));
     }
 
-    /// Returns the ID of the restored backup if `restore` has not yet started all nodes.
+    /// Returns the ID of the restored backup while `restore` is still starting the nodes.
     pub fn starting_backup(&self) -> Option<&str> {
         self.mark(CHAIN, RESTORE_START)?.as_str()
     }
 
-    /// Records that `restore` is starting the nodes of a backup, or has finished.
+    /// Records that `restore` is starting the nodes after restoring this backup. Pass `None` when all nodes have started.
     pub fn mark_starting(&mut self, backup: Option<&str>) {
         self.set_mark(CHAIN, RESTORE_START, backup.map(Value::from));
     }
@@ -84,22 +86,22 @@ impl Head {
         self.parsed_mark(CHAIN, QUORUMS)
     }
 
-    /// Records or removes the quorums of a backup.
+    /// Stores the quorums that the nodes report, for inclusion in a backup. `None` removes them.
     pub fn set_quorums_at_backup(&mut self, quorums: Option<Value>) {
         self.set_mark(CHAIN, QUORUMS, quorums);
     }
 
-    /// The pod of the latest scheduled run. Other runs wait while that pod is running.
+    /// Returns the pod name of the latest scheduled job. Other jobs wait while that pod is running.
     pub fn scheduled_pod(&self) -> Option<&str> {
         self.mark(CHAIN, SCHEDULED_POD)?.as_str()
     }
 
-    /// Records the pod of a scheduled run that begins.
+    /// Records the pod name of a scheduled job when the job starts.
     pub fn mark_scheduled_pod(&mut self, pod: &str) {
         self.set_mark(CHAIN, SCHEDULED_POD, Some(pod.into()));
     }
 
-    /// The recorded copies of the chain.
+    /// Returns the locations of other copies of this chain, which were created by restoring backups.
     pub fn other_copies<Place: Ord + DeserializeOwned>(&self) -> OtherCopies<Place> {
         self.parsed_mark(CHAIN, COPIES).unwrap_or(OtherCopies {
             restored_from: BTreeSet::new(),
@@ -118,22 +120,22 @@ impl Head {
         ))
     }
 
-    /// Records the copies of the chain.
+    /// Stores the locations of other copies of this chain.
     pub fn set_other_copies<Place: Ord + Serialize>(&mut self, copies: &OtherCopies<Place>) {
         self.set_mark(CHAIN, COPIES, Some(json!(copies)));
     }
 
-    /// Removes the record of all copies.
+    /// Forgets the locations of all other copies of this chain.
     pub fn forget_other_copies(&mut self) {
         self.set_mark(CHAIN, COPIES, None);
     }
 
-    /// The volumes of a node that were replaced by empty ones since its last `repair`.
+    /// Returns the node's volumes that were lost and replaced by empty volumes since the node's last `repair`.
     pub fn lost_volumes(&self, node: &str) -> BTreeSet<String> {
         self.parsed_mark(node, LOST_VOLUMES).unwrap_or_default()
     }
 
-    /// Adds to the lost volumes of a node.
+    /// Records that these volumes of a node were lost. Previously recorded volumes stay in the list.
     pub fn mark_lost_volumes(&mut self, node: &str, mut volumes: BTreeSet<String>) {
         volumes.extend(self.lost_volumes(node));
         self.set_mark(node, LOST_VOLUMES, Some(json!(volumes)));
@@ -144,12 +146,12 @@ impl Head {
         self.set_mark(node, LOST_VOLUMES, None);
     }
 
-    /// Whether nodes failed after the configuration of a revision was applied.
+    /// Returns whether this revision is recorded as failed, which means that nodes failed after it was applied.
     pub fn has_failed(&self, revision: u32) -> bool {
         self.failures().contains_key(&revision)
     }
 
-    /// The revision to return to, if the current one has failed.
+    /// Returns the revision to roll back to. Returns `None` unless the current revision has failed.
     pub fn rollback_target(&self) -> Option<u32> {
         self.failures().get(&self.revision).copied()
     }
@@ -158,19 +160,19 @@ impl Head {
     pub fn mark_failure(&mut self, revision: u32, rollback_to: u32) {
         let mut failures = self.failures();
         failures.insert(revision, rollback_to);
-        // Keep only the newest failures, because the history has no more revisions than this.
+        // Keep only the newest failures. The limit is the maximum number of stored revisions, so older entries would be useless.
         let newest = failures.into_iter().rev().take(2 * KEPT_REVISIONS as usize);
         let newest: BTreeMap<u32, u32> = newest.collect();
         self.set_mark(CHAIN, FAILURES, Some(json!(newest)));
     }
 
-    /// Returns the key Secrets of a subject that its backup lacks.
+    /// Returns the names of a subject's key Secrets that are not in the backup, because they were already missing when it was taken.
     #[doc(hidden)]
     pub fn unsaved_keys(&self, subject: &str) -> BTreeSet<String> {
         self.parsed_mark(subject, LOST_KEYS).unwrap_or_default()
     }
 
-    /// Adds to [`Self::unsaved_keys`].
+    /// Records that one of a subject's key Secrets is missing from the backup.
     #[doc(hidden)]
     pub fn mark_unsaved_keys(&mut self, subject: &str, secret: &str) {
         let mut secrets = self.unsaved_keys(subject);
@@ -178,18 +180,18 @@ impl Head {
         self.set_mark(subject, LOST_KEYS, Some(json!(secrets)));
     }
 
-    /// Records that no rollback can undo a failed revision.
+    /// Records that a failed revision cannot be rolled back.
     #[doc(hidden)]
     pub fn mark_irreversible(&mut self, revision: u32) {
         self.set_mark(CHAIN, IRREVERSIBLE, Some(json!(revision)));
     }
 
-    /// Returns whether no rollback can undo the current revision.
+    /// Returns whether the current revision is recorded as impossible to roll back.
     pub(super) fn is_irreversible(&self) -> bool {
         self.parsed_mark(CHAIN, IRREVERSIBLE) == Some(self.revision)
     }
 
-    /// Records that a revision that had failed now works.
+    /// Removes a revision from the list of failed revisions, because it now works.
     pub fn clear_failure(&mut self, revision: u32) {
         let mut failures = self.failures();
         failures.remove(&revision);
@@ -205,7 +207,7 @@ impl Head {
         self.subjects.get(subject)?.state.get(key)
     }
 
-    /// Returns one entry in the state of a subject, unless it is missing or has another type.
+    /// Parses the entry named `key` in a subject's stored state. Returns `None` if the entry is missing or cannot be parsed as `T`.
     pub fn parsed_mark<T: DeserializeOwned>(&self, subject: &str, key: &str) -> Option<T> {
         T::deserialize(self.mark(subject, key)?).ok()
     }

@@ -62,7 +62,7 @@ impl MemoryStore {
     }
 }
 
-/// Returns the map key of a vault: cluster, namespace and name.
+/// Returns the `BTreeMap` key under which a Secret is stored: its cluster, namespace and name.
 fn key(location: ClusterNamespace<'_>, name: &str) -> (String, String, String) {
     let own = str::to_owned;
     (own(location.cluster), own(location.namespace), own(name))

@@ -38,8 +38,9 @@ impl ObjectId {
         }
     }
 
-    /// Returns every way to split a PVC name of the form `WORKLOAD-VOLUME`, because both parts may contain dashes. The longest workload
-    /// name comes first. The first workload that exists owns the PVC.
+    /// Returns the possible (workload, volume) pairs for a PVC named `WORKLOAD-VOLUME`. There can be several pairs, because both parts may
+    /// contain dashes. The pairs are sorted with the longest workload name first. The PVC belongs to the first of these workloads that
+    /// exists.
     pub fn workloads_and_volumes(&self) -> impl Iterator<Item = (&str, &str)> {
         let dashes = self.name.rmatch_indices('-');
         dashes.filter_map(|(index, _)| Some((self.name.get(..index)?, self.name.get(index + 1..)?)))
@@ -67,19 +68,19 @@ pub struct PluginPin {
     pub digest: String,
 }
 
-/// All public data that was derived for a chain: facts, results of `configure`, and permanent public items such as certificates. The record
-/// is content-addressed, so revisions can share it.
+/// All public data that plugins produced for a chain, such as certificates and the genesis file. The record is stored under the digest of
+/// its content, so revisions can share it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PublicData {
-    /// The facts, by subject and then by `role/instance`.
+    /// The public values (facts) that plugins reported about each subject. They are indexed by subject ID and then by `role/instance`.
     pub facts: BTreeMap<String, BTreeMap<String, Value>>,
     /// The results of `configure`, by subject and then by `role/instance`.
     pub configured: BTreeMap<String, BTreeMap<String, ConfiguredResult>>,
     /// The permanent public items, such as certificates, in Base64. They are indexed by subject, `role/instance` and item name.
     pub items: BTreeMap<String, BTreeMap<String, BTreeMap<String, String>>>,
-    /// The name of the key Secret that holds each secret item, by subject, `role/instance` and item name. With these names, an apply
-    /// can bind the items without reading any keys.
+    /// The name of the Kubernetes Secret that holds each private key or password. The names are indexed by subject, `role/instance` and
+    /// item name. They let `apply` refer to the items in pod specs without reading any Secret.
     #[serde(default)]
     pub sealed: BTreeMap<String, BTreeMap<String, BTreeMap<String, String>>>,
     /// The chain's other parties, by name, from their bundles.
@@ -93,12 +94,12 @@ pub struct PublicData {
     /// because turning it on would restart their pods.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub architecture_affinity: bool,
-    /// The digests of the packed folders that the spec names or a pod mounts.
+    /// The digests of the folder archives that this revision needs. Each archive is a folder that the spec refers to or that a pod mounts.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub folders: BTreeSet<String>,
 }
 
-/// The result of `configure` for one subject. It never changes.
+/// The output of a plugin's `configure` phase for one subject, such as the genesis file. It never changes once it is stored.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct ConfiguredResult {
     /// The contents of each file in Base64, by file name.
@@ -133,7 +134,7 @@ pub struct RevisionCommand {
     pub user: Option<String>,
 }
 
-/// The value of an image, or of an option that has a default.
+/// The value of an image or an option, and whether that value is a default or was set by the user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Setting {
@@ -160,14 +161,15 @@ pub struct Revision {
     pub command: Option<RevisionCommand>,
     /// The user's resolved spec, without secrets.
     pub spec: Value,
-    /// Which values in `spec` are defaults, by names such as `ROLE:PLUGIN/options/NAME`. None in revisions of older hosts.
+    /// The value of each image and option, and whether it is a default. The map keys look like `ROLE:PLUGIN/options/NAME`. `None` in
+    /// revisions from older hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings: Option<BTreeMap<String, Setting>>,
     /// The labels and annotations from the user's file. `None` in revisions from older hosts, where they can only be recovered from the
     /// live objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<ObjectMetadata>,
-    /// The plugin for each `role` or `role/instance`. The key "" holds the stack.
+    /// The exact plugin build for each `role` or `role/instance`. The stack plugin is listed under the empty string.
     pub lock: BTreeMap<String, PluginPin>,
     /// The SHA-256 digest of the [`PublicData`], as 64 hex digits.
     pub public: String,
@@ -176,7 +178,8 @@ pub struct Revision {
 }
 
 impl Revision {
-    /// Returns a digest of what `rollback` can restore: the spec without the stopped nodes, and the labels and annotations.
+    /// Returns a digest of the settings that `rollback` can restore. It covers the labels, the annotations and the spec, except for the
+    /// `stopped` field.
     pub fn configuration(&self) -> String {
         let mut spec = self.spec.clone();
         if let Some(fields) = spec.as_object_mut() {
@@ -187,7 +190,7 @@ impl Revision {
         digest_of(configuration.to_string().as_bytes())
     }
 
-    /// Returns what [`obsolete`] needs to know about this revision.
+    /// Returns the fields that [`obsolete`] uses to decide whether to delete this revision.
     pub fn summary(&self) -> Summary {
         let command = self.command.as_ref();
         Summary {

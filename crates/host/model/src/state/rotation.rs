@@ -1,4 +1,4 @@
-//! What `rotate` records in a chain's state.
+//! Stores the progress of key rotations (the `rotate` command) in a chain's state.
 
 use chain_plugin_sdk::rotate::{Action, Step};
 use serde::{Deserialize, Serialize};
@@ -6,10 +6,10 @@ use serde_json::json;
 
 use super::Head;
 
-/// The key for a subject's unfinished [`Rotation`].
+/// The name of the state entry that holds a subject's unfinished [`Rotation`].
 pub(super) const ROTATION: &str = "chain.dev/rotation";
-/// The key of a state entry that marks a removed subject's keys as outdated. The entry is set when an ancestor's key is replaced. Its value
-/// is the number of key Secrets that the subject had at that time.
+/// The name of a state entry that marks a removed subject's cryptographic keys as outdated. The entry is set when an ancestor gets a new
+/// key, such as a new CA key. Its value is the number of key Secrets that the removed subject had at that time.
 const OUTDATED: &str = "chain.dev/outdated-keys";
 
 /// The plan and progress of a key rotation.
@@ -17,9 +17,9 @@ const OUTDATED: &str = "chain.dev/outdated-keys";
 pub struct Rotation {
     /// The name of the key.
     pub key: String,
-    /// The service whose hook made the plan. Empty if the key needs no hook.
+    /// The service whose `rotate` plugin hook planned the steps. Empty if the key can be rotated without a plugin hook.
     pub service: String,
-    /// All steps.
+    /// All planned steps of the rotation, in order.
     pub steps: Vec<Step>,
     /// The number of finished steps.
     pub done: usize,
@@ -66,7 +66,7 @@ impl Head {
         current.filter_map(|(id, _)| Some((id.as_str(), self.parsed_mark(id, ROTATION)?)))
     }
 
-    /// Records the progress of a rotation, or its end.
+    /// Stores the progress of a key rotation. Once all steps are done, removes the rotation from the state.
     pub fn record_rotation(&mut self, subject: &str, rotation: &Rotation) {
         self.set_mark(
             subject,
@@ -99,7 +99,8 @@ impl Head {
         }
     }
 
-    /// Returns whether a subject needs new keys when it is added again. The result becomes false once the state lists the new keys.
+    /// Returns whether a removed subject needs new cryptographic keys when it is added to the chain again. The result becomes false once
+    /// the state lists a new key Secret for the subject.
     pub fn has_outdated_keys(&self, subject: &str) -> bool {
         self.subjects
             .get(subject)

@@ -44,19 +44,21 @@ pub struct NewVault<'a> {
     pub vault: &'a Vault,
 }
 
-/// An opaque version of the state record, issued by a store. It also records whether this host may overwrite that version, so that no
-/// caller can skip the check.
+/// Identifies one version of the state record, for compare-and-swap. It also records whether this release of the program is new enough to
+/// overwrite the record. Every overwrite needs this value, so no caller can skip that check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeadVersion {
     /// Identifies this version in its store, such as a `resourceVersion`.
     pub token: String,
     newer_host: Option<(String, String)>,
-    /// The object as it was read, if a GitOps tool applies it. In that case, this host may write only part of the object.
+    /// The state `ConfigMap` as it was read from the cluster. Set only if a GitOps tool manages the `ConfigMap`. In that case, this program
+    /// may write only part of the object.
     pub from_git: Option<Arc<Value>>,
 }
 
 impl HeadVersion {
-    /// Creates the version of a state record that was just read or written.
+    /// Builds a `HeadVersion` for a state record that was just read or written. `token` is the store's version ID, such as a
+    /// `resourceVersion`.
     pub fn of(token: impl Into<String>, head: &Head) -> Self {
         Self {
             token: token.into(),
@@ -66,7 +68,7 @@ impl HeadVersion {
         }
     }
 
-    /// Returns the version that results from overwriting this version with `head`. `token` is the store's new token.
+    /// Builds the `HeadVersion` after the state record was overwritten with `head`. `token` is the store's new version ID.
     #[must_use]
     pub fn next(&self, token: impl Into<String>, head: &Head) -> Self {
         Self {
@@ -80,7 +82,7 @@ impl HeadVersion {
         self.from_git.is_some()
     }
 
-    /// Fails with [`StoreError::Newer`] if this host may not overwrite this version.
+    /// Fails with [`StoreError::Newer`] if this release of the program is too old to overwrite the state record.
     pub fn check(&self) -> Result<(), StoreError> {
         match &self.newer_host {
             None => Ok(()),
@@ -133,10 +135,10 @@ pub enum VaultCreation {
     Exists(Box<Vault>),
 }
 
-/// Another chain that already holds an exclusive claim.
+/// Another chain that has already reserved a resource that this chain needs, such as a node port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CurrentHolder {
-    /// The claim that both chains make.
+    /// The resource that both chains want, such as `nodeport/c1/30004`.
     pub claim: String,
     /// The other chain's name.
     pub chain: String,
@@ -180,8 +182,8 @@ pub trait Store: Send + Sync {
         version: &HeadVersion,
     ) -> impl Future<Output = Result<HeadPut, StoreError>> + Send;
 
-    /// Writes a [`HomeReference`] with the given object kinds to each namespace except the primary one. Skips references that the store
-    /// knows to be up to date. A store without namespaces, such as a folder, does nothing.
+    /// Writes a [`HomeReference`] to each of the chain's secondary namespaces. Each reference lists the Kubernetes kinds that the chain has
+    /// in that namespace. Skips references that are known to be up to date. A store without namespaces, such as a folder, does nothing.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_home_references(
         &self,
@@ -192,8 +194,9 @@ pub trait Store: Send + Sync {
         async { Ok(()) }
     }
 
-    /// Finds another chain that holds one of these claims. The caller must write its own claims first. This ensures that if two chains
-    /// make the same claim concurrently, at least one finds the other. A folder holds only one chain, so it always returns `None`.
+    /// Finds another chain that has reserved one of these resources (`claims`), such as a node port. The caller must store its own
+    /// reservations first. Then, if two chains reserve the same resource concurrently, at least one of them detects the conflict. A folder
+    /// store holds only one chain, so it always returns `None`.
     fn find_claim_holder(
         &self,
         head: &Head,
@@ -227,7 +230,7 @@ pub trait Store: Send + Sync {
         vault: &Vault,
     ) -> impl Future<Output = Result<VaultCreation, StoreError>> + Send;
 
-    /// Like [`Store::create_vault`] for several vaults. The results are in the order of `vaults`.
+    /// Like [`Store::create_vault`], but creates several Secrets. The results are in the same order as `vaults`.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn create_vaults(
         &self,
@@ -241,7 +244,8 @@ pub trait Store: Send + Sync {
         results.collect::<Vec<_>>().map(Result::from_iter)
     }
 
-    /// Replaces a key Secret that the state record lists as erased. This is idempotent.
+    /// Overwrites a key Secret in order to erase its private keys. The state record must already list the Secret as erased. This is
+    /// idempotent.
     #[doc(hidden)]
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn replace_vault(
@@ -282,8 +286,8 @@ pub trait Store: Send + Sync {
         number: u32,
     ) -> impl Future<Output = Result<Revision, StoreError>> + Send;
 
-    /// Writes a revision before the state record points to it. Replaces a leftover from an interrupted run, but never a revision that
-    /// the state record has already reached.
+    /// Writes a revision. Call this before updating the state record to point to the revision. If an interrupted run left a revision with
+    /// the same number, replaces it. Never replaces the current revision or an older one.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_revision(
         &self,
@@ -293,8 +297,8 @@ pub trait Store: Send + Sync {
     /// Returns the numbers of the stored revisions in ascending order.
     fn list_revisions(&self) -> impl Future<Output = Result<BTreeSet<u32>, StoreError>> + Send;
 
-    /// Deletes the [obsolete](super::revision::obsolete) revisions up to `current`, and the public data and folders that no remaining
-    /// revision refers to.
+    /// Deletes the [obsolete](super::revision::obsolete) revisions, up to revision `current`. Also deletes the public data and folder
+    /// archives that are no longer used by any revision.
     #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn collect_revisions(
         &self,
@@ -337,8 +341,8 @@ where
     .into())
 }
 
-/// Returns the address of public data: the SHA-256 digest of its JSON, as 64 hex digits. Fails if the data cannot be serialized, as
-/// with a map that has non-string keys.
+/// Returns the SHA-256 digest of the public data's JSON, as 64 hex digits. The data is stored under this digest. Fails if the data cannot
+/// be serialized, for example because a map has non-string keys.
 pub fn public_digest(public: &PublicData) -> Result<String, StoreError> {
     Ok(digest_of(&to_json("the public data", public)?))
 }
@@ -347,7 +351,8 @@ pub fn public_digest(public: &PublicData) -> Result<String, StoreError> {
 const THIS_HOST: &str = env!("CARGO_PKG_VERSION");
 
 impl Head {
-    /// Prevents earlier versions from changing the chain, because they would undo the output of this version.
+    /// Raises the chain's minimum required program version to the current version. Older versions then refuse to change the chain. Call
+    /// this if an older version would undo what this version has written.
     pub fn require_this_host(&mut self) {
         if semver(&self.minimum_host) < semver(THIS_HOST) {
             THIS_HOST.clone_into(&mut self.minimum_host);
@@ -355,7 +360,7 @@ impl Head {
     }
 }
 
-/// Fails if this host may not overwrite the given reference.
+/// Fails if this release of the program is too old to overwrite the stored reference `ConfigMap` (`there`).
 pub fn check_home_reference(there: &HomeReference) -> Result<(), StoreError> {
     match newer_host(there.schema, &there.minimum_host) {
         None => Ok(()),
@@ -367,7 +372,8 @@ pub fn check_home_reference(there: &HomeReference) -> Result<(), StoreError> {
     }
 }
 
-/// Returns the reason if this host is too old to overwrite a record with the given schema and minimum host version.
+/// Checks whether this release of the program is too old to overwrite a record. If so, returns the reason. The arguments are the record's
+/// schema version and its minimum required program version.
 fn newer_host(schema: u32, minimum_host: &str) -> Option<String> {
     if schema > SCHEMA {
         Some(format!("schema {schema} > {SCHEMA}"))
@@ -419,7 +425,7 @@ pub fn digest_of(bytes: &[u8]) -> String {
     hex::encode(Sha256::digest(bytes))
 }
 
-/// Returns `bytes` if they have this digest. `what` names the record in the error.
+/// Returns `bytes` after verifying that their SHA-256 digest equals `digest`. `what` describes the record in the error message.
 pub fn verified(what: &str, digest: &str, bytes: Vec<u8>) -> Result<Vec<u8>, StoreError> {
     if digest_of(&bytes) == digest {
         Ok(bytes)

@@ -11,7 +11,8 @@ use serde_json::{Map, Value};
 use super::marks::CHAIN;
 use super::{Head, SubjectRecord};
 
-/// Implements the traits of serde around the functions that `#[serde(remote = "Self")]` derives.
+/// Implements `Serialize` and `Deserialize` for a record type so that unknown fields are preserved. The implementations wrap the functions
+/// that `#[serde(remote = "Self")]` generates.
 macro_rules! preserve_unknown_fields {
     ($record:ty, $derived:literal, $mark:literal) => {
         impl<'de> Deserialize<'de> for $record {
@@ -55,7 +56,7 @@ macro_rules! preserve_unknown_fields {
 preserve_unknown_fields!(Head, "Head", "chain.dev/unknown-state-fields");
 preserve_unknown_fields!(SubjectRecord, "SubjectRecord", "chain.dev/unknown-fields");
 
-/// Finds the record that stores the unknown fields in its marks.
+/// Gives access to the `SubjectRecord` whose `state` map stores the unknown fields. A `Head` uses the record of the subject `chain`.
 trait Carrier {
     fn carrier(&self) -> Option<&SubjectRecord>;
     fn carrier_mut(&mut self) -> Option<&mut SubjectRecord>;

@@ -6,7 +6,7 @@ use std::fmt;
 
 use sha2::{Digest, Sha256};
 
-/// An item that a subject keeps, such as a key. `Debug` never shows the bytes.
+/// A private key, certificate or password that is stored permanently for a subject. `Debug` never shows the bytes.
 #[derive(Clone, PartialEq, Eq)]
 pub struct KeptItem {
     /// The item's contents, as the plugin generated them.
@@ -55,7 +55,7 @@ impl ItemAddress {
         }
     }
 
-    /// Returns the key that identifies the item within its subject.
+    /// Returns the role, instance and name, which together identify the item within its subject.
     pub fn key(&self) -> ItemKey {
         (self.role.clone(), self.instance.clone(), self.name.clone())
     }
@@ -105,8 +105,9 @@ impl Vault {
         hex::encode(hash.finalize())
     }
 
-    /// Returns an item's key in the Secret's data: `role.name`, or `role..instance.name` if the instance name differs from the role.
-    /// Characters that Kubernetes does not allow in a key become `-`, and a short hash is then appended to prevent collisions.
+    /// Returns the name under which an item is stored in a Secret's `data`. The name is `role.name`, or `role..instance.name` if the
+    /// instance differs from the role. Characters that Kubernetes does not allow are replaced with `-`. In that case, a short hash is
+    /// appended to prevent collisions.
     pub fn data_key((role, instance, name): &ItemKey) -> String {
         let plain = if instance == role {
             format!("{role}.{name}")

@@ -21,8 +21,8 @@ pub(super) struct AllowedTargets {
 impl AllowedTargets {
     /// Computes the containers and ports that an operation may use.
     ///
-    /// A container is allowed if it is this plugin's main container and no other plugin shares it, or if the user granted
-    /// `exec:<container>`.
+    /// By default, the plugin may use only its own main container, and only if no other plugin shares that container. The user can allow
+    /// other containers by granting `exec:<container>`.
     ///
     /// A port is allowed in three cases: only this plugin declares the port number, the port is open to clients, or the port lists this
     /// plugin's role among its operators.
@@ -32,7 +32,8 @@ impl AllowedTargets {
         operation: &Operation,
         granted: &BTreeSet<String>,
     ) -> Self {
-        // An add-on's ports and containers must not shadow the ports and containers of the stack or of another add-on.
+        // Ignore the ports and containers of other add-ons. Otherwise, an add-on could hide a port or container of another plugin by using
+        // the same name.
         let visible = || {
             let all = services.iter();
             all.filter(|other| !other.is_addon() || other.key() == service.key())

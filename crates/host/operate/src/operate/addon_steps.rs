@@ -1,4 +1,4 @@
-//! Limits the steps of an add-on's operations to the add-on's own pods and items.
+//! Restricts the operations of an add-on to the add-on's own pods, keys and certificates.
 
 use chain_runtime::addon::SIDECAR;
 use chain_runtime::contract::operate::{Act, Exec, Logs};
@@ -12,8 +12,8 @@ pub(super) fn is_allowed(
     is_granted: impl Fn(&str) -> bool,
 ) -> bool {
     match (act, owner) {
-        // An add-on may never change the spec. It also may not renew items of the stack's subjects, because a renewal affects the items of
-        // all plugins.
+        // An add-on may never change the spec. It also may not renew the keys or certificates of the stack's subjects, because such a
+        // renewal affects all plugins.
         (Act::Amend(_), _) | (Act::Renew(_) | Act::Other(_), None) => false,
         // Check the owner of each item too, because an item in the form `SUBJECT:ITEM` can belong to any subject.
         (Act::Renew(items), Some(owner)) => {
@@ -22,7 +22,8 @@ pub(super) fn is_allowed(
                 && subjects.all(|(id, _)| chain_model::addon::owner_of_id(id) == Some(addon))
         }
         (_, Some(owner)) => owner == addon,
-        // Require a grant, because an add-on could give its main container the name of a node's container.
+        // To access a container in one of the stack's pods, the add-on needs the user's permission. A matching container name is not
+        // enough, because an add-on could name its own container after a node's container.
         (Act::Exec(Exec { container, .. }) | Act::Logs(Logs { container, .. }), None) => {
             is_granted(SIDECAR) || is_granted(&format!("exec:{container}"))
         }

@@ -54,7 +54,7 @@ pub enum OperateError {
         /// The timeout that elapsed.
         after: std::time::Duration,
     },
-    /// The operation exceeded the maximum number of turns.
+    /// The operation did not finish within the maximum number of plugin calls.
     #[error("operation {operation} of {plugin} did not finish within {MOST_TURNS} turns")]
     Endless {
         /// The operation's name.

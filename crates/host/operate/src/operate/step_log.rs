@@ -21,7 +21,7 @@ pub(super) struct StepLog<'a> {
 
 struct PendingStep {
     start: Instant,
-    /// The subject and the command or request, for a step that reaches a pod.
+    /// The log text for an `exec` or HTTP step. It names the subject, and the command or request. `None` for other steps.
     request: Option<String>,
     is_sensitive: bool,
     shows_body: bool,

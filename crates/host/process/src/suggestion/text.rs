@@ -1,4 +1,5 @@
-//! Adds the connection flags to commands in text from plugins, which do not know those flags.
+//! Finds suggested commands in messages from plugins, and adds flags such as `--context` and `-n`. Plugins cannot add these flags, because
+//! they do not know how the user connects to the cluster.
 
 use std::borrow::Cow;
 
@@ -83,7 +84,7 @@ fn flags_for(arguments: &[&str], is_chain: bool, scope: &Scope) -> Vec<String> {
     let is_known = if is_chain {
         is_in(CHAIN_VERBS, verb) || is_in(OTHER_VERBS, verb)
     } else {
-        // `kubectl apply` alone names the tool, and is not a command to paste.
+        // Require an argument after the subcommand. A bare `kubectl apply` only mentions the command in a sentence, so it needs no flags.
         is_in(KUBECTL_VERBS, verb) && arguments.get(1).is_some_and(|word| !is_in(PROSE, word))
     };
     if !is_known || arguments.windows(2).any(|pair| pair == ["-n", "NAMESPACE"]) {

@@ -24,8 +24,8 @@ pub fn config_for(target: &str) -> wasmtime::Result<Config> {
     config.wasm_component_model(true);
     config.epoch_interruption(true);
     config.max_wasm_stack(GUEST_STACK);
-    // Allow SIMD instructions. Guests use them only in selected functions, because any vector operation that the baseline CPU lacks
-    // becomes a function call. Byte shuffles, for example, are then slower than scalar code.
+    // Allow SIMD instructions. If the baseline CPU lacks a vector operation, such as a byte shuffle, the compiler emits a function call
+    // that is slower than scalar code. Guests therefore use SIMD only in selected functions.
     config.wasm_simd(true);
     // Disable relaxed SIMD, because its results depend on the CPU.
     config.wasm_relaxed_simd(false);

@@ -220,8 +220,8 @@ fn check_images(spec: &Value, deployment: &Value) -> Result<(), Diagnostics> {
     Ok(())
 }
 
-/// Returns the patch with which a node's StatefulSet replaces the Deployment of the same name. The patch targets that exact name, so the
-/// host refuses it if the user renames the chain. This is intended, because a renamed chain would use different folders.
+/// Returns a patch that makes a node's StatefulSet replace the Deployment of the same name. If the user renames the chain, the patch no
+/// longer matches and the host rejects the patch. This is intended, because a renamed chain would use different folders.
 fn patch(name: &str, folder: &str) -> Value {
     let script = PREPARE.lines().filter(|line| !line.starts_with('#'));
     let script: String = script.flat_map(|line| [line, "\n"]).collect();

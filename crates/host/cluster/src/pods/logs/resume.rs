@@ -20,8 +20,8 @@ use jiff::{SignedDuration, Timestamp};
 /// like `sinceTime`, which adds up to one more second.
 const WINDOW: SignedDuration = SignedDuration::from_secs(1);
 
-/// The maximum number of remembered lines. If a container writes more in two seconds, its log resumes from the oldest remembered
-/// timestamp.
+/// The maximum number of recent lines kept to detect duplicates after a reconnection. Normally, the lines of the last two seconds are kept.
+/// If there are more lines than this limit, the log resumes from the oldest line that was kept.
 const MAX_REMEMBERED: usize = 200_000;
 
 /// What to do with a line.

@@ -1,5 +1,5 @@
-//! The cron syntax of Kubernetes, which `ParseStandard` of `robfig/cron` v3 defines. `croner` has another dialect, so it receives
-//! each field as a plain list of numbers.
+//! Parses cron expressions in the same way as Kubernetes, which uses `ParseStandard` from `robfig/cron` v3. The `croner` crate computes the
+//! run times, but its syntax differs. So this module first expands each field to a plain list of numbers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

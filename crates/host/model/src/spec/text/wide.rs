@@ -62,7 +62,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Option<String>, DecodeError> {
     };
     match fault {
         None => Ok(Some(text)),
-        // Without a byte order mark, the zero bytes may be a coincidence.
+        // Decoding failed and there is no byte order mark, so assume a different encoding. The zero bytes may have been a coincidence.
         Some(_) if encoding.mark == 0 => Ok(None),
         Some(what) => {
             let (line, column) = line_and_column(text.as_bytes(), text.len());
@@ -96,8 +96,8 @@ fn detect(bytes: &[u8]) -> Option<TextEncoding> {
     })
 }
 
-/// The minimum length of text that counts as ASCII appended to a UTF-16 file. The length is the number of consecutive UTF-16 characters
-/// whose two bytes are both ASCII. In real UTF-16 text, such sequences are shorter.
+/// The threshold for detecting ASCII text that was appended to a UTF-16 file. At least this many consecutive UTF-16 characters must consist
+/// of two ASCII bytes. In real UTF-16 text, such sequences are shorter.
 const MIN_APPENDED_CHARS: usize = 8;
 
 /// Finds the offset at which ASCII text was appended to a UTF-16 file. Each pair of appended bytes decodes as one non-Latin character.

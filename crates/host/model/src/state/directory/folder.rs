@@ -8,7 +8,7 @@ use crate::state::store::StoreError;
 
 const LOCK_FILE: &str = ".lock";
 
-/// An open state folder. Its subfolders are not nested further, and "" names the folder itself.
+/// An open state folder. It has only one level of subfolders. In its methods, the subfolder name "" means the state folder itself.
 #[derive(Debug)]
 pub struct Folder(Disk);
 
@@ -21,7 +21,7 @@ fn failed(action: &'static str) -> impl FnOnce(FileError) -> StoreError {
 }
 
 impl Folder {
-    /// Wraps the result of opening the folder. Fails if other users can write to the folder.
+    /// Creates a `Folder` from an opened directory (`disk`). Fails if `disk` is an error, or if other users can write to the directory.
     pub fn new(disk: Result<Disk, FileError>) -> Result<Self, StoreError> {
         let folder = Self(disk.map_err(failed("use"))?);
         folder.open("")?;
@@ -115,7 +115,7 @@ impl Folder {
         let written = self
             .open(folder)?
             .write(&Vec::from_iter(&entries), existing);
-        // Both lists have the same order.
+        // Determine which files were written. One pass is enough, because the written paths are in the same order as `files`.
         let mut written = written.map_err(failed("write"))?.into_iter().peekable();
         let is_written = |(name, _): &(&str, _)| written.next_if(|path| path == name).is_some();
         Ok(files.iter().map(is_written).collect())
