@@ -31,19 +31,19 @@ pub struct NetworkGraph {
     pub namespace: String,
     /// The stack and its release.
     pub stack: String,
-    /// The change in progress: `apply by alice@laptop`.
+    /// The change that is in progress, if any. An example is `apply by alice@laptop`.
     pub activity: Option<String>,
     /// Problems of the chain as a whole.
     pub faults: Vec<Fault>,
     /// The number of nodes whose health is [`Health::Ready`]. A ready pod does not count if its node does not respond.
     pub ready: usize,
-    /// The stack's term for a ledger if the chain has several ledgers, or "" otherwise.
+    /// The word that the stack uses for a ledger, such as "channel". Empty if the chain has only one ledger.
     pub ledger_word: String,
-    /// The owners of nodes, in the order of the nodes.
+    /// The groups of nodes, such as organizations. The groups are in the same order as their nodes in `nodes`.
     pub groups: Vec<Group>,
     /// The nodes, group by group, and then the pods of add-ons.
     pub nodes: Vec<Node>,
-    /// The index pairs of connected nodes, with the lower index first.
+    /// The connections between nodes. Each connection is a pair of indexes into `nodes`, with the lower index first.
     pub links: BTreeSet<(usize, usize)>,
     /// The ledgers, sorted by name.
     pub ledgers: Vec<Ledger>,
@@ -84,7 +84,7 @@ pub struct Node {
     pub id: String,
     /// The node's name.
     pub name: String,
-    /// The name without the group: `peer0` for `peer0.org1`.
+    /// The node's name without the group suffix. For example, the label of `peer0.org1` is `peer0`.
     pub label: String,
     /// The node's kind, as declared by the stack.
     pub kind: String,
@@ -112,7 +112,7 @@ pub struct Node {
     pub place: Place,
     /// The node's view of each of its ledgers.
     pub ledgers: Vec<NodeLedger>,
-    /// The number of the node's peers, if known.
+    /// The number of other nodes that this node is connected to, if known.
     pub peers: Option<usize>,
 }
 
@@ -149,7 +149,8 @@ pub struct Ledger {
 }
 
 impl NetworkGraph {
-    /// Builds the graph of a chain. Without the stored state, nodes are grouped by kind instead of by owner.
+    /// Builds the graph of a chain. `head` is the chain's stored state, which records the organization of each node. If `head` is `None`,
+    /// nodes are grouped by kind.
     pub fn new(status: &ChainStatus, head: Option<&Head>, seen: &Observations) -> Self {
         let mut members: Vec<(String, &NodeStatus)> = status
             .nodes
@@ -208,7 +209,8 @@ impl NetworkGraph {
         }
     }
 
-    /// Spreads the first `count` nodes over the whole ring, for a drawing that omits the add-ons.
+    /// Recomputes the positions of the first `count` nodes, so that these nodes fill the whole ring. Use this for a drawing that omits the
+    /// add-ons, which are last in the list.
     pub fn fill_ring_with(&mut self, count: usize) {
         let drawn = self.nodes.get(..count).unwrap_or_default();
         let groups = drawn.chunk_by(|left, right| left.group == right.group);
@@ -224,7 +226,8 @@ pub fn id_of(node: &NodeStatus) -> String {
     format!("{}/{}", node.kind, node.name)
 }
 
-/// Returns the name of a node's owner, or else the node's kind.
+/// Returns the name of the group in which a node is drawn. This is the node's parent, such as its organization. If the node has no such
+/// parent, returns the node's kind.
 fn owner(node: &NodeStatus, head: Option<&Head>) -> String {
     if node.is_addon {
         return "add-ons".to_owned();
@@ -244,8 +247,8 @@ fn own_part<'n>(name: &'n str, group: &str) -> &'n str {
     own.unwrap_or(name)
 }
 
-/// Returns a sort key for each group. Groups with several nodes come first, and then groups follow their order of appearance in
-/// `status`.
+/// Returns a sort key for each group. Groups with several nodes sort before groups with one node. Apart from that, the groups keep the
+/// order in which they first appear in `members`.
 fn group_order(members: &[(String, &NodeStatus)]) -> BTreeMap<String, (bool, usize)> {
     let mut sizes: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for (index, (group, _)) in members.iter().enumerate() {
@@ -277,7 +280,7 @@ impl Node {
             Health::Failed
         };
         let silent = (health == Health::Silent).then(|| fault.to_owned());
-        // The observations of a node that is down are stale.
+        // Ignore the node's last report unless the node is healthy. The report of a node that is down is outdated.
         let observed = observed.filter(|_| health == Health::Ready);
         let ledgers = observed.into_iter().flat_map(|node| &node.ledgers);
         let ledgers = ledgers.map(|(name, (ledger, behind))| {
@@ -322,7 +325,7 @@ impl Node {
     }
 }
 
-/// Returns the connections between ready nodes. A report from either end is enough.
+/// Returns the connections between ready nodes. Two nodes count as connected if at least one of them reports the connection.
 fn links(nodes: &[Node], seen: &Observations) -> BTreeSet<(usize, usize)> {
     let up: BTreeMap<&str, usize> = nodes
         .iter()
@@ -345,7 +348,7 @@ fn links(nodes: &[Node], seen: &Observations) -> BTreeSet<(usize, usize)> {
 fn ledgers(nodes: &[Node], seen: &Observations) -> Vec<Ledger> {
     let name_of = |id: &String| {
         let node = nodes.iter().find(|node| node.id == *id);
-        // A node that is down no longer leads.
+        // Do not show the reported leader if that node is down now.
         let node = node.filter(|node| node.health == Health::Ready);
         node.map(|node| node.name.clone())
     };

@@ -1,5 +1,5 @@
-//! The whole network as this party's nodes see it: the voters, the participating nodes, and their heights. Every command and view
-//! passes this observation to [`chain_verdict`].
+//! Describes the whole network as this party's nodes see it: which nodes vote, which nodes participate, and their block heights. Commands
+//! pass this view to [`chain_verdict`], which decides whether the chain can commit transactions.
 
 mod findings;
 #[cfg(test)]
@@ -20,26 +20,27 @@ use serde::Serialize;
 /// Subject IDs.
 pub(crate) type Nodes = BTreeSet<String>;
 
-/// A node, usually of another party.
+/// A node that is a member of the network. It usually belongs to another party.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Member {
-    /// The subject ID, or the plugin's name for the node.
+    /// The node's subject ID, such as `node/node0`. If the node is not a subject of the chain, this is the name that the plugin reported.
     pub id: String,
-    /// The name in messages and commands.
+    /// The name by which messages and commands refer to the node.
     pub name: String,
     /// The party that runs the node. Empty if it is unknown.
     pub party: String,
     /// Whether the node votes.
     pub votes: bool,
-    /// Whether the node takes part.
+    /// Whether the node participates in the network, for example whether it is alive, catching up or down.
     pub state: Liveness,
     /// The known heights, by ledger.
     pub heights: BTreeMap<String, u64>,
-    /// Why the node does not take part.
+    /// The reason why the node does not participate in the network.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// False if the plugin lists the node only as a voter. Such a plugin cannot report that a node is alive.
+    /// Whether a plugin has reported the state of this node. False if the plugin only lists the node as a voter. Such a plugin cannot
+    /// confirm that the node is alive.
     #[serde(skip)]
     pub(crate) is_reported: bool,
 }
@@ -55,7 +56,8 @@ impl fmt::Display for Member {
 }
 
 impl Member {
-    /// Describes a member that does not participate, such as `node0 is down`. The text starts with the argument `subject`.
+    /// Returns a message that explains why a member does not participate, such as `node0 is down`. The argument `subject` is the name to
+    /// use for the member in the message.
     pub(crate) fn absence(&self, subject: impl fmt::Display) -> String {
         let state = match self.state {
             Liveness::Alive | Liveness::Down => "is down",
@@ -75,25 +77,25 @@ impl Member {
 pub struct OtherParties {
     /// The other parties' nodes.
     pub members: Vec<Member>,
-    /// The changes that are waiting for the other parties.
+    /// The unfinished changes that cannot continue until another party acts.
     pub waits: Vec<Wait>,
 }
 
 /// The other parties of several chains, by namespace and name of the chain.
 pub type PartiesByChain = BTreeMap<(String, String), OtherParties>;
 
-/// The merged answers of all `quorum` hooks.
+/// The members and quorums of a network. It combines the results of the `quorum` hooks of all plugins.
 #[derive(Debug, Default)]
 pub(crate) struct NetworkView {
-    /// The quorums and the other requirements for committing. The field `away` of each quorum lists the other parties' members that are
-    /// down.
+    /// The conditions that must hold for the chain to commit a transaction, such as quorums. In each quorum, the field `away` lists the
+    /// voters of other parties that are down.
     pub needs: Needs,
     /// This party's nodes by ID. If no plugin reports on a node, the node counts as alive when its pod is ready.
     pub own: BTreeMap<String, Member>,
-    /// Whether the plugins queried nodes and none answered, so that only the pod status is known.
+    /// True if the plugins queried this party's nodes, but no node responded. In that case, only the status of the pods is known.
     pub is_blind: bool,
     pub parties: OtherParties,
-    /// The reasons why other parties need this party's keys.
+    /// The reasons not to destroy this party's keys. Each reason explains why other parties still need the keys.
     pub vetoes: Vec<Veto>,
     /// Whether the network has other parties.
     pub is_shared: bool,
@@ -150,7 +152,7 @@ impl NetworkView {
             } else if members.contains_key(id) || voters.contains(id) {
                 let member = members.entry(id.clone()).or_default();
                 (member.id, member.name) = (id.clone(), subject.name.clone());
-                // The ID of a foreign subject is `KIND/PARTY/NAME`.
+                // Read the party's name from the ID. The ID of another party's node has the form `KIND/PARTY/NAME`.
                 member.party = id.split('/').nth(1).unwrap_or_default().to_owned();
             }
         }
@@ -175,7 +177,8 @@ impl NetworkView {
         view
     }
 
-    /// Uses the pod status if no node has responded. In that case, the cause is usually an access problem, such as a missing permission.
+    /// If none of this party's nodes has responded, ignores the plugins' reports, so that the pod status decides whether a node is alive.
+    /// When all nodes are silent, the cause is usually an access problem, such as a missing permission.
     fn fall_back_to_pods(&mut self) {
         let reported = self.own.values_mut().filter(|member| member.is_reported);
         let reported: Vec<&mut Member> = reported.collect();
@@ -207,13 +210,14 @@ impl NetworkView {
         }
     }
 
-    /// Returns whether the plugins describe other parties. Older plugins do not.
+    /// Returns whether the plugins report details about other parties: the state of their nodes, or changes that wait for them. Older
+    /// plugins report no such details.
     pub fn has_details(&self) -> bool {
         self.parties.members.iter().any(|member| member.is_reported)
             || !self.parties.waits.is_empty()
     }
 
-    /// Returns whether other parties run nodes, or must continue a change.
+    /// Returns whether other parties run nodes in this network, or whether an unfinished change is waiting for another party.
     pub fn involves_parties(&self) -> bool {
         self.is_shared || !self.parties.waits.is_empty()
     }
@@ -222,13 +226,14 @@ impl NetworkView {
         self.parties.members.iter().find(|member| member.id == id)
     }
 
-    /// Returns the state of a member. Older plugins report only which voters of other parties are down.
+    /// Returns the state of a member, such as alive or down. Returns `None` if there is no information about the member. This can happen
+    /// with an older plugin, which reports on a voter of another party only if that voter is down.
     pub fn state(&self, id: &str) -> Option<Liveness> {
         let member = self.own.get(id).or_else(|| self.other(id))?;
         (member.is_reported || member.state != Liveness::Unknown).then_some(member.state)
     }
 
-    /// Passes the observation to a function of [`chain_verdict`].
+    /// Converts this view into the input type of [`chain_verdict`], and calls the function `read` with that input.
     pub fn read<T>(&self, read: impl FnOnce(&View<'_, '_>) -> T) -> T {
         read(&View {
             quorums: &self.needs.quorums,
@@ -237,7 +242,7 @@ impl NetworkView {
         })
     }
 
-    /// Decides whether the chain commits after a change.
+    /// Predicts whether the chain can still commit transactions after a change, such as stopping some nodes.
     pub fn judge(&self, change: &Change) -> Verdict<'_> {
         self.judge_among(&self.needs.quorums, &self.needs.requirements, change)
     }
@@ -267,8 +272,9 @@ impl NetworkView {
         voters.map(|member| member.id.clone()).collect()
     }
 
-    /// Returns the IDs of the other parties' voters if none of these voters can be observed. The result is empty if the state of any such
-    /// voter is known. This lets a party restart its own nodes even if it can never observe the other parties.
+    /// If no voter of any other party can be observed, returns the IDs of all these voters. If at least one of them has a known state,
+    /// returns an empty set. Callers assume that the returned voters are running. This lets a party restart its own nodes even if it can
+    /// never observe the other parties.
     pub fn unobservable(&self) -> Nodes {
         let mut voters = self.parties.members.iter().filter(|member| member.votes);
         if voters.all(|member| member.state == Liveness::Unknown) {
@@ -278,7 +284,8 @@ impl NetworkView {
         }
     }
 
-    /// Returns whether this party's node has a ready pod, but is absent from at least one consensus group.
+    /// Returns whether one of this party's nodes is broken. A broken node has a ready pod, but does not participate in at least one of its
+    /// consensus groups.
     pub fn is_broken(&self, id: &str) -> bool {
         self.own.get(id).is_some_and(|member| match member.state {
             Liveness::Alive => {
@@ -294,8 +301,8 @@ impl NetworkView {
         ids.cloned().collect()
     }
 
-    /// Describes the absent members among `ids`, prefixed with a semicolon, or returns "". Omits members whose pod status already shows
-    /// that they are down.
+    /// Returns text to append to a message, such as `; node0 is down`. The text explains why the members in `ids` do not participate. It
+    /// omits this party's nodes whose pod status already shows that they are down. Returns "" if there is nothing to explain.
     pub fn absences(&self, ids: &[String]) -> String {
         let describe = |id: &String| match self.own.get(id) {
             Some(member) => self.is_broken(id).then(|| member.absence(&member.name)),
@@ -309,12 +316,13 @@ impl NetworkView {
         format!("; {}", list(&texts))
     }
 
-    /// Describes a shortage, such as `3 of 4 validators must run, and this leaves 2; gamma-node0 of party gamma is down`.
+    /// Returns a message that explains why too few nodes are available. An example is
+    /// `3 of 4 validators must run, and this leaves 2; gamma-node0 of party gamma is down`.
     pub fn describe(&self, shortage: &Shortage<'_>) -> String {
         format!("{shortage}{}", self.absences(&shortage.absent))
     }
 }
 
-/// The advice if a change is refused because voters of other parties are down.
+/// The hint to show when a change is refused because voters of other parties are down.
 pub(crate) const ASK_PARTY: &str =
     "ask the other party to check its nodes, and try again when they run";

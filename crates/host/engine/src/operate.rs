@@ -1,4 +1,4 @@
-//! Runs the operations of plugins: those that a user requests, and the hooks that the engine calls.
+//! Runs the operations that plugins provide. A user can request an operation, or the engine can call it as a hook.
 
 pub mod cluster_executor;
 mod file_names;
@@ -22,10 +22,11 @@ use chain_runtime::contract::{Diagnostic, Subject};
 pub use chain_cluster::attach::{Streams, Terminal};
 pub use run::Request;
 
-/// An operation of a plugin, with the service that the plugin provides.
+/// A plugin's operation, paired with the chain service that uses the plugin.
 pub type ServiceOperation<'a> = (&'a ResolvedService, &'a Operation);
 
-/// Returns the operations that the plugins of these services declare. Omits a default operation if a service overrides it.
+/// Returns the operations that the plugins of these services declare. If a service has its own version of a default operation, the default
+/// operation is omitted.
 pub fn operations<'a>(
     services: impl IntoIterator<Item = &'a ResolvedService>,
 ) -> impl Iterator<Item = ServiceOperation<'a>> {
@@ -43,13 +44,13 @@ pub fn operations<'a>(
 pub enum OperationEvent<'a> {
     /// A step starts. `text` comes from the plugin.
     Step { subject: &'a Subject, text: &'a str },
-    /// A hook starts for the subject called `name`.
+    /// A plugin hook starts. `name` is the name of the node or other subject that the hook is called for.
     Hook {
         hook: &'a str,
         call: HookCall,
         name: &'a str,
     },
-    /// A plugin asks to restart the node called `name` after the others.
+    /// A plugin asks the engine to restart a node after all other nodes. `name` is the name of that node.
     RestartLast { name: &'a str, reason: &'a str },
     /// The network cannot commit transactions yet.
     NotHealthy(&'a Diagnostic),

@@ -1,4 +1,5 @@
-//! Finds the failures that a chain survives, and moves pods to improve that.
+//! Determines which failures a chain survives, such as the loss of a Kubernetes node or a zone. Also moves pods so that the chain survives
+//! more failures.
 
 mod advice;
 mod first;
@@ -48,7 +49,7 @@ impl Engine {
             let request =
                 async || Result::<_>::Ok(Request::new(chain.file().await?, options.clone()));
             let plan = Box::pin(self.plan_nodes(chain, options.clone(), quiet)).await?;
-            // An interrupted command may have restarted a node that has not caught up.
+            // First finish any pending health checks. An interrupted command may have restarted a node that has not caught up yet.
             plan.finish_health_checks(true, progress).await?;
             let mut restarted = BTreeSet::new();
             loop {
@@ -82,7 +83,8 @@ impl Engine {
                 });
                 let moving = BTreeSet::from([node.id.clone()]);
                 Box::pin(self.restart(request().await?, &moving, progress)).await?;
-                // Run the health checks here, because a restart does not wait for a Deployment outside a rollout group.
+                // If the node is a Deployment, run its health checks here. The restart above does not wait for a Deployment unless that
+                // Deployment is part of a rollout group.
                 if crate::backup::volumes::workload_id(node)
                     .is_some_and(|id| id.kind == "Deployment")
                 {
@@ -107,7 +109,7 @@ pub(crate) async fn check(
         .await?
         .with_members(chain, status);
     let view = layout.view(chain, probe).await?;
-    // Check for a lost quorum only without a probe, because the probe already reports it.
+    // Check whether stopped nodes have broken the quorum. Skip this check during a probe, because the probe already reports a lost quorum.
     let mut findings = if probe {
         Vec::new()
     } else {
@@ -119,11 +121,11 @@ pub(crate) async fn check(
             .message
             .push_str("; other parties may have changed the voters");
     }
-    // Broken nodes are reported by other findings.
+    // Count a node as down if its pod is ready but it does not participate in the network. Other findings already report such nodes.
     layout.down.extend(view.broken());
     let needs = view.needs;
     let mut stopped = chain.stopped()?;
-    // Skip paused nodes, which have a separate finding.
+    // Do not report the nodes that a command has paused, for example for a repair. A separate finding reports these nodes.
     for id in chain.head.journal().nodes() {
         stopped.remove(id);
     }
@@ -150,7 +152,8 @@ fn host_name(cluster: &str, name: &str) -> String {
 }
 
 impl Layout {
-    /// Reads the Kubernetes nodes. If `labels_only` is true, the result is not detailed enough to predict where pods can move.
+    /// Reads the Kubernetes nodes of all the chain's clusters. If `labels_only` is true, reads less detail: the result shows the zone of
+    /// each Kubernetes node, but cannot predict where pods can move.
     pub(crate) async fn of_hosts(chain: &ChainContext, labels_only: bool) -> Result<Self> {
         let mut layout = Self::default();
         for (cluster, connection) in chain.clusters.all() {
@@ -211,7 +214,8 @@ impl Layout {
         self
     }
 
-    /// Returns the failures that the chain survives. Only the members that take part count.
+    /// Computes the chain's fault tolerance: whether it survives the loss of voters, a Kubernetes node or a zone. A member that does not
+    /// participate in the network counts as down.
     pub(crate) fn tolerance_in(mut self, view: &NetworkView) -> Option<FaultTolerance> {
         let ids = view
             .own

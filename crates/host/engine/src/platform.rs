@@ -1,5 +1,5 @@
-//! Decides when the platform of a cluster is detected. A running chain keeps its platform, because its volumes belong to the
-//! user ID of its pods.
+//! Decides when to detect the platform of a cluster, such as OpenShift. The platform of a running chain is never detected again. A
+//! different platform could change the user ID of the pods, but the files on the volumes belong to the old user ID.
 
 use chain_cluster::Clusters;
 use chain_cluster::platform::detect;
@@ -8,8 +8,8 @@ use chain_model::state::Head;
 
 use crate::Result;
 
-/// Sets the platform of each OpenShift cluster that is new to the chain, unless the spec has a value. Returns whether the spec
-/// has changed.
+/// Detects OpenShift in each cluster that the chain does not use yet, and records the platform in the spec. Skips a cluster if the spec
+/// already sets its platform. Returns whether the spec has changed.
 pub(crate) async fn detect_new(
     spec: &mut ChainSpec,
     clusters: &Clusters,
@@ -31,7 +31,8 @@ pub(crate) async fn detect_new(
     Ok(has_changed)
 }
 
-/// Adapts the spec of a backup to the clusters in which it is restored.
+/// Detects the platform of every cluster, and updates the spec to match. A restore needs this, because the target clusters may have a
+/// different platform than the original clusters.
 pub(crate) async fn detect_all(spec: &mut ChainSpec, clusters: &Clusters) -> Result<()> {
     for (cluster, platform) in spec.platforms_mut() {
         let detected = detect(clusters.of(cluster)?).await?;

@@ -1,4 +1,5 @@
-//! Selects the plugin builds that a chain records, and reports changes of a build.
+//! Selects which build of each plugin to use for a chain. By default, this is the build that is recorded in the chain's state. Also reports
+//! when a different build is available or selected.
 
 use std::path::PathBuf;
 
@@ -84,8 +85,11 @@ struct Stored {
 }
 
 impl Engine {
-    /// Prepares `catalog` for a spec. Asks the user to accept the stored plugin builds that the spec needs, and then calls [`select`]. For
-    /// a stored spec, also removes the recorded default values of the plugins whose new build the user has accepted.
+    /// Makes `catalog` provide the plugin builds that a spec needs. If a needed build is stored with the chain, asks the user to accept it.
+    /// Then calls [`select`].
+    ///
+    /// The spec may come from the chain's state instead of a file. It then includes the default option values of the old builds. If the
+    /// user has accepted a new build of a plugin, that plugin's old default values are removed.
     pub async fn select_builds(
         &self,
         catalog: &mut Catalog,
@@ -98,7 +102,8 @@ impl Engine {
         Ok(declined)
     }
 
-    /// Returns the revision that [`chain_render::profile::fill`] needs. Reads nothing if the spec selects no profile.
+    /// Reads the chain's current revision, which [`chain_render::profile::fill`] needs as input. If the spec does not select a profile,
+    /// returns `None` without reading anything.
     pub async fn revision_for_profile(
         &self,
         source: Source<'_>,
@@ -137,7 +142,8 @@ impl Engine {
         if skips_addons {
             catalog.select_placeholders(spec, &head, &revision, false);
         }
-        // The spec of a rollback pins earlier builds.
+        // List the required builds. A build that the spec pins replaces the build of the current revision. For example, the spec of a
+        // rollback pins earlier builds.
         let mut pins = builds_of(&revision);
         pins.retain(|used| {
             spec.plugins
@@ -162,7 +168,8 @@ impl Engine {
     }
 }
 
-/// Returns whether a spec needs a build that the catalog lacks. Adds the plugins that the spec names by path.
+/// Returns whether a spec needs a plugin build that is missing from the catalog. As a side effect, if the spec refers to a plugin by file
+/// path, adds that plugin to the catalog.
 fn lacks_plugins(spec: &ChainSpec, catalog: &mut Catalog) -> bool {
     let services = spec
         .services
@@ -180,7 +187,8 @@ fn lacks_plugins(spec: &ChainSpec, catalog: &mut Catalog) -> bool {
     unknown.count() > 0 || spec.plugins.iter().any(|pin| catalog.build(pin).is_none())
 }
 
-/// Reads the chain that a spec names. A later step reads it again, and reports any error.
+/// Reads the stored state of the chain that a spec describes. Returns `None` on any error, because a later step reads the chain again and
+/// reports the error.
 async fn read(connect: &ConnectFlags, source: Source<'_>, loaded: &LoadedSpec) -> Option<Stored> {
     let metadata = &loaded.file.metadata;
     let chain = metadata.name.as_deref().unwrap_or(DEFAULT_NAME);
@@ -196,9 +204,9 @@ async fn read(connect: &ConnectFlags, source: Source<'_>, loaded: &LoadedSpec) -
     }
 }
 
-/// Selects in the catalog which build of each plugin to use: the build that the chain has recorded, or that its file pins. Skips the
-/// plugins for which the user has accepted a different build. Call this before you set options in the spec, because options differ between
-/// builds.
+/// Selects which build of each plugin the catalog provides. This is the build that is recorded in the chain's state or pinned in the chain
+/// file. Skips a plugin if the user has accepted a different build of it. Call this before you set options in the spec, because different
+/// builds have different options.
 ///
 /// Fails if the file pins a different build than the chain uses, unless the user has accepted that change.
 pub async fn select(
@@ -245,7 +253,8 @@ pub async fn select(
 
 async fn read_folder(folder: &Folder, chain: &str) -> Option<Stored> {
     let state = folder.output().state(chain);
-    // The name may come from a bundle or a converter, and is not validated yet.
+    // Validate the chain's name before reading from the folder. The name may come from a bundle or a converter, and has not been checked
+    // yet.
     if invalid_label(chain, MAX_CHAIN_NAME).is_some() || !state.is_dir() {
         return None;
     }
@@ -309,7 +318,7 @@ fn check_pin(
     })
 }
 
-/// Fails if the user has accepted a new build of a plugin that the chain does not use.
+/// Checks the values of `--accept-plugin`. Fails if a value names a plugin that the chain does not use.
 pub fn check_accepted(accepted: &[String], resolved: &Resolved) -> Result<(), PluginBuildError> {
     let services = || resolved.all().chain(resolved.overrides.values());
     let is_unused = |name: &&String| {
@@ -329,7 +338,7 @@ pub fn check_accepted(accepted: &[String], resolved: &Resolved) -> Result<(), Pl
     unused.map_or(Ok(()), |name| Err(PluginBuildError::Unused(name.clone())))
 }
 
-/// Refuses a third-party plugin without a digest in `pins`, the list in the chain's file.
+/// Implements `--locked`. Fails unless the chain file pins every third-party plugin to a digest. `pins` is the file's list of plugins.
 pub fn check_locked(pins: &[OutsidePlugin], resolved: &Resolved) -> Result<(), PluginBuildError> {
     let is_pinned = |name: &str| {
         pins.iter()

@@ -20,9 +20,9 @@ pub enum Event<'a> {
     Delete(crate::delete::DeleteEvent<'a>),
     /// A chain is being backed up or restored.
     Backup(crate::backup::BackupEvent<'a>),
-    /// A node moves between another tool and the chain.
+    /// A node is being moved from another deployment tool's workload to the chain's workload, or back.
     TakeOver(crate::take_over::TakeOverEvent<'a>),
-    /// A command has found traces of another command.
+    /// The command has found the lock or the unfinished work of another command.
     Transaction(crate::transaction::TransactionEvent<'a>),
     /// The status of chains is being read.
     Status(crate::status::StatusEvent<'a>),
@@ -37,7 +37,7 @@ pub enum Event<'a> {
         /// The note.
         note: &'a Diagnostic,
     },
-    /// The default build of a plugin differs from the build that the chain records.
+    /// The build of a plugin that this program would use by default differs from the build that is recorded in the chain's state.
     OtherPluginBuild {
         /// The name of the chain.
         chain: &'a str,
@@ -52,7 +52,7 @@ pub enum Event<'a> {
     FolderBreaksQuorum {
         /// The name of the chain.
         chain: &'a str,
-        /// The quorum that is lost.
+        /// A message that describes which quorum would be lost.
         problem: &'a str,
     },
 }
@@ -116,7 +116,7 @@ impl<'a> From<crate::status::StatusEvent<'a>> for Event<'a> {
 pub struct Progress(Option<Arc<dyn Fn(Event<'_>) + Send + Sync>>);
 
 impl Progress {
-    /// Calls `receiver` with each event. The request waits for it, so it must return quickly.
+    /// Creates a `Progress` that calls `receiver` with each event. The engine blocks during each call, so `receiver` must return quickly.
     pub fn new(receiver: impl Fn(Event<'_>) + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(receiver)))
     }

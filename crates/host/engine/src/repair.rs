@@ -42,9 +42,9 @@ const SETTLE: Duration = Duration::from_mins(1);
 
 /// What to repair.
 pub struct Request<'a> {
-    /// The names or IDs of the nodes, optionally after the chain's name.
+    /// The names or IDs of the nodes to repair. The first entry may be the chain's name.
     pub nodes: &'a [String],
-    /// Only shows the plans to the operator.
+    /// If true, only shows the repair plans to the operator, and changes nothing.
     pub dry_run: bool,
     /// How long a node may take to stop or to become ready.
     pub timeout: Duration,
@@ -63,11 +63,13 @@ pub type OperatorError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The person or program that supervises a repair.
 pub trait Operator {
-    /// Decides whether the repair of `node` continues. The repair plan may grow over time, and `plan` contains only the entries that were
-    /// added since the last call. Even if this returns true, the [guard](crate::guard) refuses to destroy the last copy of a ledger.
+    /// Asks whether the repair of `node` may continue. This can be called several times as more work is discovered. Each time, `plan`
+    /// contains only the new entries.
+    ///
+    /// Approval does not override the [data-loss guard](crate::guard), which still refuses to destroy the last copy of a ledger.
     fn approve(&self, node: &str, plan: &Plan) -> Result<bool, OperatorError>;
 
-    /// Receives the report of a plugin. Its files are meant for other parties.
+    /// Receives a plugin's report about the repair. The operator should send any files in the report to the other parties.
     fn receive(&self, report: &Report) -> Result<(), OperatorError>;
 
     /// Returns whether the operator confirms that an unready Kubernetes node no longer runs any pods. Without this confirmation, an old and
@@ -76,7 +78,7 @@ pub trait Operator {
         false
     }
 
-    /// Allows the deletion of a PVC that no working Kubernetes node can mount.
+    /// Returns whether the operator allows the deletion of this PVC. No working Kubernetes node can mount the PVC.
     fn allows_deletion(&self, _claim: &str) -> bool {
         false
     }
@@ -175,7 +177,8 @@ async fn repair_each(
         .collect();
     for repair in &mut repairs {
         crate::journal::conflicts::check_repair(chain, &repair.node.id)?;
-        // Recover the keys first, because every later step may delete the pod that has the last copy.
+        // Recreate lost key Secrets first. A running pod may hold the last copy of the private keys, and any later step may delete that
+        // pod.
         Box::pin(repair.recover_keys()).await?;
     }
     let expanding = Box::pin(infrastructure::recover(
@@ -228,7 +231,7 @@ fn selected_nodes<'a>(chain: &'a ChainContext, words: &[String]) -> Result<Vec<&
     words.iter().map(find).collect()
 }
 
-/// Passes a step to the guard. A dry run only reports it.
+/// Asks the data-loss guard to approve a destructive step. In a dry run, only reports the step.
 async fn guard(
     engine: &Engine,
     request: &Request<'_>,
@@ -240,17 +243,20 @@ async fn guard(
         return Ok(());
     }
     let mut intent = engine.intent.clone();
-    // A caller that cannot prompt has already confirmed through `Operator::approve`.
+    // If the caller provides no way to prompt the user, treat the step as confirmed. Such a caller has already approved the plan through
+    // `Operator::approve`.
     intent.yes |= intent.confirm.is_none();
     Box::pin(intent.guard(step, progress)).await
 }
 
-/// Whether the hook can repair a node while other nodes still lack their volumes.
+/// Returns whether a `repair` hook accepts the argument `lostNodes`. Such a hook can repair one node while other nodes still lack their
+/// volumes.
 fn takes_lost_nodes((_, operation): ServiceOperation<'_>) -> bool {
     operation.args.pointer("/properties/lostNodes").is_some()
 }
 
-/// The IDs of the nodes that have a missing PVC, or an empty replacement that is not repaired yet.
+/// Returns the IDs of the nodes that have lost a volume. Either the PVC is missing, or it was replaced with an empty PVC and the node has
+/// not been repaired yet.
 async fn lost_nodes(chain: &ChainContext) -> Result<Vec<&str>> {
     let missing = lost_volumes::find(
         &chain.clusters,
@@ -268,7 +274,7 @@ async fn lost_nodes(chain: &ChainContext) -> Result<Vec<&str>> {
         .collect())
 }
 
-/// Removes known and duplicate values from `entries`, and adds the remaining values to `known`.
+/// Keeps only the values in `entries` that are not in `known` yet, and removes duplicates. Then `known` also contains the kept values.
 fn retain_new(entries: &mut Vec<String>, known: &mut Vec<String>) {
     entries.retain(|entry| {
         let is_new = !known.contains(entry);
@@ -287,7 +293,7 @@ struct NodeRepair<'a> {
     chain: ChainContext,
     /// The entries of the repair plan that the operator has already seen.
     reviewed: Plan,
-    /// The losses in `reviewed` that the user has not confirmed yet.
+    /// The data losses that the plan has shown to the operator, but that the user has not confirmed yet.
     unconfirmed: Vec<String>,
     configuration: Configuration,
 }
@@ -334,7 +340,7 @@ impl NodeRepair<'_> {
             self.engine
                 .follow_catch_up(&self.chain, |other| other == id, self.progress)
         };
-        // If the node already answers, show its progress immediately.
+        // Show the node's progress as it catches up. Start before the pod is ready, because the node may already respond.
         Box::pin(follow()).await?;
         if let Err(error) = self.wait_until_ready(request.timeout).await {
             if !Box::pin(follow()).await? {
@@ -350,7 +356,7 @@ impl NodeRepair<'_> {
         Ok(marking.await?)
     }
 
-    /// Returns this node's hooks with the given name.
+    /// Returns the plugin operations that implement the given hook for this kind of node.
     fn hooks<'b>(&'b self, hook: &'b str) -> impl Iterator<Item = ServiceOperation<'b>> {
         hooks(&self.chain.services, hook)
             .filter(|(_, operation)| about(operation) == self.node.kind)
@@ -367,7 +373,8 @@ impl NodeRepair<'_> {
         }
     }
 
-    /// Asks the operator to approve the plan. Returns the positions of the `repair` hooks that have actions.
+    /// Collects the repair plans of all plugins, and asks the operator to approve them. Returns the indexes of the `repair` hooks that have
+    /// work to do.
     async fn review(&mut self, missing: &BTreeSet<String>) -> Result<Vec<usize>> {
         let volumes = missing.iter();
         let mut whole = Plan {
@@ -415,7 +422,8 @@ impl NodeRepair<'_> {
         Ok(())
     }
 
-    /// Returns the losses that plugins have reported since the last call, as effects of a step.
+    /// Removes and returns the data losses that the user has not confirmed yet. Each loss is formatted as `loses ...`, for the confirmation
+    /// prompt.
     fn take_losses(&mut self) -> Vec<String> {
         let losses = self.unconfirmed.drain(..);
         losses.map(|loss| format!("loses {loss}")).collect()
@@ -436,12 +444,13 @@ impl NodeRepair<'_> {
         repair_command(&self.node.name, &chain.chain, &chain.namespace)
     }
 
-    /// Creates the missing PVCs, and records that their data was lost. Does this for all nodes under repair at once, because this node may
-    /// need the other nodes in order to catch up.
+    /// Creates empty PVCs in place of the missing PVCs, and records that their data was lost. Normally does this for all selected nodes at
+    /// once, because this node may need the other nodes in order to catch up.
     async fn create_volumes(&mut self) -> Result<()> {
         let (chain, steps) = (&self.chain, self.steps());
         let selected = selected_nodes(chain, self.request.nodes)?.into_iter();
-        // Voters that start together with empty logs can form a separate quorum. So start them one by one if the hook allows it.
+        // If the plugin can repair one node at a time, create the volumes of this node only. Voters that start together with empty logs
+        // could form a separate quorum.
         let is_alone = self.hooks(REPAIR).any(takes_lost_nodes);
         let selected = selected.filter(|node| !is_alone || node.id == self.node.id);
         let nodes = selected.map(|node| node.id.clone()).collect();
@@ -458,7 +467,7 @@ impl NodeRepair<'_> {
             steps.amend(Amendment::Spec(json!({}))).await?;
         }
         self.chain = self.chain.reload(self.engine).await?;
-        // Ignore the error, because the plugins also examine a node that does not start.
+        // Give the node some time to start. Ignore a timeout, because the plugins can also examine a node that does not start.
         let _ = self.wait_until_ready(FIRST_START).await;
         Ok(())
     }
@@ -517,7 +526,7 @@ impl NodeRepair<'_> {
         })
     }
 
-    /// Runs the health checks that follow a restart. They wait until the node has the blocks of the others.
+    /// Waits until the node has caught up with the other nodes. Uses the same health checks that run after a restart.
     async fn wait_until_caught_up(&self) -> Result<()> {
         let network = NetworkHooks::new(&self.chain)?;
         let executor = network.executor(self.progress, None);

@@ -53,7 +53,7 @@ pub struct Request {
     pub chain: Option<String>,
     /// Replaces the StorageClass of all volumes.
     pub storage_class: Option<String>,
-    /// Confirms that the original chain will never run again, if that cannot be checked.
+    /// The user's confirmation that the original chain will never run again. It is required if the command cannot check the original chain.
     pub original_is_gone: bool,
     /// An image with `sh` and `tar` to use instead of each node's image.
     pub image: Option<String>,
@@ -61,19 +61,19 @@ pub struct Request {
     pub wait: bool,
     /// The timeout of each step.
     pub timeout: Duration,
-    /// The plugins whose available build may replace the recorded build.
+    /// The names of the plugins that may use a different build than the one recorded in the backup.
     pub accept_plugins: Vec<String>,
 }
 
 impl Request {
-    /// The options of the changes that the restore applies.
+    /// Returns the options to use each time the restore applies the chain.
     fn options(&self) -> Options {
         Options {
             timeout: self.timeout,
             accept_plugins: self.accept_plugins.clone(),
             command: Some("restore".to_owned()),
-            // Postpone the plugin hooks, because they need all nodes to run. Hooks can be due because this version may add subjects to a
-            // chain from an older backup.
+            // Postpone the plugin hooks, because they need all nodes to be running. Even a restore can trigger hooks: if the backup is from
+            // an older version of this program, the current version may add new subjects to the chain.
             postpone_hooks: true,
             ..Options::default()
         }
@@ -101,7 +101,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Starts the voters even if other parties have newer blocks, which the network then loses.
+    /// Allows the restored voters to start even if other parties have newer blocks. The network then loses those newer blocks.
     pub fn allow_data_loss(&mut self) {
         self.allows_data_loss = true;
     }
@@ -186,7 +186,8 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
         checks::other_namespaces(&clusters, &head, home, request.original_is_gone).await?;
     }
     let store = store.reaching(&clusters).with_births(&head);
-    // Clear the inventories, so that the restored chain does not prune the objects of the original chain.
+    // Clear each revision's list of applied Kubernetes objects (its inventory). Otherwise, the restored chain could prune objects that
+    // belong to the original chain.
     for revision in &mut records.revisions {
         revision.inventory.clear();
     }
@@ -196,7 +197,8 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
     let mut file = file_of(&connection, &head, revision).await?;
     let warnings = node_files::omit_paths(&mut file.spec, revision, &engine.catalog);
     checks::plugins(engine, &request, &mut file, revision, &records.folders).await?;
-    // A restore never overwrites a user's PVC, so these nodes get new PVCs.
+    // Remove the references to PVCs that the user provided (`nodeClaims`), so that the nodes get new PVCs. A restore must never overwrite a
+    // user's PVC.
     file.spec.shared.settings.node_claims.clear();
     if let Some(class) = &request.storage_class {
         moving::set_storage_class(&mut file.spec, class);

@@ -42,7 +42,7 @@ pub enum RevisionError {
 pub struct EarlierRevision {
     /// The revision number.
     pub number: u32,
-    /// The chain file at that revision. It lists no stopped nodes, because a rollback does not change them.
+    /// The chain file of that revision. The list of stopped nodes is omitted, because a rollback does not stop or start nodes.
     pub file: ChainFile,
     /// The things that a rollback does not restore.
     pub stays: Vec<String>,
@@ -109,7 +109,8 @@ pub async fn earlier(
     }
     let mut file = stored_spec::file_of(&home, &head, &then).await?;
     file.spec.stopped = None;
-    // Set the key explicitly. If it were missing, the current Secrets would be kept.
+    // Set `connectSecrets` to an explicit empty value if the earlier spec lacks it. If the field were missing, the rollback would keep the
+    // current connection Secrets.
     file.spec.connect_secrets.get_or_insert_default();
     Ok(EarlierRevision {
         number,
@@ -119,8 +120,9 @@ pub async fn earlier(
     })
 }
 
-/// Finds the last configuration before `current`, and returns the number of the revision that introduced it. Skips failed revisions. Also
-/// skips revisions that change no configuration, such as the revisions from `stop` and `start`.
+/// Finds the configuration that the chain had before the revision `current`. Returns the number of the revision that introduced that
+/// configuration. Skips failed revisions. Also skips revisions that do not change the configuration, such as those that `stop` and `start`
+/// create.
 pub(crate) async fn previous_configuration<S: Store>(
     store: &S,
     head: &Head,
@@ -141,8 +143,10 @@ pub(crate) async fn previous_configuration<S: Store>(
     Ok(changes.last().map(|(number, ..)| *number))
 }
 
-/// Lists what a rollback does not restore. Keys and the genesis block are created only once. Renewed certificates are kept. Other
-/// parties control their own nodes, and built-in plugins belong to the binary.
+/// Describes, for the user, what a rollback does not undo.
+///
+/// Keys and the genesis block never change, and renewed certificates are kept. The nodes of other parties are not affected, because those
+/// parties control them. Built-in plugins keep their current build, because they are part of this program.
 fn stays(
     chain: &str,
     then: (&Revision, &PublicData),
@@ -175,7 +179,8 @@ fn stays(
         let join = suggest!("join", "-f", "FILE");
         format!("the removal of party {party}; to add it again, run: {join}")
     }));
-    // List only built-in plugins. Earlier builds of other plugins are kept, so a rollback returns to them.
+    // List the changed builds of built-in plugins only. A rollback does restore the earlier builds of other plugins, because those builds
+    // are still stored.
     let mut built_in = then.0.clone();
     built_in
         .lock

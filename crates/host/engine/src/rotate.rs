@@ -38,7 +38,7 @@ pub struct Request<'a> {
     pub name: &'a str,
     /// The name of the key, if the subject has several.
     pub key: Option<&'a str>,
-    /// Only makes the plan.
+    /// If true, only plans the rotation, and changes nothing.
     pub dry_run: bool,
     /// How long a node may take to stop or to become ready.
     pub timeout: Duration,
@@ -49,11 +49,12 @@ pub struct Request<'a> {
 /// What a rotation reports.
 #[derive(Debug, Clone, Copy)]
 pub enum Update<'a> {
-    /// The plan. Some steps are done if the rotation resumes.
+    /// The rotation has been planned. If an interrupted rotation is being resumed, some steps of the plan are already done.
     Planned(&'a Rotation),
     /// The next step starts.
     Step(&'a Rotation),
-    /// A step has instructions or files for other parties. If it waits for them, [`RotateError::Pending`] follows.
+    /// A step has produced instructions or files for other parties. If the rotation must wait for these parties, the call then fails with
+    /// [`RotateError::Pending`].
     Pending(&'a Report),
     /// All steps are done.
     Finished(&'a Rotation),
@@ -101,7 +102,8 @@ fn command(chain: &ChainContext, name: &str, key: &str) -> Box<Suggestion> {
 }
 
 impl Engine {
-    /// Replaces a key, or resumes its rotation. If the rotation involved the network, checks afterward that the network commits.
+    /// Replaces a key with a new key, or resumes an interrupted rotation. If a plugin took part in the rotation, finally checks that the
+    /// network can still commit transactions.
     pub async fn rotate(
         &self,
         chain: &ChainContext,
@@ -189,7 +191,8 @@ impl Engine {
                 };
                 let is_last = next.done == next.steps.len();
                 if is_last && next.keeps_stopped() {
-                    // The plugin's plan leaves the node stopped permanently.
+                    // The plugin's plan ends with the node still stopped. Add the node to the spec's list of stopped nodes, so that it
+                    // stays stopped.
                     steps.amend(Amendment::Stop(steps.stopped(true)?)).await?;
                 }
                 rotation = next;
@@ -202,8 +205,8 @@ impl Engine {
                     if is_last {
                         head.set_next_key(&subject.id, None);
                     }
-                    // A chain-wide key, such as a shared password, does not certify other subjects, so it does not make their keys
-                    // outdated.
+                    // Once the new key is active, mark the keys of this subject's removed children as outdated, because the old key
+                    // certified them. Skip this for a chain-wide key, such as a shared password, which does not certify other keys.
                     if rotation.is_active() && subject.parent.is_some() {
                         head.outdate_removed(&subject.id);
                     }
@@ -257,7 +260,7 @@ impl Steps<'_> {
         .await
     }
 
-    /// Returns the hook's report if the step waits for other parties, or has files for them.
+    /// Runs one step of the rotation. Returns the plugin's report if the step must wait for other parties, or has produced files for them.
     async fn run(&self, action: &Action) -> Result<Option<Report>> {
         let id = &self.subject.id;
         let replace = |prefix: &str| {
@@ -298,7 +301,8 @@ impl Steps<'_> {
         Ok(None)
     }
 
-    /// Returns the patch that adds the subject to the stopped nodes of the spec, or removes it.
+    /// Returns a merge patch for the spec's list of stopped nodes. The patch adds this node to the list if `stop` is true, and removes the
+    /// node if `stop` is false.
     fn stopped(&self, stop: bool) -> Result<Value> {
         let current = self.chain.resolved.spec.stopped.clone().unwrap_or_default();
         let stopped = stop::changed(
@@ -310,7 +314,7 @@ impl Steps<'_> {
         Ok(json!({"stopped": stopped}))
     }
 
-    /// Pauses the node, and keeps cleanups and rollouts from starting it.
+    /// Stops the node for the rotation. Also records this in the chain's journal, so that no cleanup or rollout starts the node too early.
     async fn stop(&self) -> Result<()> {
         let (chain, id) = (self.chain, &self.subject.id);
         self.engine
@@ -333,7 +337,8 @@ impl Steps<'_> {
         Ok(volume_pod::wait_stopped(&connection, &workload, self.options.timeout).await?)
     }
 
-    /// Starts the node with its new configuration, even if the user or version 0.2.0 has stopped it in the spec.
+    /// Starts the node with its new configuration. Also removes the node from the spec's list of stopped nodes. The user may have added it
+    /// to that list, and so did rotations in version 0.2.0 of this program.
     async fn start(&self) -> Result<()> {
         let nodes = with_descendants(self.chain, &self.subject.id)?;
         let releasing = edit_journal(&self.chain.store, |journal| {
@@ -346,10 +351,10 @@ impl Steps<'_> {
             .await
     }
 
-    /// Updates the disruption budgets if a plugin hook has changed the voters. Always updates them if `is_repeated` is true, because the
-    /// interrupted run may have changed the voters.
+    /// Updates the disruption budgets if a plugin hook has changed the voters. `is_repeated` means that an interrupted command may already
+    /// have run this step and changed the voters. In that case, the budgets are updated even if no change is detected.
     ///
-    /// Does nothing while the new key is not active yet, or while the node must stay stopped. A later step then renders the budgets.
+    /// Does nothing while the new key is not active yet, or while the node must stay stopped. A later step then updates the budgets.
     async fn update_budgets(&self, is_repeated: bool) -> Result<()> {
         let mut remaining = self.rotation.steps.iter().skip(self.rotation.done);
         if self.rotation.keeps_stopped()

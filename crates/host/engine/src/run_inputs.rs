@@ -11,7 +11,7 @@ use chain_render::run::{CallOrder, Renewal};
 pub struct RunEntropy {
     /// The current time in milliseconds since 1970.
     pub now_ms: u64,
-    /// The run's seed for all entropy streams.
+    /// The random seed of this command. All random bytes that plugins receive are derived from it.
     pub seed: [u8; 32],
     /// The UID for a new chain.
     pub uid: String,
@@ -89,7 +89,7 @@ impl RunEntropy {
         self.random.clone()
     }
 
-    /// Builds this run's request for a chain's operation lock.
+    /// Builds the request with which this command takes a chain's lock. `operation` is the command name to record in the lock.
     pub fn lock_request(&self, operation: &str) -> LockRequest {
         LockRequest {
             holder: chain_transaction::holder::current_process(&self.random),

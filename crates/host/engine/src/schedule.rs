@@ -56,7 +56,7 @@ pub enum ScheduleError {
     NoRenewal,
 }
 
-/// A scheduled run that has finished waiting for earlier runs.
+/// One run of a schedule. When this value exists, any earlier run has finished, so the task can start.
 pub struct Run {
     name: String,
     chain: ChainContext,
@@ -74,12 +74,14 @@ pub struct Saved {
     pub deleted: Vec<PathBuf>,
 }
 
-/// Refuses invalid public keys, and private keys, before they are stored in a revision.
+/// Validates the age public keys to which scheduled backups are encrypted. Rejects invalid keys, and also private keys. This check runs
+/// before the spec is stored in a revision.
 pub(crate) fn check_recipients(spec: &ChainSpec) -> Result<(), ScheduleError> {
     for (name, schedule) in &spec.schedules {
         for key in schedule.backup.iter().flat_map(|task| &task.recipients) {
             match recipient(name, key) {
-                // Ignore this error, because the schedule's image may contain the age plugin.
+                // Accept a key whose age plugin is not installed here, if the schedule has a custom image. That image may contain the
+                // plugin.
                 Err(ScheduleError::Recipient {
                     error: KeyError::MissingPlugin(_),
                     ..
@@ -98,9 +100,10 @@ fn recipient(name: &str, key: &str) -> Result<Recipient, ScheduleError> {
 }
 
 impl Run {
-    /// Starts a scheduled run: waits for the lock, and cleans up after an interrupted command. If this is called inside [`exclusive`], the
-    /// run keeps the lock for its whole task. After this call, `engine` applies only the Kubernetes kinds that the schedule's Role can
-    /// write.
+    /// Starts a scheduled run: waits for the chain's lock, and cleans up after any interrupted command. If you call this inside
+    /// [`exclusive`], the lock is held until the scheduled task ends.
+    ///
+    /// After this call, `engine` applies only the kinds of Kubernetes objects that the schedule's RBAC Role may write.
     pub async fn begin(
         engine: &mut Engine,
         connection: &Connection,
@@ -210,8 +213,10 @@ impl Run {
     }
 }
 
-/// Completes the rollout of an interrupted certificate renewal. In that state, no certificate seems to need renewal, but some nodes still
-/// use their old certificates. Any other pending rollout is left to the user.
+/// Finishes a certificate renewal that was interrupted during its rollout. The new certificates are already stored, so nothing seems to
+/// need renewal, but some nodes still use their old certificates.
+///
+/// If the pending rollout comes from any other command, fails, because the user must finish that rollout.
 async fn finish_renewal(
     engine: &Engine,
     chain: ChainContext,

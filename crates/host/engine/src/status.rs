@@ -27,7 +27,7 @@ pub use chain_cluster::status::*;
 /// Something that happened while a status was read or awaited.
 #[derive(Debug)]
 pub enum StatusEvent<'a> {
-    /// Only this namespace is shown, because the primary namespace cannot be read.
+    /// The chain's primary namespace cannot be read, so the status covers only the given namespace.
     PartialView(&'a str, &'a ClusterError),
     /// This namespace cannot be read.
     NamespaceSkipped(&'a str, &'a ClusterError),
@@ -80,8 +80,8 @@ impl Engine {
 /// The result of [`program`], by namespace and name of the chain.
 pub type Programs = std::collections::BTreeMap<(String, String), Option<String>>;
 
-/// Returns the plugin name and image tag that tell users which software a chain runs. The stack selects the relevant role with the keyword
-/// `x-chain-program`. Returns `None` if the stack does not have that keyword.
+/// Returns the name and version of the software that a chain runs, as a plugin name followed by an image tag. In the stack's options
+/// schema, the keyword `x-chain-program` names the service role to report. Returns `None` if the schema lacks that keyword.
 pub fn program(resolved: &chain_render::Resolved) -> Option<String> {
     let role = resolved
         .stack

@@ -58,7 +58,7 @@ pub enum SelectionError {
 /// What to stop or start.
 #[derive(Debug, Clone)]
 pub struct Request {
-    /// The names or IDs of nodes or groups, optionally after the chain's name.
+    /// The names or IDs of the nodes or groups to stop or start. The first entry may be the chain's name.
     pub nodes: Vec<String>,
     /// Selects the whole chain.
     pub all: bool,
@@ -77,7 +77,7 @@ pub struct Request {
 /// The result of stopping or starting nodes.
 #[derive(Debug)]
 pub enum Outcome {
-    /// The named selection already had the requested state.
+    /// The selected nodes were already stopped or started, as requested. The string names these nodes, or the whole chain.
     Unchanged(String),
     /// The nodes were stopped or started.
     Changed,
@@ -119,8 +119,8 @@ impl Engine {
             let condition = match remaining {
                 _ if stop => Condition::Terminated,
                 Stopped::All(false) => Condition::Ready,
-                // Wait only until the nodes are ready, not until the network is healthy. The user may have stopped so many nodes that there
-                // is no quorum.
+                // Some nodes remain stopped, so wait only until the running nodes are ready. Do not wait for a healthy network, because too
+                // few nodes may be running to form a quorum.
                 _ => Condition::NodesReady,
             };
             let request = wait::Request {
@@ -190,21 +190,23 @@ impl Engine {
             crate::journal::conflicts::check_start(chain, &nodes)?;
         }
         if names.is_none() && !stop {
-            // A half-repaired or half-rotated node starts only if the user names it.
+            // When the whole chain is started, skip the nodes with an unfinished repair or key rotation. To start such a node, the user
+            // must name it.
             nodes.retain(|id| {
                 !journal.repairing.contains_key(id)
                     && !journal.rotating.contains(id)
                     && !journal.awaiting_rollout.contains(id)
             });
         }
-        // An unfinished revision may not have scaled the nodes yet.
+        // Check that no earlier change is unfinished. Otherwise, the spec may already list the right stopped nodes although the workloads
+        // have not been scaled yet.
         let is_settled = chain.head.applied == chain.head.revision
             && !journal.nodes().any(|id| nodes.contains(id));
         if wanted == current && is_settled {
             if !stop {
                 let secrets = KnownSecrets::list(&chain.clusters, &chain.head).await?;
                 key_check::check(&secrets, &chain.head, stop, progress)?;
-                // A restore that was killed after its last start has nothing left to do.
+                // Mark an interrupted restore as finished. The restore was killed after it had started all nodes, so no work remains.
                 if names.is_none()
                     && request.dry_run.is_none()
                     && matches!(journal.restore, Some(Restore::Starting(_)))
@@ -281,7 +283,8 @@ impl Request {
                 home,
             });
         }
-        // In a secondary namespace, the user may expect `--all` to stop only the nodes in that namespace.
+        // Refuse to stop the whole chain from one of its secondary namespaces. The user may expect `--all` to stop only the nodes in that
+        // namespace.
         match stored.from.clone().filter(|_| stop) {
             Some(place) => Err(SelectionError::OutsideNamespace { chain, place, home }),
             None => Ok(None),
@@ -289,8 +292,8 @@ impl Request {
     }
 }
 
-/// Returns the chain's file with `wanted` as its stopped nodes. Before a start, removes the pods that an interrupted backup has
-/// left on the volumes.
+/// Returns the chain file, with its list of stopped nodes replaced by `wanted`. If nodes are being started, first deletes any temporary
+/// pods that an interrupted backup has left on their volumes.
 #[deprecated(note = "use `Engine::stop` and `Engine::start`")]
 pub async fn stopped_file(stored: &ChainContext, wanted: Stopped, stop: bool) -> Result<ChainFile> {
     if !stop {
@@ -375,7 +378,8 @@ pub fn changed(
     })
 }
 
-/// Returns whether the whole chain is stopped, either with `true` or by listing the chain's own name.
+/// Returns whether the spec stops the whole chain. That is the case if the field `stopped` is `true`, or if it lists the name of the chain
+/// itself.
 pub fn is_whole(current: &Stopped, subjects: &[Subject]) -> bool {
     match current {
         Stopped::All(is_all) => *is_all,

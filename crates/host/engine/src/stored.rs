@@ -24,7 +24,7 @@ pub use chain_context::ChainContext;
 #[derive(Debug)]
 #[allow(missing_docs, reason = "each variant documents its fields")]
 pub enum StoredEvent<'a> {
-    /// The request continues in the primary namespace that this reference names.
+    /// The command switches to the chain's primary namespace. The value is the reference ConfigMap that points to that namespace.
     UsingHome(&'a HomeReference),
     /// The installed build of a plugin (`available`) has a different digest than the build that the chain has recorded.
     OtherBuild {
@@ -35,16 +35,17 @@ pub enum StoredEvent<'a> {
     },
     /// The file at `path` takes precedence over a built-in plugin.
     BuiltInOverridden { plugin: &'a str, path: &'a str },
-    /// The plugin file at `path` could not be copied. Later requests will need the path again.
+    /// The plugin file at `path` could not be copied to the user's data directory. The user must pass the path again in later commands.
     PluginNotCopied {
         path: &'a str,
         error: &'a (dyn std::error::Error + 'static),
     },
     /// The user may not list the Secrets in `place`.
     KeysUnchecked { chain: &'a str, place: &'a str },
-    /// Keys are missing, and the change continues because it only stops nodes.
+    /// Some key Secrets are missing, but the change may continue, for example because it only stops nodes.
     KeysMissing(&'a MissingKeys),
-    /// The chain was restored from `place`, which cannot be checked.
+    /// This chain was restored from a backup, and the command cannot check whether the original chain is still running. `place` is the
+    /// location of the original chain.
     OriginalUnchecked {
         chain: &'a str,
         place: &'a Origin,

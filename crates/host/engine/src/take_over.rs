@@ -1,8 +1,10 @@
-//! Takes over nodes from another deployment tool, one node at a time. The chain's new pods reuse the volumes of the old pods.
+//! Takes over nodes from another deployment tool, such as Helm, one node at a time. The chain's new pods reuse the volumes of the old pods.
 //!
-//! A node moves only when all other nodes respond, whether they have moved or not. First its old pod stops, and then its new pod starts.
-//! Finally, the plugins confirm that the node participates in the chain. An interrupted run resumes with the same node. The other tool's
-//! workloads are only scaled, so the same steps can also move a node back.
+//! A node is moved only while all other nodes respond, in either their old or their new pods. First the node's old pod stops, and then its
+//! new pod starts. Finally, the plugins confirm that the node participates in the chain. If the command is interrupted, the next run
+//! resumes with the same node.
+//!
+//! The old workloads are scaled to zero but not deleted, so the same steps can also move a node back.
 
 mod member;
 mod network;
@@ -35,9 +37,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Which nodes to move.
 #[derive(Debug)]
 pub struct Request {
-    /// The names or IDs of the nodes, optionally after the chain's name. Empty for all nodes.
+    /// The names or IDs of the nodes to move. The first entry may be the chain's name. An empty list selects all nodes.
     pub nodes: Vec<String>,
-    /// Returns the nodes to their original workloads.
+    /// If true, reverses the takeover: moves the nodes back to the workloads of the other deployment tool.
     pub back: bool,
     /// Only reports what would move.
     pub dry_run: bool,
@@ -50,7 +52,7 @@ pub struct Request {
 /// The state of the takeover after a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// Original workloads are still in use, or the request was a dry run.
+    /// Some nodes still run in the workloads of the other deployment tool, or the request was a dry run.
     Partial,
     /// All nodes run in the chain's workloads.
     Complete {
@@ -70,7 +72,7 @@ pub struct TakeOverEvent<'a> {
     pub from: &'a str,
     /// The workload that starts.
     pub to: &'a str,
-    /// The stage.
+    /// How far the move of this node has progressed.
     pub stage: Stage,
 }
 
@@ -85,7 +87,7 @@ pub enum Stage {
     Started,
     /// The node has moved.
     Moved,
-    /// The node could not be taken over, and its original workload may be stopped.
+    /// The takeover of the node failed. The node may now be down, because its original workload may already have been stopped.
     Stranded,
 }
 
@@ -125,7 +127,7 @@ pub enum TakeOverError {
 #[non_exhaustive]
 #[doc(hidden)]
 pub enum Obstacles {
-    /// The node's data would not be found. Each reason includes its hint.
+    /// The new pod would not find the node's existing data. Each string contains a reason and a suggested fix.
     #[error("no node was stopped: {}", LINE.join(.0))]
     Data(Vec<String>),
     /// The new pod crashes. Holds the pod and its last error.
@@ -137,8 +139,8 @@ pub enum Obstacles {
 }
 
 impl Engine {
-    /// Returns the commands that remove the original workloads and their Helm releases, if Helm manages them. `helm uninstall` would
-    /// also delete Services and volumes.
+    /// If Helm manages the original workloads, returns the `kubectl` commands that delete these workloads and their Helm release Secrets.
+    /// The user should run these commands instead of `helm uninstall`, which would also delete Services and volumes.
     #[doc(hidden)]
     pub async fn helm_retirement(&self, chain: &ChainContext) -> Result<Vec<Suggestion>> {
         let mut found: BTreeMap<_, (Vec<String>, Vec<String>)> = BTreeMap::new();
@@ -247,7 +249,8 @@ async fn move_nodes(
                     Box::pin(member.take(engine, &stored, timeout, progress)).await?;
                 }
             }
-            // Skip this check for a forced move back, because all nodes of a halted chain must be able to move back.
+            // Wait until the moved node has caught up. Skip the wait if the user moves nodes back with `--allow-quorum-loss`. The chain may
+            // be halted then, and it must still be possible to move all nodes back.
             if !(request.back && request.allow_quorum_loss) {
                 let moved = stored.reload(engine).await?;
                 let network = Network::now(&moved, &members).await?;
@@ -255,7 +258,8 @@ async fn move_nodes(
             }
             Result::<()>::Ok(())
         };
-        // Check where the node runs now. After an interruption, the node may already be down, and the other nodes may be waiting for it.
+        // Wait until the other nodes are ready, but only if this node still runs in the workload that it is leaving. After an interruption,
+        // this node may already be down, and the other nodes may not become ready without it.
         let (old, new) = member.places(&stored).await?;
         if (if request.back { new } else { old }) != Running::No && !request.allow_quorum_loss {
             Box::pin(network::wait_for_others(
@@ -289,7 +293,7 @@ async fn move_nodes(
     })
 }
 
-/// Returns the members that are named in `words`. Returns all members if no name is given.
+/// Returns the nodes that the user has named on the command line (`words`). If no node is named, returns all nodes that can be moved.
 fn chosen<'m>(
     words: &[String],
     stored: &ChainContext,
@@ -310,14 +314,16 @@ fn chosen<'m>(
     words.iter().map(named).collect()
 }
 
-/// Whether a node already runs in the requested place.
+/// Returns whether a node has already moved to the requested workload. That is the original workload if `back` is true, and the chain's
+/// workload if `back` is false.
 async fn is_done(member: &Member, stored: &ChainContext, back: bool) -> Result<bool> {
     let (old, new) = member.places(stored).await?;
     let (from, to) = if back { (new, old) } else { (old, new) };
     Ok(has_moved(from, to))
 }
 
-/// Refuses the request if any node could lose its data. Otherwise, prepares the Services of the original workloads.
+/// Prepares a takeover. Fails if any node could lose its data. Then changes the ports of the original workloads' Services, so that these
+/// Services also work for the new pods. Warns about each Service that does not select the new pod.
 async fn prepare(
     members: &[&Member],
     stored: &ChainContext,
@@ -367,7 +373,8 @@ fn has_moved(from: Running, to: Running) -> bool {
     from == Running::No && to == Running::Ready
 }
 
-/// Returns whether a workload of another tool still runs in place of a stopped node.
+/// Returns whether a takeover is unfinished. In that case, some nodes are stopped in this chain, and at least one workload of the other
+/// deployment tool is still running.
 pub(crate) async fn is_under_way(stored: &ChainContext) -> Result<bool> {
     if stored.stopped()?.is_empty() {
         return Ok(false);

@@ -1,4 +1,4 @@
-//! Finds the stored chain that a request without a file changes.
+//! Finds the stored chain to change when the user runs a command without a chain file.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,7 +25,8 @@ pub const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The result of looking for a chain.
 #[derive(Debug, Default)]
 pub struct Target {
-    /// The stored file, without the list of stopped nodes, which stay stopped. Empty if the chain does not exist.
+    /// The stored chain file, or an empty file if the chain does not exist. The list of stopped nodes is omitted, so applying this file
+    /// leaves those nodes stopped.
     pub file: ChainFile,
     /// The primary namespace.
     pub namespace: Option<String>,
@@ -33,11 +34,12 @@ pub struct Target {
     pub uid: Option<String>,
     /// Whether a cluster stores the chain. `None` if no cluster was asked.
     pub is_stored: Option<bool>,
-    /// The chains that exist in the same place, if this chain does not.
+    /// If the requested chain does not exist, the names of the other chains in the same namespace or folder.
     pub others: Vec<String>,
 }
 
-/// Finds the chain called `name` in a folder. Without a name, finds a chain only if it is the folder's only chain and has the default name.
+/// Finds the chain called `name` in a folder. If `name` is `None`, looks for the chain with the default name. That chain is selected only
+/// if the folder contains no other chain.
 pub async fn in_folder(folder: &Folder, name: Option<&str>) -> Result<Target> {
     let (output, mut target) = (folder.output(), Target::default());
     let chains = output.chains();
@@ -62,8 +64,8 @@ pub async fn in_folder(folder: &Folder, name: Option<&str>) -> Result<Target> {
     Ok(target)
 }
 
-/// Like [`in_folder`], in the engine's namespace. If the named chain is missing, `list_others` fills [`Target::others`]. Fails if the
-/// chain was deleted.
+/// Like [`in_folder`], but searches the namespace that the engine is connected to. If the chain does not exist and `list_others` is true,
+/// lists the existing chains in [`Target::others`]. Fails if the chain was deleted.
 pub async fn in_cluster(
     engine: &Engine,
     name: Option<&str>,

@@ -28,7 +28,7 @@ use chain_transaction::Transaction;
 
 pub use chain_transaction::WhenBusy;
 
-/// How often a schedule tries to take the lock.
+/// How often a scheduled task retries to take the chain's lock while another command holds it.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 tokio::task_local! {
@@ -46,17 +46,19 @@ struct Session {
 /// An event about another command's lock or unfinished work.
 #[derive(Debug)]
 pub enum TransactionEvent<'a> {
-    /// The command that held this lock was killed, or has now lost the lock.
+    /// This command has taken over the lock of another command. The other command was killed, or it is still running and has now lost the
+    /// lock.
     Replaced(&'a Lock),
     /// A temporary object of an earlier command is being deleted.
     Deleting(&'a ObjectId),
-    /// These nodes are being started, because the named command has left them stopped.
+    /// Nodes that an earlier command left stopped are being started again. The fields are the names of the nodes and the name of that
+    /// command.
     Resuming(&'a [&'a str], &'a str),
     /// The cleanup failed. The command continues, and the next command tries again.
     CleanupFailed(&'a Error),
 }
 
-/// An error from taking ownership of a chain.
+/// An error from taking, holding or releasing a chain's lock.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum TransactionError {
@@ -74,7 +76,8 @@ pub enum TransactionError {
     OutOfScope,
 }
 
-/// Runs `command` as one transaction. Each method of [`Engine`] does that by itself; use this function to combine several calls.
+/// Runs `command` as one transaction: once the chain is locked, it stays locked until `command` ends. Each method of [`Engine`] already
+/// does this for its own work. Use this function to hold the lock across several calls.
 pub fn exclusive<'a, T: 'a, E: From<Error> + 'a>(
     command: impl Future<Output = Result<T, E>> + 'a,
 ) -> LocalBoxFuture<'a, Result<T, E>> {
@@ -152,7 +155,7 @@ pub(crate) async fn fence() -> Result<(), StoreError> {
     }
 }
 
-/// Changes the chain's state in the running transaction, or else in a new transaction.
+/// Edits the chain's state. If the running command holds the chain's lock, uses that lock. If not, takes the lock for this edit only.
 pub(crate) async fn edit_head<S: Store>(
     store: &S,
     edit: impl FnMut(&mut Head),
@@ -163,7 +166,8 @@ pub(crate) async fn edit_head<S: Store>(
     }
 }
 
-/// Changes the state of a chain that the running command does not own. Fails if that chain is locked.
+/// Edits the state of a chain that the running command has not locked. Takes that chain's lock for this edit only, and fails if another
+/// command holds the lock.
 pub(crate) async fn edit_separately<S: Store>(
     store: &S,
     command: &str,
@@ -235,8 +239,10 @@ pub(crate) async fn create(
 }
 
 impl Engine {
-    /// Locks a chain until the enclosing [`exclusive`] ends, and cleans up after an interrupted command. Call this before you read a spec
-    /// that you will change. Does nothing unless `home` is the primary namespace of a chain with this name.
+    /// Locks a chain until the enclosing call of [`exclusive`] ends, and cleans up after any interrupted command. Call this before you read
+    /// a spec that you will change.
+    ///
+    /// `home` must be a connection to the chain's primary namespace. If that namespace has no such chain, this function does nothing.
     pub async fn lock(&self, home: &Connection, chain: &str, progress: &Progress) -> Result<()> {
         let is_first = !is_locked();
         let head = self.take_lock(home, chain, &self.command, progress).await?;
@@ -305,7 +311,8 @@ impl Engine {
         })
     }
 
-    /// Takes the lock unless the command holds it, and returns the latest state. A schedule waits for the lock.
+    /// Takes the chain's lock, unless the running command already holds it. Returns the chain's latest state. If the lock is busy and the
+    /// command is a scheduled task, waits until the lock is free.
     pub(crate) async fn take_lock(
         &self,
         home: &Connection,
@@ -383,7 +390,7 @@ impl Engine {
     }
 }
 
-/// Reports a failed cleanup. The failure must not block the command, because the command may be the fix.
+/// Reports a failed cleanup without failing the command. The user may be running this command to fix the cause of the failure.
 pub(crate) fn report_cleanup(result: Result<()>, progress: &Progress) {
     if let Err(error) = result {
         progress.emit(TransactionEvent::CleanupFailed(&error));

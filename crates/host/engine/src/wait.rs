@@ -18,7 +18,7 @@ use chain_runtime::contract::{Diagnostic, Severity};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The minimum time for one check, even if the timeout has passed.
+/// The minimum time that one check is allowed to take. A check gets this much time even if the overall timeout has already expired.
 const MIN_CHECK_TIME: Duration = Duration::from_secs(10);
 
 /// What to wait for.
@@ -44,7 +44,7 @@ impl Engine {
         self.wait_with(connection, request, true, progress).await
     }
 
-    /// Like [`Engine::wait`]. If `needs_responses` is false, unreachable nodes cause only a warning.
+    /// Like [`Engine::wait`], but can skip the final probe. If `needs_responses` is false, does not require every node to respond.
     pub(crate) async fn wait_with(
         &self,
         connection: &Connection,
@@ -157,7 +157,7 @@ async fn may_forward_ports(chain: &ChainContext) -> crate::Result<bool> {
         .is_empty())
 }
 
-/// Returns the reason why a chain does not meet the condition, for the first such chain. Returns `None` if all chains meet the condition.
+/// Finds the first chain that does not meet the condition, and returns the reason. Returns `None` if all chains meet the condition.
 fn unmet(
     condition: &Condition,
     selection: &Selection,

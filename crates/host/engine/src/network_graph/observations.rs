@@ -11,7 +11,7 @@ const REMEMBERED_BLOCKS: usize = 60;
 /// The accumulated observations of a chain's nodes and ledgers.
 #[derive(Debug, Clone, Default)]
 pub struct Observations {
-    /// The stack's term for a ledger, if the chain has several ledgers.
+    /// The word that the stack uses for a ledger, such as "channel". Empty if the chain has only one ledger.
     pub called: String,
     /// The latest report of each node, by id.
     pub nodes: BTreeMap<String, ObservedNode>,
@@ -22,15 +22,16 @@ pub struct Observations {
 /// The latest report of one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ObservedNode {
-    /// The node's ledgers by name. The number next to each ledger is how many blocks the node was behind at the time of its report.
+    /// The node's ledgers, by name. Each value contains the reported state of the ledger, and the number of blocks that the node was behind
+    /// at that time.
     pub ledgers: BTreeMap<String, (Ledger, u64)>,
-    /// The node's peers, if known.
+    /// The other nodes that this node is connected to, if known.
     pub peers: Option<Vec<String>>,
     /// Why the node does not respond.
     pub fault: String,
 }
 
-/// The state of a ledger on the node with the greatest height.
+/// The latest known state of a ledger. It comes from the node that has reported the greatest block height.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ObservedLedger {
     /// The greatest height that any node has reported.
@@ -81,8 +82,8 @@ impl Observations {
             let is_silent = !fault.is_empty();
             node.ledgers = ledgers;
             node.fault = fault;
-            // Peer lists are queried less often, so keep the old list if the report has none. A node that does not respond has no
-            // peers.
+            // Keep the old list of connected nodes if this report has no list, because not every poll asks for the list. But drop the old
+            // list if the node does not respond.
             if peers.is_some() || is_silent {
                 node.peers = peers;
             }

@@ -1,4 +1,4 @@
-//! The newest transactions of a chain, collected over the calls of the hook `observe`.
+//! Collects the newest transactions of a chain from repeated calls of the plugin hook `observe`.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +6,13 @@ use chain_plugin_sdk::transactions::{Batch, MAX_TRANSACTIONS, Transaction};
 use serde::Serialize;
 use serde_json::Value;
 
-/// The maximum number of characters in each text of a transaction.
+/// The maximum number of characters in each text field of a transaction, such as its ID or sender. Longer values are truncated.
 const MAX_TEXT: usize = 128;
 
-/// The newest transactions, and the cursors for the next call.
+/// The newest transactions of a chain, and the position in each ledger at which the next poll continues.
 #[derive(Debug, Clone, Default)]
 pub struct RecentTransactions {
-    /// The last cursor of each ledger.
+    /// The position at which the next poll continues, by ledger name. The plugin defines the format of this cursor.
     pub cursors: BTreeMap<String, Value>,
     /// The transactions of all ledgers, newest first.
     pub items: Vec<SeenTransaction>,
@@ -32,7 +32,7 @@ pub struct SeenTransaction {
 }
 
 impl RecentTransactions {
-    /// Adds the batches of one call, and drops the oldest transactions.
+    /// Adds the transactions from one poll, which are grouped by ledger. Drops the oldest transactions if the list becomes too long.
     pub fn add(&mut self, batches: BTreeMap<String, Batch>) {
         for (ledger, batch) in batches {
             let skipped = batch.items.len().saturating_sub(MAX_TRANSACTIONS);

@@ -1,4 +1,4 @@
-//! The problems of members that `status`, `doctor` and the dashboard report.
+//! Builds the errors and warnings about network members, such as a lost quorum. `status`, `doctor` and the dashboard show them.
 
 use chain_model::finding::{Code, Finding};
 use chain_model::reasons::list;
@@ -14,7 +14,7 @@ const HINT: &str = "ask the other party to check its nodes; if they run, check t
 pub(crate) struct LostQuorum {
     /// The names of the voters that were stopped on purpose.
     pub stopped: Vec<String>,
-    /// The IDs of the other voters that take no part.
+    /// The IDs of the voters that do not participate, although they were not stopped on purpose.
     absent: Vec<String>,
     is_due_to_parties: bool,
     message: String,
@@ -27,7 +27,8 @@ impl LostQuorum {
 }
 
 impl NetworkView {
-    /// Returns the consensus groups that have this outcome after `change`.
+    /// Returns the consensus groups for which `change` would have the given outcome, such as a halt. Each group comes with a description of
+    /// its missing voters.
     fn groups_with(&self, outcome: Outcome, change: &Change) -> Vec<(&Group, Shortage<'_>)> {
         let shortages = self.judge(change).shortages.into_iter();
         let groups = shortages.filter_map(|shortage| match shortage.need {
@@ -72,9 +73,10 @@ impl NetworkView {
         lost
     }
 
-    /// Returns an error for each consensus group that is halted because of other parties. If there is no such group, returns an error for
-    /// each group that is halted because this party's nodes are broken, and adds `hint` to these errors. Nodes without a ready pod are
-    /// reported elsewhere.
+    /// Returns errors for the consensus groups that have lost their quorum.
+    ///
+    /// If other parties have caused the loss in any group, reports only such groups. If not, reports the groups in which one of this
+    /// party's voters is broken, and adds `hint` to these errors. Nodes without a ready pod are reported elsewhere.
     pub fn quorum_errors(
         &self,
         is_broken: impl Fn(&str) -> bool,

@@ -11,8 +11,8 @@ fn nodes(ids: &str) -> Nodes {
     ids.split_whitespace().map(str::to_owned).collect()
 }
 
-/// Builds the network view of a party that has imported the bundles of the parties beta and gamma. The names of its own nodes have no
-/// slash.
+/// Builds a network view for a test. The local party has imported the bundles of the parties beta and gamma. An ID with a slash belongs to
+/// one of those two parties, and any other ID belongs to the local party.
 pub(crate) fn view_of(table: Value) -> NetworkView {
     let subject = |(id, name): (&str, &str)| Subject {
         id: id.to_owned(),
@@ -41,7 +41,7 @@ pub(crate) fn view_of(table: Value) -> NetworkView {
     NetworkView::new(vec![answer], &subjects.map(subject).collect::<Vec<_>>())
 }
 
-/// Four validators, of which `a` and `b` are ours.
+/// Builds a view with four validators. `a` and `b` belong to the local party. The arguments set the states of the other two validators.
 fn view(beta: &str, gamma: &str) -> NetworkView {
     view_of(json!({
         "quorums": [{"called": "validators", "voters": ["a", "b", BETA, GAMMA], "needed": "two-thirds"}],

@@ -22,16 +22,16 @@ use chain_render::run::Renewal;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::{Failure, Http, Response};
 
-/// A change of the chain that an operation asks for.
+/// A change to the chain that a running plugin operation requests.
 #[derive(Debug, Clone)]
 pub enum Amendment {
     /// A merge patch for the user's spec.
     Spec(Value),
     /// A merge patch that only stops nodes.
     Stop(Value),
-    /// Items to generate again.
+    /// Stored items, such as certificates, that must be generated again.
     Renew(Renewal),
-    /// A step of a `repair` hook.
+    /// A step that a plugin's `repair` hook requests for a node, such as stopping the node.
     Node {
         /// The id of the node.
         subject: String,
@@ -51,13 +51,14 @@ pub enum NodeStep {
     Discard(DiscardData),
 }
 
-/// Applies the amendments of an operation.
+/// Applies the changes to the chain that a plugin operation requests.
 pub trait Amend {
-    /// Applies one amendment. The future is boxed because the change runs hooks, which are operations too.
+    /// Applies one requested change. The future is boxed because the call is recursive: applying a change runs plugin hooks, and hooks are
+    /// also operations.
     fn amend(&self, amendment: Amendment) -> LocalBoxFuture<'_, Result<()>>;
 }
 
-/// Executes each step in the cluster and namespace of its subject.
+/// Executes the steps of a plugin operation, such as an HTTP request to a node. Each step runs in the cluster and namespace of its target.
 pub struct ClusterExecutor<'a, S> {
     /// The connections to the chain's clusters.
     pub clusters: &'a Clusters,
@@ -89,7 +90,8 @@ impl<'a, S> ClusterExecutor<'a, S> {
         found.map_err(|error| failure("not-found", error.to_string()))
     }
 
-    /// Checks the lock, and returns the namespace and name of a subject's pod. For a Deployment, that is one of its ready pods.
+    /// Returns the namespace and name of a subject's pod. For a Deployment, picks one of the ready pods. First checks that the command
+    /// still holds the chain's lock.
     async fn pod(&self, on: &Subject) -> Result<(String, String), Failure> {
         fence().await?;
         let missing = |what: &str| failure("not-found", format!("`{}` has no {what}", on.id));
@@ -130,7 +132,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
     ) -> Option<Secrets> {
         let (head, subjects) = (scope.head?, &scope.topology.subjects);
         let loading = Secrets::of_operation(self.store, head, scope.public, subjects, user);
-        // Ignore the error. The plugin reports a missing key with each request that needs it.
+        // Ignore an error from loading the keys. If a request needs a missing key, the plugin reports that error itself.
         Box::pin(loading).await.ok()
     }
 
@@ -271,7 +273,8 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
     async fn renew(&self, on: &Subject, items: &[String]) -> Result<Response, Failure> {
         let mut renewal = Renewal::new();
         for item in items {
-            // An item of the form `SUBJECT:ITEM` belongs to another subject. This form lets one rollout renew the items of many nodes.
+            // Split off an optional subject prefix. `SUBJECT:ITEM` names an item, such as a certificate, of another subject. With this
+            // form, one rollout can renew the items of many nodes.
             let (subject, name) = item.rsplit_once(':').unwrap_or((&on.id, item));
             if chain_render::run::replace::is_replacement(name) {
                 return Err(failure(

@@ -15,16 +15,17 @@ use chain_runtime::contract::operate::Report;
 use super::Request;
 use crate::grants::Grants;
 
-/// The extensions of formats that contain no commands or settings, and so need no permission.
+/// The file extensions that a plugin may use without permission. Files in these formats contain no commands or settings.
 const INERT: &str = "bin block crt csr csv der gz key log out pb pem pub sig tar tgz tx zip";
 
-/// The names that a plugin may use.
+/// Decides which names a plugin may give to the files that it writes.
 pub(super) struct FileNames<'a> {
     plugin: &'a Plugin,
     granted: Option<&'a BTreeSet<String>>,
     /// The values that the user has typed as arguments.
     typed: Vec<String>,
-    /// Whether the files are written with their folders. Otherwise, only the last component of a path counts.
+    /// True if the folders in a file's path are kept when the file is written. If false, only the last component of the path is used and
+    /// checked.
     has_folders: bool,
 }
 
@@ -53,7 +54,8 @@ impl<'a> FileNames<'a> {
         }
     }
 
-    /// Renames each file whose name is not allowed, and adds a warning with the command that allows the name.
+    /// Renames each file that has a forbidden name. For each such file, adds a warning that shows the command to grant permission for the
+    /// original name.
     pub(super) fn restrict(&self, mut report: Report) -> Report {
         if self.plugin.is_built_in() {
             return report;
@@ -81,7 +83,8 @@ impl<'a> FileNames<'a> {
             }
             let effect =
                 format!("you have not accepted the file name {name}, so the file is named {safe}");
-            // Replace `*`, so that a file name from the plugin cannot widen the suggested grant.
+            // Replace `*` in the permission that the warning suggests. A `*` is a wildcard, so the plugin could otherwise trick the user
+            // into allowing more file names.
             let permission = format!("{FILE_PERMISSION}{}", name.replace('*', "_"));
             report
                 .notes

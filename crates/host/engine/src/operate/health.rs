@@ -17,8 +17,9 @@ use chain_runtime::contract::{Diagnostic, Severity};
 const MIN_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 
-/// Waits until the `health` hooks report no error, and reports their warnings. Fails if a node needs `repair`, an error is permanent,
-/// or errors remain after `timeout`.
+/// Waits until the plugins' `health` hooks report no error, and then reports any warnings from these hooks.
+///
+/// Fails immediately if a node needs `repair`, or if a plugin marks an error as permanent. Also fails if errors remain after `timeout`.
 pub async fn wait(chain: &ChainContext, timeout: Duration, progress: &Progress) -> Result<()> {
     let unhealthy = |problems| {
         let chain = chain.head.chain.clone();
@@ -65,7 +66,7 @@ pub fn fault(note: Diagnostic) -> Fault {
     }
 }
 
-/// The error text: all problems, then each distinct hint once.
+/// Formats health problems as one error message. The message lists all problems first, followed by their hints without duplicates.
 pub(super) fn describe(faults: &[Fault]) -> String {
     let messages: Vec<&str> = faults.iter().map(|fault| fault.message.as_str()).collect();
     let mut hints: Vec<&str> = Vec::new();

@@ -1,5 +1,7 @@
-//! Calls the plugin hooks of `create` and `apply`. Hooks run before a subject is added, after it is ready, before it is removed, and
-//! before and between the restarts of a disruption group.
+//! Calls plugin hooks during `create` and `apply`.
+//!
+//! Hooks run before a subject (such as a node) is added, after it is ready, and before it is removed. Hooks also run during a rolling
+//! restart, before and between the restarts of the nodes in a disruption group.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -64,7 +66,7 @@ impl fmt::Display for HookCall {
     }
 }
 
-/// The context that a run provides to its hooks.
+/// Everything that is needed to call plugin hooks during one `create` or `apply`.
 pub struct HookRun<'a, S> {
     /// The connections to the chain's clusters.
     pub clusters: &'a Clusters,
@@ -76,20 +78,20 @@ pub struct HookRun<'a, S> {
     pub prepared: &'a Prepared,
     /// The WebAssembly runtime.
     pub runtime: &'a Runtime,
-    /// Receives each call.
+    /// Receives a progress event for each hook call.
     pub progress: &'a Progress,
     /// The granted permissions, by plugin.
     pub granted: &'a Grants,
-    /// The secrets that plugins may read from each other.
+    /// The user's permissions for plugins to read the secrets of other plugins.
     pub consents: &'a Consents,
-    /// The random seed of this run, from which plugins get their entropy.
+    /// The random seed of this command. The random bytes that plugins receive are derived from it.
     pub seed: [u8; 32],
-    /// Replaces the time limit that each plugin sets for its hooks.
+    /// The time limit for each hook call. If set, it overrides the limit that the plugin declares.
     pub timeout: Option<Duration>,
 }
 
 impl<S: Store> HookRun<'_, S> {
-    /// Returns the IDs of the subjects for which `hook` is due.
+    /// Returns the IDs of the subjects for which a call of the plugin hook `hook` is still pending.
     pub fn due(&self, hook: &str) -> Vec<String> {
         due(&self.prepared.head, hook)
     }
@@ -114,8 +116,8 @@ impl<S: Store> HookRun<'_, S> {
         Ok(due.len())
     }
 
-    /// Calls the hook `after-start` for the running nodes of new workloads, and returns whether any node has that hook. A failure
-    /// is only logged, because the hook `after-ready` repeats the work.
+    /// Calls the plugin hook `after-start` for each new node that is not stopped. Returns whether any of these nodes has that hook. If the
+    /// hook fails, only logs the error, because the hook `after-ready` later does the same work again.
     pub(crate) async fn prepare_new_nodes(
         &self,
         workloads: &[&ObjectId],
@@ -137,7 +139,8 @@ impl<S: Store> HookRun<'_, S> {
                     return;
                 };
                 tracing::info!(target: chain_process::log_target::STEP, "{AFTER_START} has failed: {error}");
-                // A slow call has probably been waiting for a pod that is still pulling its image.
+                // Retry only if the failed call took at least a minute and the deadline has not passed. Such a slow call was probably
+                // waiting for a pod that is still pulling its image.
                 if start.elapsed() < Duration::from_mins(1) || Instant::now() >= deadline {
                     return;
                 }
@@ -146,7 +149,8 @@ impl<S: Store> HookRun<'_, S> {
         !join_all(calls).await.is_empty()
     }
 
-    /// Calls the `ready` hook for every subject that has it, to wait until the chain itself works and not only its pods.
+    /// Waits until the chain itself works, which can be later than the moment when its pods are ready. To do so, calls the plugin hook
+    /// `ready` for every subject that has this hook.
     pub async fn wait_until_working(&self) -> Result<(), OperateError> {
         for (service, operation) in self.operations(READY) {
             let own = self.prepared.outcome.subjects.iter();
@@ -168,7 +172,8 @@ impl<S: Store> HookRun<'_, S> {
         many.into_iter().chain(of_one).map(HookCall::new).collect()
     }
 
-    /// Calls the `gate` hook (the health check between restarts) for the restarted workload `member`, and records that it passed.
+    /// Runs the health check for a workload (`member`) that was just restarted, and records that the check passed. The check is the plugin
+    /// hook `gate`.
     pub async fn gate(&self, member: &ObjectId) -> Result<(), OperateError> {
         let Some(subject) = self.subject_of(member) else {
             return Ok(());
@@ -177,8 +182,8 @@ impl<S: Store> HookRun<'_, S> {
         Ok(self.set_gate_due(subject, false).await?)
     }
 
-    /// Records that `member` is about to restart and must pass its health check. If this run is interrupted, the next run relies on
-    /// this record.
+    /// Records in the chain's state that a workload (`member`) is about to restart and still needs a health check. If this command is
+    /// interrupted, the next command finds this record and runs the check.
     pub async fn record_restart(&self, member: &ObjectId) -> Result<(), StoreError> {
         match self.subject_of(member) {
             Some(subject) => self.set_gate_due(subject, true).await,
@@ -194,7 +199,7 @@ impl<S: Store> HookRun<'_, S> {
         record.is_some_and(|record| record.due.contains(GATE))
     }
 
-    /// Returns the `members` that plugins currently want to restart last.
+    /// Asks the plugins which of these workloads should restart after all others, such as the current leader. Returns those workloads.
     pub async fn restarts_last(
         &self,
         members: &[ObjectId],
@@ -250,8 +255,10 @@ impl<S: Store> HookRun<'_, S> {
         hooks(&self.prepared.outcome.services, hook)
     }
 
-    /// Returns the operations of a hook that handle many subjects in one call. An operation is included only if it handles at least one
-    /// subject in `due`. Each entry also has the operation's service, and the ID of the subject to call the operation on.
+    /// Returns the batch operations of a plugin hook. A batch operation handles many subjects, such as nodes, in one call. Skips an
+    /// operation if it handles none of the pending subjects in `due`.
+    ///
+    /// Each entry contains the service, the operation, and the ID of the subject to call the operation on, such as the chain.
     fn covering_operations<'b>(
         &'b self,
         hook: &'b str,
@@ -266,7 +273,8 @@ impl<S: Store> HookRun<'_, S> {
             .collect()
     }
 
-    /// Returns the per-subject operations of a hook that apply to `subject`.
+    /// Returns the operations of a plugin hook that must be called separately for this subject. Omits the operations that handle many
+    /// subjects in one call.
     fn operations_about<'b>(
         &'b self,
         hook: &'b str,
@@ -277,7 +285,7 @@ impl<S: Store> HookRun<'_, S> {
         })
     }
 
-    /// Returns the kind of a subject, even if the subject is retired.
+    /// Returns the kind of a subject, such as `node`. Also works for a subject that was removed from the chain.
     fn kind(&self, subject: &str) -> &str {
         let record = self.prepared.head.subjects.get(subject);
         record.map_or("", |record| record.kind.as_str())
@@ -290,7 +298,7 @@ impl<S: Store> HookRun<'_, S> {
         found.map(|subject| subject.id.as_str())
     }
 
-    /// Calls the per-subject operations of a hook for `subject`.
+    /// Calls a plugin hook for one subject. Skips the operations that handle many subjects in one call.
     async fn call_about(&self, hook: &str, subject: &str) -> Result<(), OperateError> {
         for (service, operation) in self.operations_about(hook, subject) {
             self.call(hook, service, operation, subject).await?;
@@ -341,7 +349,8 @@ impl<S: Store> HookRun<'_, S> {
                 .await?,
         };
         let running = run_operation(start, &scope, self.runtime, &executor);
-        // It is safe to cancel an operation at any step, because the hook stays due.
+        // Cancel the operation if it exceeds the time limit. This is safe at any step, because the hook remains pending in the chain's
+        // state and runs again later.
         let timeout = self.timeout.unwrap_or(Duration::MAX);
         let report =
             tokio::time::timeout(timeout, running)
@@ -359,7 +368,8 @@ impl<S: Store> HookRun<'_, S> {
         Ok(report)
     }
 
-    /// Reads the secrets that a hook may use. The hooks around restarts get no secrets, so that `apply` does not need to read keys.
+    /// Reads the secrets that a plugin hook may use. The hooks `gate`, `before-restart` and `ready` get no secrets, so that `apply` does
+    /// not need to read private keys.
     async fn secrets(
         &self,
         hook: &str,
@@ -386,7 +396,8 @@ impl<S: Store> HookRun<'_, S> {
         .await
     }
 
-    /// Returns the topology without retired subjects. A hook for a removed subject sees only the remaining subjects.
+    /// Returns the chain's topology without the subjects that were removed. So a plugin hook that is called for a removed node sees only
+    /// the remaining subjects.
     fn topology(&self) -> Topology {
         topology(self.resolved, self.prepared.outcome.subjects.clone())
     }
@@ -397,8 +408,9 @@ impl<S: Store> HookRun<'_, S> {
 /// `get`, `create` or both.
 pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     let mut rights = BTreeSet::new();
-    // Require no permissions for these plugin hooks, because they are optional. If they cannot run, the list of voters comes from the
-    // stored records. A hook's result may be required only if options change.
+    // Skip the following plugin hooks, because an apply can succeed without them and so needs no permissions for them. For example, if the
+    // nodes cannot be queried, the list of voters is read from the stored state. The result of such a hook can be required only when
+    // options change.
     let optional = [
         BACKUP,
         BEFORE_APPLY,
@@ -435,7 +447,7 @@ pub fn subject_of<'a>(subjects: &'a [Subject], workload: &ObjectId) -> Option<&'
     })
 }
 
-/// Returns the IDs of the subjects for which `hook` is due.
+/// Returns the IDs of the subjects for which a call of the plugin hook `hook` is still pending.
 pub fn due(head: &Head, hook: &str) -> Vec<String> {
     head.subjects
         .iter()

@@ -36,7 +36,7 @@ pub(crate) struct Health {
     pub notes: Vec<Diagnostic>,
     /// The messages of the errors that keep the chain from committing.
     pub outages: Vec<String>,
-    /// Whether the check was complete. If it was, an empty `outages` list proves that the chain can commit.
+    /// Whether the health check was complete. If this is true and `outages` is empty, the chain can commit transactions.
     pub is_conclusive: bool,
 }
 
@@ -71,7 +71,8 @@ impl<'a> NetworkHooks<'a> {
         }
     }
 
-    /// An executor that reports its steps. Without `amend`, the operation cannot change the chain.
+    /// Returns an executor for plugin operations that reports each step to `progress`. If `amend` is `None`, the operations cannot change
+    /// the chain.
     pub fn executor<'b>(
         &'b self,
         progress: &'b Progress,
@@ -86,7 +87,7 @@ impl<'a> NetworkHooks<'a> {
         self.executor(&self.quiet, None)
     }
 
-    /// Reads the secrets that an operation names. Fails if a key Secret is missing or unreadable.
+    /// Reads the secrets that a plugin operation declares that it needs. Fails if a key Secret is missing or unreadable.
     pub async fn secrets(
         &self,
         (service, operation): ServiceOperation<'_>,
@@ -147,7 +148,8 @@ impl<'a> NetworkHooks<'a> {
         };
         for hook in hooks(&self.chain.services, HEALTH) {
             for subject in self.chain.of_kind(about(hook.1)) {
-                // A user who may not read Secrets still gets the checks that need no key.
+                // Use an empty set of secrets if they cannot be read. The plugin can then still run the checks that need no private key,
+                // even for a user who may not read Secrets.
                 let mut secrets = Secrets::default();
                 if reads_keys {
                     secrets = self.secrets(hook, &subject.id).await.unwrap_or_default();
@@ -180,7 +182,8 @@ impl<'a> NetworkHooks<'a> {
         found
     }
 
-    /// Returns the voters of each consensus group. Plugins may query the `ready` nodes, and use the stored state if `ready` is empty.
+    /// Returns the voters of each consensus group. `ready` lists the nodes that plugins may query. If that list is empty, plugins use the
+    /// chain's stored state instead.
     pub async fn quorums(&self, ready: &[String]) -> Result<Vec<Group>, OperateError> {
         Ok(self.view(ready).await?.needs.quorums)
     }
@@ -191,8 +194,8 @@ impl<'a> NetworkHooks<'a> {
             .await
     }
 
-    /// Like [`Self::view`], but also returns the block heights and all nodes of other parties. Some plugins need keys for these queries.
-    /// Call this only if the stored view [has details](NetworkView::has_details).
+    /// Like [`Self::view`], but also returns the block heights and all nodes of other parties. Some plugins need private keys for these
+    /// queries. Call this only if [`has_details`](NetworkView::has_details) is true for the view that was built from the stored state.
     pub(crate) async fn detailed_view(
         &self,
         ready: &[String],
@@ -244,7 +247,8 @@ impl<'a> NetworkHooks<'a> {
         Ok(self.backup_rules_and_risks().await?.0.answer)
     }
 
-    /// Like [`Self::backup_rules`], with the plugins' warnings about copies from different times.
+    /// Like [`Self::backup_rules`], but also returns the plugins' warnings. They describe the risks of copying the nodes' volumes at
+    /// different times.
     pub(crate) async fn backup_rules_and_risks(
         &self,
     ) -> Result<(backup::Rules, Vec<String>), OperateError> {
@@ -324,7 +328,8 @@ impl fmt::Display for Lag {
     }
 }
 
-/// Finds the first ledger in which a node has fewer blocks than `wanted`. Ignores ledgers that the node does not have.
+/// Compares a node's block heights (`heights`) with the target heights (`wanted`). Returns the first ledger in which the node is behind.
+/// Ignores ledgers that the node does not have.
 pub fn lag(heights: &Heights, wanted: &Heights) -> Option<Lag> {
     heights.iter().find_map(|(ledger, &height)| {
         let wanted = *wanted.get(ledger).filter(|wanted| height < **wanted)?;
@@ -337,7 +342,7 @@ pub fn lag(heights: &Heights, wanted: &Heights) -> Option<Lag> {
     })
 }
 
-/// Raises each height in `greatest` to at least the matching height in `heights`.
+/// Merges `heights` into `greatest`, keeping the greater block height for each ledger.
 pub fn raise(greatest: &mut Heights, heights: &Heights) {
     for (ledger, height) in heights {
         let known = greatest.entry(ledger.clone()).or_default();

@@ -28,7 +28,7 @@ use chain_render::connect::{ConnectError, describe};
 pub struct ObservedChain {
     stored: ChainContext,
     granted: Grants,
-    /// The granted secrets. Always empty, because observing reads no secret.
+    /// The permissions for plugins to read the secrets of other plugins. Always empty, because polling the nodes needs no secrets.
     consents: Consents,
     seen: Observations,
     /// The recent transactions, or `None` if they are not requested.
@@ -98,7 +98,7 @@ impl ObservedChain {
     /// is not an error.
     pub async fn ask(&mut self, nodes: Vec<String>, peers: bool) -> Result<(), OperateError> {
         let scope = self.scope();
-        // The nodes are polled every few seconds, so the steps are not reported.
+        // Do not report the steps of this query, because it repeats every few seconds.
         let quiet = Progress::default();
         let executor = ClusterExecutor::new(&self.stored.clusters, &self.stored.store, &quiet);
         let asked = transactions::Arguments {
@@ -143,12 +143,12 @@ impl ObservedChain {
         Ok(described.await?.answer.endpoints)
     }
 
-    /// Returns what `status` shows without a probe. Reads no Secret.
+    /// Returns the chain's health summary, as `status` shows it without `--probe`. Reads no Secret.
     pub async fn survey(&self, status: &ChainStatus) -> Result<Survey> {
         self.survey_after(status, None).await
     }
 
-    /// Like [`Self::survey`], with the errors and the full volumes that an earlier [probe](Self::probe) has found.
+    /// Like [`Self::survey`], but also includes the results of an earlier [probe](Self::probe), such as errors and full volumes.
     pub async fn survey_after(
         &self,
         status: &ChainStatus,
@@ -161,7 +161,8 @@ impl ObservedChain {
         let mut survey = Box::pin(Survey::new(chain, status, observation, hosts, examined)).await;
         if let Some(examined) = examined {
             let mut probe = survey.complete(examined);
-            // Drop the plugins' warnings. Without keys, plugins warn about each check that they omit.
+            // Drop the plugins' warnings. This probe runs without private keys, so plugins skip some checks and warn about each skipped
+            // check.
             probe
                 .warnings
                 .retain(|warning| !matches!(warning.code, Code::Plugin(_)));
@@ -170,8 +171,8 @@ impl ObservedChain {
         Ok(survey)
     }
 
-    /// Runs the checks of `status --probe` that need no Secret. They can wait a minute for a block, so the future does not borrow
-    /// `self`.
+    /// Runs the checks of `status --probe` that need no Secret. These checks can take a minute while they wait for a new block. So the
+    /// returned future does not borrow `self`, and the caller can keep polling in the meantime.
     pub fn probe(&self, status: &ChainStatus) -> impl Future<Output = Result<Examination>> + use<> {
         let (chain, status) = (self.stored.clone(), status.clone());
         async move {

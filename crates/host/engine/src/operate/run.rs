@@ -143,7 +143,7 @@ impl Engine {
         let network = NetworkHooks::new(chain)?;
         let secrets = network.secrets(request.operation, request.subject).await?;
         let mut topology = Cow::Borrowed(&chain.topology);
-        // The operation asks for the addresses at which clients outside the cluster reach the chain.
+        // If the operation sets `x-chain-addresses`, give it the addresses at which clients outside the cluster can reach the chain.
         if operation.args.get("x-chain-addresses") == Some(&true.into()) {
             topology.to_mut().subjects = AddressFinder::of(chain).await?.subjects_for_clients();
         }
@@ -159,9 +159,11 @@ impl Engine {
             progress,
             may_render: Cell::new(false),
         };
-        // Run the check before the operation stores any state, because stored state also affects the rendered objects.
+        // Lock the chain and check that the operation may render it. Do this before the operation stores any state, because the stored
+        // state also affects the rendered objects.
         match operation.changes() {
-            // Check now, because a later refusal could leave the ledger half changed.
+            // This operation changes the spec, so fail now if the check fails. If the spec change were refused later, the operation might
+            // already have changed part of the ledger.
             Some(Changes::Spec) => amender.check().await?,
             Some(Changes::Network) => drop(amender.check().await),
             None => {}
@@ -238,7 +240,8 @@ impl Amend for Amender<'_> {
 }
 
 impl Amender<'_> {
-    /// Locks the chain, and checks once that the operation may render it.
+    /// Locks the chain, and checks that the operation is allowed to render and apply the chain's objects. After the first success, later
+    /// calls do nothing.
     async fn check(&self) -> Result<()> {
         if self.may_render.get() {
             return Ok(());
@@ -287,7 +290,8 @@ impl Amender<'_> {
             Err(Error::Change(
                 ChangeError::RevisionPending { .. } | ChangeError::UpgradePending(_),
             )) => {
-                // With no nodes, this call only updates the disruption budgets.
+                // Update the disruption budgets without applying the pending change. `resume` does only that when its list of nodes is
+                // empty.
                 engine
                     .resume(
                         &after,

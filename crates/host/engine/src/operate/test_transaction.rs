@@ -15,11 +15,11 @@ use super::{OperationError, OperationEvent};
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Progress, Result};
 
-/// The time after which [`wait`] sends a new transaction.
+/// How long [`wait`] waits for a test transaction to be committed before it sends a new transaction.
 const ATTEMPT: Duration = Duration::from_mins(1);
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_secs(3);
-/// How long a hook may take to report its own timeout.
+/// The extra time that the plugin hook gets after the test's timeout, so that the hook can report the timeout itself.
 const GRACE: Duration = Duration::from_secs(15);
 
 /// The result of a test.
@@ -41,8 +41,10 @@ impl Outcome {
     }
 }
 
-/// Commits one transaction on each ledger. After a failure, adds the errors of the `health` hook, which name the cause. Fails if the
-/// chain is stopped, has no `test` hook, or the hook cannot run.
+/// Commits one test transaction on each ledger. If the test does not pass, also calls the plugin hook `health` and adds its errors to the
+/// outcome, because they explain the cause.
+///
+/// Returns an error if the chain is stopped, if no plugin has the hook `test`, or if that hook cannot run.
 pub async fn run(chain: &ChainContext, timeout: Duration) -> Result<Outcome> {
     let (name, running) = (chain.head.chain.clone(), chain.running()?);
     if hooks(&chain.services, TEST).next().is_none() {
@@ -60,7 +62,8 @@ pub async fn run(chain: &ChainContext, timeout: Duration) -> Result<Outcome> {
     Ok(outcome)
 }
 
-/// Repeats the test until no transaction fails. A chain that cannot be tested passes, with the warnings of its plugins.
+/// Sends test transactions until an attempt has no errors. If the chain cannot be tested, succeeds and reports any warnings from the
+/// plugins.
 pub(crate) async fn wait(
     chain: &ChainContext,
     timeout: Duration,

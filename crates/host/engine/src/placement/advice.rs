@@ -12,7 +12,8 @@ use chain_render::quorum::{Need, Needs};
 
 use super::layout::{Freedom, Layout, Level};
 
-/// Returns the names of the working nodes that are single points of failure for a requirement.
+/// Returns the names of the working nodes that are single points of failure. If any one of these nodes fails, the requirement `need` (such
+/// as a quorum) is no longer met.
 fn essential<'a>(layout: &'a Layout, need: Need<'_>, down: &BTreeSet<String>) -> Vec<&'a str> {
     let nodes = layout
         .members
@@ -26,8 +27,8 @@ fn names(needs: &[Need<'_>]) -> String {
     list(&names.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
-/// Reports stopped nodes that have used up the fault tolerance, or that prevent all commits. A lost quorum is reported as a separate
-/// error.
+/// Returns a finding if stopped nodes put the chain at risk: either one more failure would halt the chain, or the chain already cannot
+/// commit. Returns `None` if the quorum is lost, because a separate error reports that.
 pub fn stopped_nodes(
     layout: &Layout,
     needs: &Needs,
@@ -61,7 +62,8 @@ pub fn stopped_nodes(
         format!("{effect} {}; stopped: {}", names(&weakened), list(&nodes)),
         None,
     );
-    // A fully stopped chain is not expected to commit.
+    // Report an error if the chain cannot commit although some nodes are running. If all nodes are stopped, keep the warning, because
+    // nobody expects such a chain to commit.
     if halts && layout.members.keys().any(|id| !stopped.contains(id)) {
         finding.severity = Severity::Error;
     }
@@ -89,9 +91,11 @@ pub fn too_few_voters(needs: &Needs, has_shrunk: bool) -> Option<Finding> {
     Some(Code::FaultTolerance.warning(message, hint.to_owned()))
 }
 
-/// Returns the requirements for committing (needs) that would fail if one zone or Kubernetes node were lost, as selected by `level`. The
-/// result is empty if the cluster has only one such failure domain, because pods cannot move elsewhere. Skips a requirement that is at risk
-/// only because a node is down, because that is reported separately.
+/// Returns the requirements for committing, such as quorums, that the loss of one failure domain would break. `level` selects the kind of
+/// failure domain: a zone or a Kubernetes node.
+///
+/// Returns nothing if the cluster has only one such domain, because pods cannot move elsewhere. Also skips a requirement that is at risk
+/// only because a node is down. A separate finding reports that case.
 fn at_risk<'a>(layout: &Layout, needs: &'a Needs, level: Level) -> Vec<Need<'a>> {
     let domains: BTreeSet<&str> = layout
         .hosts
@@ -115,8 +119,8 @@ pub fn has_critical_domain(layout: &Layout, needs: &Needs) -> bool {
         .any(|level| !at_risk(layout, needs, level).is_empty())
 }
 
-/// Names the Kubernetes nodes and zones whose loss would halt the chain. `is_rebalanced` means that restarts were already tried and did
-/// not help.
+/// Returns warnings about the Kubernetes nodes and zones whose loss would halt the chain. `is_rebalanced` is true if the pods were already
+/// restarted to spread them. The warnings then do not suggest another restart.
 pub fn placement(
     layout: &Layout,
     needs: &Needs,
@@ -135,7 +139,8 @@ pub fn placement(
     let mut groups: Vec<(_, Vec<Need<'_>>)> = Vec::new();
     for level in [Level::Host, Level::Zone] {
         for need in at_risk(layout, needs, level) {
-            // If a Kubernetes node is critical, its zone is always critical too.
+            // Avoid a redundant warning about zones. If losing a Kubernetes node would halt the chain, losing its whole zone obviously
+            // would too.
             let implied: Vec<&str> = layout
                 .critical(&[need], Level::Host)
                 .into_iter()
@@ -182,7 +187,7 @@ struct Advisor<'a> {
     chain: &'a str,
     home: &'a str,
     is_rebalanced: bool,
-    /// The result of [`Layout::balanced`] for each [`Freedom`].
+    /// The predicted layout after rebalancing ([`Layout::balanced`]). There is one entry for each variant of [`Freedom`].
     outcomes: [(Layout, BTreeSet<String>); 3],
 }
 

@@ -29,13 +29,14 @@ pub(crate) struct FirstPlacement<'a> {
     /// The image of the placeholder pods, instead of each node's image.
     pub image: Option<&'a str>,
     pub timeout: Duration,
-    /// Ends the placement early, without an error.
+    /// The interrupt signal, such as Ctrl-C. An interrupt ends the placement early, without an error.
     pub interrupt: &'a Interrupt,
     pub progress: &'a Progress,
 }
 
 impl FirstPlacement<'_> {
-    /// Places the workloads that must spread, and fails if they cannot. Only warns if the user may not create the placeholders.
+    /// Binds the volumes of new nodes in different failure domains. Handles only the workloads for which spreading is required, and fails
+    /// if they cannot be spread. If the user may not create the placeholder pods, only warns.
     pub async fn of_new_nodes(&self, workloads: &[Workload<'_>]) -> Result<(), ClusterError> {
         let mut strict = workloads.to_vec();
         strict.retain(|(_, workload)| required_key(workload).is_some());
@@ -64,8 +65,8 @@ impl FirstPlacement<'_> {
         Ok(())
     }
 
-    /// Places the volumes of all restored workloads. Only warns if they cannot be spread, because the reason for the restore may be the
-    /// loss of a zone.
+    /// Binds the volumes of all restored nodes, in different failure domains if possible. If the volumes cannot be spread, only warns,
+    /// because the user may be restoring the chain after losing a zone.
     pub async fn of_restored_nodes(&self, workloads: &[Workload<'_>]) -> Result<(), ClusterError> {
         let mut is_strict = workloads
             .iter()
@@ -121,7 +122,8 @@ impl FirstPlacement<'_> {
         // Delete the placement pods that an interrupted command may have left.
         delete_temporary(self.clusters, self.uid, &pods, self.timeout).await?;
         let placing = async {
-            // Start with the nodes that an earlier attempt has placed, so that the scheduler counts them.
+            // Create the placeholder pods in two batches. The first batch is for the nodes whose volumes an earlier attempt has already
+            // bound. The scheduler then counts these pods when it spreads the second batch.
             for is_placed in [true, false]
                 .into_iter()
                 .filter(|_| placed.contains(&false))

@@ -17,11 +17,12 @@ pub struct Host {
     pub object: Value,
 }
 
-/// A working node.
+/// A blockchain node that is working, and the Kubernetes node on which its pod runs.
 #[derive(Clone, Default)]
 pub struct Member {
     pub host: String,
-    /// The spread group. Empty for a pod from an earlier release.
+    /// The name of the group of pods that the scheduler spreads across failure domains. Empty if an earlier release of this program created
+    /// the pod.
     pub group: String,
     pub votes: bool,
     pub pod: Value,
@@ -37,7 +38,7 @@ pub struct Layout {
     pub members: BTreeMap<String, Member>,
     /// The IDs of this party's nodes that do not work.
     pub down: BTreeSet<String>,
-    /// Whether `hosts` has only the Kubernetes nodes that run a member.
+    /// True if the user may not list Kubernetes nodes. In that case, `hosts` contains only the Kubernetes nodes that run the chain's pods.
     pub is_partial: bool,
 }
 
@@ -48,15 +49,15 @@ pub enum Level {
     Zone,
 }
 
-/// The constraints that a move may ignore.
+/// Selects which constraints to ignore when predicting where a pod could move.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Freedom {
-    /// The move ignores nothing, so a restart is enough.
+    /// Ignore no constraints. Restarting the pod is enough to make such a move.
     Restart,
-    /// The move ignores the location of the pod's volumes.
+    /// Ignore the location of the pod's volumes. The pod may need new volumes to make such a move.
     NewVolumes,
-    /// The move ignores the location of the pod's volumes, and also ignores non-voting nodes. The scheduler itself cannot distinguish
-    /// non-voting nodes from voters.
+    /// Ignore the location of the pod's volumes, and spread the voters as if the non-voting nodes did not exist. The Kubernetes scheduler
+    /// cannot do this by itself, because it does not know which nodes vote.
     VotersApart,
 }
 
@@ -74,14 +75,15 @@ impl Layout {
             .all(|member| !self.domain(&member.host, level).is_empty())
     }
 
-    /// Returns whether a pod lacks the rules that spread its group.
+    /// Returns whether any pod was created without the scheduling rules that spread pods across failure domains.
     pub fn is_outdated(&self) -> bool {
         self.members
             .values()
             .any(|member| member.group.is_empty() && !member.pod.is_null())
     }
 
-    /// Returns the domains whose loss breaks one of `needs`.
+    /// Returns the critical failure domains (zones or Kubernetes nodes). A domain is critical if losing it would break one of the
+    /// requirements in `needs`, such as a quorum.
     pub fn critical(&self, needs: &[Need<'_>], level: Level) -> Vec<&str> {
         let domain_of = |id: &str| Some(self.domain(&self.members.get(id)?.host, level));
         let domains: BTreeSet<&str> = self.members.keys().filter_map(|id| domain_of(id)).collect();
@@ -119,7 +121,7 @@ impl Layout {
         })
     }
 
-    /// Returns the Kubernetes nodes whose labels and taints admit a member.
+    /// Returns the Kubernetes nodes on which the member's pod can be scheduled, based on their labels and taints.
     pub fn usable_hosts<'a>(
         &'a self,
         member: &'a Member,
@@ -131,7 +133,8 @@ impl Layout {
         })
     }
 
-    /// Returns a member that can move to a less crowded Kubernetes node, and that Kubernetes node. The most crowded member moves first.
+    /// Picks the next pod to move in order to spread the pods more evenly. Prefers the pod that shares its zone and Kubernetes node with
+    /// the most other pods of its group. Returns the member's ID and the target Kubernetes node, or `None` if no move helps.
     pub fn next_move(
         &self,
         freedom: Freedom,
@@ -188,7 +191,7 @@ impl Layout {
         })
     }
 
-    /// Returns the layout after all moves, and the IDs of the members that have moved.
+    /// Simulates moving pods until no further move spreads them better. Returns the resulting layout and the IDs of the moved members.
     pub fn balanced(&self, freedom: Freedom) -> (Self, BTreeSet<String>) {
         let (mut layout, mut moved) = (self.clone(), BTreeSet::new());
         while let Some((id, host)) = layout.next_move(freedom, &moved) {

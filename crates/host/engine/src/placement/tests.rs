@@ -3,8 +3,8 @@ use serde_json::json;
 
 use super::*;
 
-/// Builds a layout for a test. Each name in `hosts` starts with its zone: `a1` and `a2` are in zone `a`. Node N runs on the Nth entry of
-/// `places`.
+/// Builds a layout for a test. `hosts` lists the Kubernetes nodes. The first letter of each name is the zone, so `a1` and `a2` are in zone
+/// `a`. `places` lists the Kubernetes node of each blockchain node, in order.
 fn layout(hosts: &str, places: &str) -> Layout {
     let host = |name: &str| {
         (

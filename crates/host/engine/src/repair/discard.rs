@@ -11,8 +11,8 @@ use crate::backup::size;
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Result};
 
-/// A shell script that prints two sizes in KiB: the data that the node must download again, and the space that will be free. It takes the
-/// same arguments as [`DISCARD`].
+/// A shell script that prints two sizes in KiB. The first is the size of the data to discard, which the node must download again. The
+/// second is the free space that the volume will have. The script takes the same arguments as [`DISCARD`].
 const MEASURE: &str = r#"for folder; do :; done
 cd "$folder" && free=$(df -Pk . | awk 'END { print $(NF - 2) }') && [ -n "$free" ] || exit 0
 size() { du -sk "$1" 2>/dev/null | { read -r size _; echo "${size:-0}"; }; }
@@ -24,7 +24,8 @@ while [ $# -gt 1 ]; do
 done
 echo $needed $free"#;
 
-/// Moves paths into `.discarded`. The arguments are the paths and, last, the volume's folder. `.` stands for all entries.
+/// A shell script that moves paths on a volume into the folder `.discarded`. The last argument is the volume's mount folder. The other
+/// arguments are the paths to move, and the path `.` means everything on the volume.
 const DISCARD: &str = r#"set -e
 for folder; do :; done
 cd "$folder"
@@ -45,7 +46,7 @@ while [ $# -gt 1 ]; do
 	shift
 done"#;
 
-/// A PVC in a volume pod.
+/// A PVC that is mounted in a temporary pod, so that scripts can run on its files.
 pub(super) struct Volume<'a> {
     pub client: &'a kube::Client,
     pub pod: &'a ExecRequest,
@@ -54,8 +55,10 @@ pub(super) struct Volume<'a> {
 }
 
 impl Volume<'_> {
-    /// Moves paths into the folder `.discarded`. The volume then needs room for both the old data and its replacement. If there is not
-    /// enough room, `may_delete` decides: true deletes the paths instead, and false causes an error.
+    /// Moves paths into the folder `.discarded`. The volume needs room for both the old data and the data that the node downloads again.
+    ///
+    /// If there is not enough room, the result depends on `may_delete`. If it is true, the paths are deleted permanently. If it is false,
+    /// the call fails.
     pub(super) async fn discard(
         &self,
         paths: &[String],
@@ -63,7 +66,7 @@ impl Volume<'_> {
         may_delete: bool,
     ) -> Result<()> {
         let measured = parse(&self.run(MEASURE, paths).await?);
-        // Add 10%, because a database needs some room for its compactions.
+        // Require 10% more free space than the size of the data, because a database needs extra room for compactions.
         let Some((needed, free)) = measured.filter(|(needed, free)| needed + needed / 10 > *free)
         else {
             return self.run(DISCARD, paths).await.map(drop);

@@ -26,8 +26,10 @@ use crate::{Engine, Error, ErrorContext as _, Progress, Result};
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
-/// Replaces the pods on failed Kubernetes nodes, and expands volumes. A ready node is not paused for its expansion yet, because the quorum
-/// needs it until the other nodes are repaired. Returns these postponed nodes.
+/// Replaces the pods that are on failed Kubernetes nodes, and completes pending volume expansions.
+///
+/// An expansion requires stopping the node. So it is postponed for a node that is ready, because the quorum needs that node until the other
+/// nodes are repaired. Returns the nodes whose expansion was postponed.
 pub(super) async fn recover<'a>(
     engine: &Engine,
     chain: &'a ChainContext,
@@ -61,7 +63,7 @@ pub(super) async fn recover<'a>(
             Box::pin(repair.expand_volumes(node)).await?;
         }
     }
-    // A node without its PVC cannot start yet.
+    // Do not wait for a node whose PVC was unreachable. That node cannot start until it has a new PVC.
     restarted.retain(|id| {
         outages
             .iter()
@@ -139,7 +141,7 @@ async fn review(
     }
     super::guard(engine, request, step.clone(), progress).await?;
     if !request.dry_run && !engine.intent.yes && !lost.is_empty() {
-        // Check again, because the other copies may have been lost while the user read the plan.
+        // Check again that other nodes still have the ledger. Their copies may have been lost while the user was reading the plan.
         step.copies = Holders::observe(chain).await?.without(&lost);
         engine.intent.check_copies(&step)?;
     }
@@ -168,7 +170,7 @@ fn lost_claims<'a>(node: &'a LiveNode<'_>, outage: &Outage) -> impl Iterator<Ite
 }
 
 async fn replace(node: &LiveNode<'_>, outage: &Outage) -> Result<()> {
-    // Check again, because the Kubernetes node may have returned while the user read the plan.
+    // Check that the outage still exists. The Kubernetes node may have recovered while the user was reading the plan.
     let current = chain_cluster::outage::find(node.connection, std::iter::once(&node.pod)).await?;
     if !current
         .iter()
@@ -251,7 +253,7 @@ impl NodeRepair<'_> {
         let expanding = async {
             wait_stopped(&connection, &workload, timeout).await?;
             let kind = connection.kind_of("v1", CLAIM).await?;
-            // The kubelet grows the file system when it next mounts the volume.
+            // Stop waiting for a PVC once only its file system remains to be resized. The kubelet does that when it next mounts the volume.
             let is_waiting = |claim: Value| {
                 is_expanding(&claim)
                     && condition(&claim, "FileSystemResizePending", "status") != "True"

@@ -1,5 +1,7 @@
-//! Recreates a lost key Secret. Private items are read from a running pod, or from the files that a plugin has rendered. Public items are
-//! read from the stored revisions. The Secret is written only if its digest matches the digest in the chain's state.
+//! Recreates a lost key Secret, which holds items such as private keys and certificates.
+//!
+//! The private items are read from a running pod, or from the files that a plugin has rendered. The public items are read from the stored
+//! revisions. The Secret is written only if its digest matches the digest in the chain's state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +42,8 @@ pub struct Unrecoverable {
     remedy: String,
 }
 
-/// Returns the entries of one subject by item.
+/// Lists the items, such as certificates, that `table` has for one subject. Returns each item's identifier (role, instance and name) with
+/// its value.
 fn items<'a>(
     table: &'a BTreeMap<String, BTreeMap<String, BTreeMap<String, String>>>,
     subject: &str,
@@ -57,8 +60,8 @@ fn items<'a>(
         })
 }
 
-/// Returns the possible media types of an item. The type must be guessed: it is part of the Secret's digest, but only the lost Secret
-/// recorded it.
+/// Returns the likely media types of a key or certificate, based on its first bytes. The media type must be guessed, because it affects the
+/// Secret's digest but was stored only in the lost Secret.
 fn media_types(bytes: &[u8]) -> Vec<&'static str> {
     let special = match bytes.trim_ascii_start() {
         [b'-', b'-', b'-', ..] => "application/x-pem-file",
@@ -70,7 +73,7 @@ fn media_types(bytes: &[u8]) -> Vec<&'static str> {
     vec![special, "text/plain", ""]
 }
 
-/// An item whose content is one of several candidates.
+/// The candidate contents for one item of a lost key Secret, such as a private key.
 #[derive(Clone)]
 struct Guess {
     contents: Vec<Vec<u8>>,
@@ -78,14 +81,15 @@ struct Guess {
 }
 
 /// Rebuilds a key Secret. Tries combinations of candidate contents and media types until the Secret's digest equals `digest`. The argument
-/// `peers` holds the matching items of other subjects, which suggest the likely media types.
+/// `peers` contains items from the surviving key Secrets. An item with the same name there suggests which media type to try.
 fn find_items(
     mut vault: Vault,
     guesses: &BTreeMap<ItemKey, Guess>,
     digest: &str,
     peers: &BTreeMap<ItemKey, KeptItem>,
 ) -> Option<Vault> {
-    // In the second pass, assume that `rotate` wrote the Secret. It gives the same media type to all items that it activates.
+    // Search twice. The second search assumes that the command `rotate` wrote the Secret. That command gives all new items the same binary
+    // media type.
     for is_activated in [false, true] {
         let choices = guesses.iter().map(|(key @ (role, instance, name), guess)| {
             let peer = peers.get(&(
@@ -157,7 +161,7 @@ fn embedded_keys(files: &[Vec<u8>]) -> BTreeSet<Vec<u8>> {
     found
 }
 
-/// Returns the files in the chain's Secrets that the workload of a subject mounts.
+/// Finds the chain's Secrets that are mounted in a node's workload, and returns the contents of all files in these Secrets.
 async fn secret_files(chain: &ChainContext, subject: &str) -> Result<Vec<Vec<u8>>> {
     let Some(node) = chain.nodes().find(|node| node.id == subject) else {
         return Ok(Vec::new());
@@ -185,7 +189,8 @@ async fn secret_files(chain: &ChainContext, subject: &str) -> Result<Vec<Vec<u8>
 /// The surviving key Secrets, which help to rebuild a lost one.
 #[derive(Default)]
 struct Survivors {
-    /// The items in the subject's earlier Secrets, which a later Secret does not repeat.
+    /// The items in the older key Secrets of the same subject. The lost Secret contained only the items that were new or changed since
+    /// then.
     earlier: BTreeMap<ItemKey, KeptItem>,
     /// The items of all surviving key Secrets. They show which length and media type to expect for a lost item.
     examples: BTreeMap<ItemKey, KeptItem>,
@@ -298,7 +303,8 @@ async fn rebuild(
             &survivors.examples,
         )
     };
-    // Try earlier revisions too. If a later Secret has renewed a certificate, only an earlier revision has the first version.
+    // Try the public items of each revision, newest first. If a certificate was renewed after the lost Secret was written, only an older
+    // revision still has the matching certificate.
     let mut tried = BTreeSet::new();
     for number in chain.store.list_revisions().await?.into_iter().rev() {
         let digest = chain.store.read_revision(number).await?.public;
@@ -378,7 +384,7 @@ impl NodeRepair<'_> {
         Ok(())
     }
 
-    /// Returns the steps that replace the node with a new one.
+    /// Returns instructions that tell the user how to replace this node with a new node.
     async fn replacement(&self) -> String {
         let (chain, node) = (&self.chain, self.node);
         let mut vote = String::new();

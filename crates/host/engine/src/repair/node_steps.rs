@@ -26,9 +26,10 @@ use chain_operate::operate::{GATE, about, hooks};
 /// configuration, such as a new member ID.
 #[derive(Default)]
 pub(super) struct Configuration {
-    /// A digest of the objects before the hooks stored anything.
+    /// A digest of the chain's rendered objects, taken before the repair hooks stored any state.
     digest: RefCell<String>,
-    /// Whether no other rollout was pending when the repair began.
+    /// Whether the repair is allowed to render and apply the chain's objects. False if, for example, another rollout was pending when the
+    /// repair began.
     may_render: bool,
 }
 
@@ -66,7 +67,7 @@ impl Amend for NodeSteps<'_> {
 }
 
 impl NodeSteps<'_> {
-    /// The command as the chain's history shows it.
+    /// Returns the name under which this repair appears in the chain's history, such as `repair node0`.
     pub(super) fn revision_name(self) -> String {
         format!("repair {}", self.node.name)
     }
@@ -91,8 +92,8 @@ impl NodeSteps<'_> {
         Ok(plan.configuration_digest())
     }
 
-    /// Returns the configuration from before the repair. If an interrupted command began this repair, uses the digest that it recorded in
-    /// the journal.
+    /// Captures the digest of the chain's configuration before the repair, so that later changes can be detected. If this repair resumes an
+    /// interrupted repair, uses the digest that the interrupted command saved in the journal.
     pub(super) async fn configuration(self) -> Result<Configuration> {
         let mut journal = self.chain.head.journal();
         let digest = match journal.repairing.remove(&self.node.id) {
@@ -119,7 +120,8 @@ impl NodeSteps<'_> {
         let current = chain.resolved.spec.stopped.clone().unwrap_or_default();
         let mut wanted = None;
         if chain_render::stopped::stopped(&current, &chain.topology.subjects)?.contains(id) {
-            // Find leftover temporary pods directly, because a repair by version 0.1.0 did not record them in the journal.
+            // Search the cluster for temporary pods that an earlier repair has left, and delete them. The journal may not list these pods,
+            // because version 0.1.0 did not record them.
             remove_left_pods(chain, std::slice::from_ref(id)).await?;
             wanted = Some(changed(
                 std::slice::from_ref(id),
@@ -130,8 +132,8 @@ impl NodeSteps<'_> {
         }
         let mut options = self.options();
         if !self.configuration.may_render {
-            // Name the revision `start` instead of `repair`. The revision inherits a pending rollout, and a later repair must not mistake
-            // that rollout for its own change.
+            // Record this revision as `start` instead of `repair`. The revision includes the pending rollout of another command. With the
+            // name `repair`, a later repair would mistake that rollout for its own unfinished change.
             options.command = Some(format!("start {}", self.node.name));
         }
         if self.digest().await? == *self.configuration.digest.borrow() {
@@ -166,7 +168,7 @@ impl NodeSteps<'_> {
         });
         handing_over.await?;
         if wanted.is_some() && !self.configuration.may_render {
-            // The rollout starts the node only if the spec no longer stops it.
+            // Remove the node from the spec's list of stopped nodes now. Without this change, the later rollout would not start the node.
             let (none, quiet) = (&BTreeSet::new(), &Progress::default());
             let plan =
                 Box::pin(engine.plan_replicas(chain, none, wanted.clone(), options, quiet)).await?;
@@ -205,8 +207,10 @@ impl NodeSteps<'_> {
         Ok(())
     }
 
-    /// Asks the data-loss guard before data is discarded. This program does not know which paths contain blocks. So if no other node has
-    /// the ledger, the user must confirm the discard of any path. Discarding a whole volume then counts as losing the last copy.
+    /// Asks the data-loss guard for approval before data is discarded.
+    ///
+    /// This program does not know which paths contain blocks. So if no other node has the ledger, the user must confirm every discard. In
+    /// that case, discarding a whole volume also counts as destroying the last copy of the ledger.
     async fn guard_discard(self, volumes: &BTreeMap<String, Vec<String>>) -> Result<()> {
         let copies = Holders::observe(self.chain)
             .await?

@@ -18,18 +18,19 @@ use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_model::state::Revision;
 use chain_render::{Inputs, resolve_pinned, settings};
 
-/// How far an earlier run got with the same backup.
+/// The progress that an earlier, interrupted restore of the same backup has made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     /// There was no earlier run.
     NotBegun,
-    /// The volumes may lack data.
+    /// The earlier restore did not finish writing the data to the volumes.
     Filling,
-    /// The volumes have their data, and some nodes may run.
+    /// The earlier restore has written all data to the volumes, and may have started some nodes.
     Starting,
 }
 
-/// Checks that a namespace has no chain of this name, except for an interrupted restore of the same backup.
+/// Checks that the chain's name is not in use in the target namespace. An interrupted restore of the same backup is allowed, and the result
+/// says how far that restore got.
 pub(super) async fn name(store: &ClusterStore, head: &Head, home: &str) -> Result<Stage> {
     HeadVersion::of("", head).check()?;
     let Some(existing) = store.load_head().await?.map(|stored| stored.head) else {
@@ -49,8 +50,10 @@ pub(super) async fn name(store: &ClusterStore, head: &Head, home: &str) -> Resul
     Err(error.into())
 }
 
-/// Checks that no other chain, such as the original chain, uses the secondary namespaces of this chain. If one did, the restore would
-/// overwrite its keys and volumes. Deleting the other chain later would also delete the keys and volumes of the restored chain.
+/// Checks that no other chain, such as the original chain, uses the secondary namespaces of this chain.
+///
+/// If two chains shared a namespace, the restore would overwrite the other chain's keys and volumes. Deleting the other chain later would
+/// also delete the keys and volumes of the restored chain.
 pub(super) async fn other_namespaces(
     clusters: &Clusters,
     head: &Head,

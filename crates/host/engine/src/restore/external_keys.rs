@@ -1,4 +1,5 @@
-//! Checks that the restored nodes can reach the keys that no backup contains.
+//! Checks that the restored nodes can reach their external keys. These private keys are in a secret store or a hardware token, so a backup
+//! does not contain them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,7 +15,8 @@ use crate::change::ChangeEvent;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
-/// The maximum number of temporary pods that run at once. Each has the resource requests of its node.
+/// The maximum number of temporary pods that check keys at the same time. Each pod requests as much CPU and memory as the node that it
+/// checks.
 const MAX_CONCURRENT: usize = 4;
 
 /// Nodes cannot reach their keys.
@@ -27,7 +29,7 @@ const MAX_CONCURRENT: usize = 4;
 #[doc(hidden)]
 pub struct UnreachableKeys(Vec<String>);
 
-/// Warns about the keys of a chain that its backups lack.
+/// Warns if the chain has private keys that exist only in an external store. Backups do not contain these keys.
 pub(crate) fn report_unsaved(chain: &ChainContext, progress: &Progress) {
     let mut keys = external_keys::list(&chain.public);
     keys.retain(|key| {

@@ -25,16 +25,18 @@ use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
 use chain_cluster::spread::required_key;
 
-/// How many parts of one node are decompressed ahead of the upload.
+/// A volume is stored in the backup as a series of compressed parts. This is the number of parts per node that are decompressed in advance
+/// while an upload is running.
 const READ_AHEAD: usize = 2;
-/// How many nodes are filled from one copy in one pass over the backup. This bounds the memory.
+/// Several nodes can be restored from the same copy of a volume. This is the maximum number of such nodes in one pass over the backup. The
+/// limit bounds memory use.
 const TARGETS_PER_PASS: usize = 8;
 
-/// The maximum number of attempts for one pass over the backup. A pass is repeated if its pods are killed, but not if a connection merely
-/// breaks.
+/// The maximum number of attempts for one pass over the backup. A pass is retried if the temporary pods that write to the volumes are
+/// killed. A broken connection alone does not cause a retry.
 const ATTEMPTS: usize = 3;
 
-/// A part that another thread decompresses.
+/// A handle to a thread that is decompressing one part of a volume's data.
 type PendingPart = JoinHandle<Result<Vec<u8>, AgeError>>;
 
 /// Writes the data of all volumes in a backup into the chain's volumes.
@@ -109,7 +111,8 @@ pub(super) async fn fill(
     Ok(())
 }
 
-/// Binds the PVCs of all nodes as `create` would. A volume stays in the zone of the first pod that uses it.
+/// Binds the PVCs of all nodes so that they are spread across zones, as `create` does. This must happen before the data is written, because
+/// a volume stays in the zone of the first pod that uses it.
 async fn place_volumes(
     request: &Request,
     chain: &ChainContext,
@@ -141,7 +144,7 @@ async fn place_volumes(
     interrupt.check()
 }
 
-/// Reads a backup once, and passes each part to the tasks that fill its nodes.
+/// Reads a backup once from start to end. Sends each part of the volume data to the tasks that write it to the nodes' volumes.
 struct Filler<'a> {
     request: &'a Request,
     saved: &'a Saved,
@@ -152,8 +155,8 @@ struct Filler<'a> {
 }
 
 impl Filler<'_> {
-    /// Makes one pass over the backup. Each copied volume may restore several nodes, and this pass fills the next batch of them. The
-    /// argument `done` is the number of nodes per copy that earlier passes have filled.
+    /// Reads the backup once, and writes the data to a batch of nodes. Several nodes may be restored from the same copy, which can take
+    /// several passes. For each copy, this pass skips the first `done` nodes, because earlier passes have restored them.
     async fn fill_all(self, nodes: &[NodeVolumes], done: usize) -> Result<()> {
         let saved = self.saved;
         let nodes: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, node)).collect();
@@ -195,7 +198,8 @@ impl Filler<'_> {
             .await
     }
 
-    /// Sends each part to the queues of its folder.
+    /// Reads the volume data from the backup, and sends each part to the nodes that need it. `queues` maps each folder of the backup to the
+    /// channels of these nodes.
     async fn distribute(
         &self,
         queues: BTreeMap<&str, Vec<mpsc::Sender<PendingPart>>>,
@@ -282,7 +286,8 @@ impl Filler<'_> {
                 if open.write(&part).await.context(&failed)? {
                     upload = Some(open);
                 } else {
-                    // tar has exited: it failed, or only the padding of the archive remains.
+                    // The `tar` process in the pod has exited early, so check its result. Either it failed, or it succeeded and only the
+                    // padding of the archive was left to send.
                     open.finish().await.context(&failed)?;
                 }
             }
@@ -290,8 +295,8 @@ impl Filler<'_> {
         if let Some(open) = upload {
             match open.finish().await {
                 Err(CopyError::Failed { .. }) if self.saved.truncated.contains(&node.id) => {
-                    // The node's copy is truncated, so erase the volume, because a partial database can cause a fork. An upload without
-                    // data erases the volume, even though its `tar` process fails.
+                    // The backup has only part of this node's data. Erase the volume, because a partial database can cause a fork. To do
+                    // so, start an upload and send no data. That erases the volume, even though the `tar` process then fails.
                     let empty = VolumeUpload::begin(&node.connection.client, pod, claim).await?;
                     let _ = empty.finish().await;
                 }

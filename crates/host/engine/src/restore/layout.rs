@@ -11,18 +11,18 @@ pub(super) struct NodeData {
     pub id: String,
     /// The volumes that have data, in the order of the backup, each with its number of parts.
     pub volumes: Vec<(SavedVolume, u64)>,
-    /// The position of the node's last part.
+    /// The index of the node's last data part, counted over all volume parts in the backup.
     end: u64,
 }
 
-/// The positions of the first and last part of a volume, and the number of its parts.
+/// The location of one volume in the backup: the indexes of its first and last data parts, and the number of its parts.
 struct Span {
     start: u64,
     end: u64,
     parts: u64,
 }
 
-/// The parts that have been read, by folder.
+/// Tracks where the data parts of each volume are in the backup archive. Each volume has its own folder in the archive.
 #[derive(Default)]
 pub(super) struct Layout {
     spans: BTreeMap<String, Span>,
@@ -35,7 +35,7 @@ pub(super) fn folder_of(path: &str) -> &str {
 }
 
 impl Layout {
-    /// Records the next part.
+    /// Records that the next volume part in the archive has this path.
     pub fn add(&mut self, path: &str) {
         self.position += 1;
         let (start, end) = (self.position, self.position);
@@ -48,8 +48,10 @@ impl Layout {
         (span.end, span.parts) = (end, span.parts + 1);
     }
 
-    /// Returns the nodes in the order in which their data begins in the archive. Fails if the volumes of one node are interleaved with each
-    /// other. Also fails if more than [`MAX_NODES`] nodes are interleaved. `backup` never writes such an archive.
+    /// Returns the nodes in the order in which their data begins in the archive.
+    ///
+    /// Fails if the parts of two volumes of the same node are interleaved. Also fails if the parts of more than [`MAX_NODES`] nodes are
+    /// interleaved. The command `backup` never writes such an archive.
     pub fn nodes(mut self, volumes: &[SavedVolume]) -> Result<Vec<NodeData>, AgeError> {
         let mut spans: Vec<_> = volumes
             .iter()
@@ -91,7 +93,8 @@ impl Layout {
 mod tests {
     use super::*;
 
-    /// Each letter is a part. `a` and `A` are the two volumes of the node `a`.
+    /// Builds a layout from a string and summarizes it. Each letter in `parts` stands for one data part of a volume. For example, `a` and
+    /// `A` are parts of the two volumes of node `a`.
     fn nodes(parts: &str) -> Option<String> {
         let volume = |claim: char| {
             SavedVolume::new(&claim.to_lowercase().to_string(), "n", &claim.to_string())

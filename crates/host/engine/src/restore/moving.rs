@@ -1,4 +1,4 @@
-//! Adapts a chain's records to the place where it is restored. Its identity does not change.
+//! Adapts a chain's stored records to the namespace and cluster in which it is restored. The chain keeps its identity, including its UID.
 
 use chain_model::spec::{ChainSpec, Nodes};
 use chain_model::state::journal::Restore;
@@ -16,10 +16,11 @@ pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head 
     head.phase = Phase::Stopped;
     head.lock = None;
     head.applied = 0;
-    // Release the claimed node ports, so that new ports are chosen if the old ports are in use in this cluster.
+    // Forget the node ports that the original chain reserved. If those ports are already in use in this cluster, the restored chain can
+    // then choose other ports.
     head.claims.retain(|claim| !is_node_port(claim));
     for cluster in head.clusters.values_mut() {
-        // Clear the UID, because a recreated namespace has a different one.
+        // Forget the UID of the chain's namespace in this cluster. If the namespace was recreated, it has a different UID.
         cluster.uid.clear();
     }
     for record in head.subjects.values_mut() {

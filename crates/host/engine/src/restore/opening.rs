@@ -25,20 +25,21 @@ const BATCH: usize = 8;
 pub(super) struct Saved {
     pub contents: Contents,
     pub records: Records,
-    /// The nodes with data, in the order in which they were copied.
+    /// The nodes whose volumes are in the backup, in the order in which the backup copied them.
     pub copied: Vec<NodeData>,
     /// The IDs of the nodes whose copies are truncated. A restore leaves these nodes stopped.
     pub truncated: BTreeSet<String>,
     /// The nodes that are filled from the copy of another node.
     pub replicas: Vec<Replica>,
-    /// The heights of the copies, by node. Backups without them were not copied in a consistent order.
+    /// The block heights of each node's copy, by node ID. `None` means that the backup did not copy the nodes in a consistent order.
     pub heights: Option<BTreeMap<String, Heights>>,
     /// The uncompressed size of all volumes.
     pub volume_bytes: u64,
 }
 
 impl Saved {
-    /// Renames the PVCs to match the restored nodes. Only the name of a PVC from `nodeClaims` changes.
+    /// Replaces the PVC names from the backup with the PVC names of the restored nodes. The names differ only if the original node used a
+    /// PVC that the user provided through `nodeClaims`.
     pub(super) fn rename_claims(&mut self, nodes: &[NodeVolumes]) {
         let single = nodes
             .iter()
@@ -74,8 +75,8 @@ impl Saved {
         }
     }
 
-    /// Returns the nodes that are restored from the copy of `source`. The source node itself comes first. It is left out if it is restored
-    /// from another node's copy.
+    /// Returns the nodes that receive the backed-up data of the node `source`. The list starts with that node itself, unless it is restored
+    /// from another node's data.
     pub(super) fn targets<'a>(
         &'a self,
         source: &'a NodeData,
@@ -90,8 +91,8 @@ impl Saved {
             .chain(replicas.map(|replica| (&replica.id, Some(replica))))
     }
 
-    /// For each group of interchangeable nodes, selects the newest complete copy. The other nodes of the group are then restored from that
-    /// copy.
+    /// Makes interchangeable nodes use the same backed-up data. For each group of such nodes, selects the newest copy that is not
+    /// truncated. All other nodes of the group are then restored from that copy.
     pub(super) fn share_newest_copies(
         &mut self,
         groups: &[Replicas],
@@ -137,13 +138,14 @@ pub fn verify(path: &Path, unlock: &Unlock) -> Result<Verified> {
     Ok(verify_copies(path, unlock)?.0)
 }
 
-/// Like [`verify`], but also returns the IDs of the nodes with incomplete copies. Fails unless most copies are complete.
+/// Like [`verify`], but also returns the IDs of the nodes whose data in the backup is truncated. Fails if that affects half of the nodes or
+/// more.
 pub fn verify_copies(path: &Path, unlock: &Unlock) -> Result<(Verified, BTreeSet<String>)> {
     let (verified, truncated, _) = verify_with_expiry(path, unlock)?;
     Ok((verified, truncated))
 }
 
-/// Like [`verify_copies`], but also describes the certificates of nodes and CAs that have expired or expire soon.
+/// Like [`verify_copies`], but also returns messages about node and CA certificates that have expired or will expire soon.
 pub fn verify_with_expiry(
     path: &Path,
     unlock: &Unlock,
@@ -166,7 +168,8 @@ pub fn verify_with_expiry(
     Ok((verified, saved.truncated, expiries))
 }
 
-/// Checks that one of `keys` decrypts the backup. Returns `None` if there are no keys and the backup needs a passphrase.
+/// Checks that one of the private keys in `keys` can decrypt the backup. Returns `None` if `keys` is empty and the backup is encrypted with
+/// a passphrase. The caller must then ask for the passphrase.
 pub fn unlock(path: &Path, keys: Vec<Identity>) -> Result<Option<Unlock>> {
     let has_keys = !keys.is_empty();
     let unlock = Unlock::keys(keys);
@@ -247,7 +250,8 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
     })
 }
 
-/// Decompresses parts, and returns their total size. Also passes each part to the checker that detects whether its volume is truncated.
+/// Decompresses a batch of volume data parts, and returns their total size. Also feeds the data to the volume's entry in `ends`, which
+/// detects a truncated tar archive.
 fn verify_parts(
     parts: Vec<(String, Vec<u8>)>,
     ends: &mut BTreeMap<String, TarEnd>,

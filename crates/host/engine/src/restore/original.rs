@@ -1,5 +1,5 @@
-//! Checks that the chain does not run anywhere else. Records the restored copy in the state of the other copies, so that they refuse to
-//! start.
+//! Checks that the chain is not running anywhere else before it is restored. Also records the restored chain's location in the state of the
+//! original chain and of any other copies, so that they refuse to start.
 
 use chain_cluster::{ClusterStore, Connection};
 use chain_process::suggestion::suggest;
@@ -10,8 +10,9 @@ use crate::stored::other_copies::{CopySearch, Lookup, OtherCopy, place_of};
 use crate::transaction::edit_head;
 use crate::{Engine, Progress, Result};
 
-/// Returns the stopped or deleted copies of the chain in other places. Fails if a copy is running, or if the original cannot be checked
-/// and `original_is_gone` is false.
+/// Finds the copies of the chain in other namespaces or clusters, and returns them if they are all stopped or deleted.
+///
+/// Fails if a copy is running. Also fails if the original chain cannot be checked, unless `original_is_gone` is true.
 pub(super) async fn find(
     engine: &Engine,
     connection: &Connection,
@@ -52,8 +53,8 @@ pub(super) async fn find(
     Ok(copies)
 }
 
-/// Records the locations of the other copies in the restored chain's state, and the restored chain's location in their state. Fails if
-/// the restored chain's state cannot be written.
+/// Makes the restored chain and its other copies aware of each other. The restored chain's state records where each copy is, and each
+/// copy's state records where the restored chain is. Fails if the restored chain's state cannot be written.
 pub(super) async fn link(
     copies: &[OtherCopy],
     here: &Connection,

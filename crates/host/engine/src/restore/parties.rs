@@ -1,7 +1,8 @@
-//! Prevents restored voters from forking a ledger that other parties have extended since the backup.
+//! Prevents restored voters from forking a ledger to which other parties have added blocks since the backup.
 //!
-//! The journal blocks every node that may vote, so that no command can start it. At first, only the non-voting nodes start, together with
-//! one voter that cannot form a quorum alone. These nodes observe the other parties, and may fetch their newer blocks.
+//! The restore marks every node that may vote as blocked in the chain's journal, so that no command can start the node. At first, the
+//! restore starts only the non-voting nodes and one voter that cannot form a quorum alone. These nodes observe the other parties, and may
+//! fetch their newer blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,9 +24,10 @@ use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::status::StatusEvent;
 use crate::stored::ChainContext;
 
-/// The pause between two comparisons.
+/// The pause between two comparisons of this party's block heights with those of other parties.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How many comparisons in a row must succeed. A node that has just started learns about its peers one by one.
+/// The number of consecutive height comparisons that must succeed before the voters start. One is not enough, because a node that has just
+/// started discovers the other nodes gradually.
 const CONFIRMATIONS: u32 = 5;
 
 /// The restored voters were not started, because other parties may have newer blocks.
@@ -50,7 +52,7 @@ enum Obstacle {
     Unknown(String),
 }
 
-/// Returns the nodes that may vote. Without the hook `quorum`, any node may.
+/// Returns the IDs of the nodes that could be voters. If no plugin has the hook `quorum`, every node could be a voter.
 fn possible_voters(chain: &ChainContext) -> Nodes {
     let quorum_hooks = || hooks(&chain.services, QUORUM);
     let may_vote = |kind: &str| {
@@ -63,7 +65,8 @@ fn possible_voters(chain: &ChainContext) -> Nodes {
     nodes.map(|node| node.id.clone()).collect()
 }
 
-/// Returns the nodes that must not start before the other parties are checked.
+/// Returns the nodes that must stay stopped until their block heights have been compared with those of other parties. The result is empty
+/// if the network has no other parties.
 pub(super) async fn nodes_to_hold(chain: &ChainContext) -> Result<Nodes> {
     let is_shared = NetworkHooks::new(chain)?.view(&[]).await?.is_shared;
     Ok(if is_shared {
@@ -91,8 +94,11 @@ fn can_commit(quorums: &[Group], nodes: &Nodes) -> bool {
     quorums.is_empty() || quorums.iter().any(commits)
 }
 
-/// Compares the heights of the restored voters (`restored`) with the heights of the other parties. Returns the reason if the voters may not
-/// start. `followed` lists the ledgers that this party's non-voting nodes have. These nodes would notice any other party on those ledgers.
+/// Compares the block heights of the restored voters (`restored`) with those of the other parties. Returns the reason why the voters may
+/// not start, or `None` if they may start.
+///
+/// `followed` lists the ledgers of this party's non-voting nodes. These nodes would see any other party that uses those ledgers. So it is
+/// not a problem if no other party reports a height for such a ledger.
 fn compare(view: &NetworkView, restored: &Heights, followed: &Heights) -> Option<Obstacle> {
     let members = &view.parties.members;
     for member in members {
@@ -132,7 +138,8 @@ fn compare(view: &NetworkView, restored: &Heights, followed: &Heights) -> Option
 }
 
 impl Starter<'_> {
-    /// Returns whether the user accepts the loss of the other parties' newer blocks, so that no heights are compared.
+    /// Returns whether the user accepts that the other parties' newer blocks are lost. If so, the restore skips the comparison of block
+    /// heights.
     pub(super) async fn accepts_data_loss(&self) -> Result<bool> {
         let mut intent = self.engine.intent.clone();
         intent.allow_data_loss |= self.plan.allows_data_loss;
@@ -144,7 +151,8 @@ impl Starter<'_> {
         Ok(intent.allow_data_loss)
     }
 
-    /// Returns the voters of the backup. The stored voters may be outdated, because other parties vote too.
+    /// Returns the consensus groups and their voters at the time of the backup. Uses the chain's stored list of voters only if the backup
+    /// did not record them. That list may be outdated, because other parties can also change the voters.
     async fn saved_quorums(&self) -> Result<Vec<Group>> {
         match self.plan.saved_head.quorums_at_backup() {
             Some(quorums) => Ok(quorums),
@@ -152,9 +160,10 @@ impl Starter<'_> {
         }
     }
 
-    /// Waits until a comparison shows that no other party has newer blocks, and then returns the quorums. Returns `None` if the restored
-    /// voters cannot commit without other parties. `startable` lists the nodes that may run. Its last entry is the node with the newest
-    /// copy.
+    /// Waits until the block heights show that no other party has newer blocks than the restored voters. Then returns the consensus groups.
+    /// Returns `None` if the restored voters cannot commit without other parties, and so cannot fork the ledger.
+    ///
+    /// `startable` lists the nodes that may be started. The node with the newest data is last.
     pub(super) async fn check_parties(&self, startable: &[&String]) -> Result<Option<Vec<Group>>> {
         let (chain, hooks) = (self.chain, NetworkHooks::new(self.chain)?);
         let (voters, saved) = (possible_voters(chain), self.saved_quorums().await?);
@@ -194,7 +203,8 @@ impl Starter<'_> {
             if has_answered && !can_commit(quorums, &voters) {
                 return Ok(None);
             }
-            // Every decision of the first quorum must involve the voter with the newest copy.
+            // Use the heights of the voter with the newest data for the comparison. The voters start in stages, so the first quorum cannot
+            // decide anything without that voter.
             let newest = if quorums.is_empty() {
                 voters.clone()
             } else {
@@ -212,7 +222,7 @@ impl Starter<'_> {
                 Some(Obstacle::Ahead(_)) => self.plan.request.timeout.min(2 * ALONE),
                 _ => self.plan.request.timeout,
             };
-            // The timeout is suspended while the voter fetches the newer blocks.
+            // Restart the timeout whenever the restored voter has fetched more of the other parties' newer blocks.
             if matches!(obstacle, Some(Obstacle::Ahead(_))) && restored != reached {
                 (since, reached) = (Instant::now(), restored);
             }
@@ -235,7 +245,8 @@ impl Starter<'_> {
         }
     }
 
-    /// Starts the nodes without a vote, and the newest voter that cannot commit alone. Returns their IDs.
+    /// Starts the nodes that can safely observe the other parties, and returns their IDs. These are all non-voting nodes, plus at most one
+    /// voter. That voter must be unable to form a quorum alone, and the voter with the newest data is preferred.
     async fn start_observers(
         &self,
         startable: &[&String],
@@ -243,7 +254,7 @@ impl Starter<'_> {
         quorums: &[Group],
     ) -> Result<Vec<String>> {
         let released = voters - &self.chain.head.journal().unconfirmed;
-        // Choose a voter to start only if an earlier run has not already unblocked one.
+        // Choose one voter to start. Skip this if an earlier, interrupted restore has already allowed a voter to start.
         let first = startable.iter().copied().filter(|id| {
             released.is_empty()
                 && voters.contains(*id)
@@ -269,7 +280,8 @@ impl Starter<'_> {
         Ok(Vec::from_iter(observers))
     }
 
-    /// Returns the greatest heights of these nodes, from their answers or from the backup.
+    /// For each ledger, returns the greatest block height among these nodes. Considers both the heights that the nodes report now
+    /// (`answers`) and the heights that the backup recorded.
     fn heights_of(&self, nodes: &Nodes, answers: &BTreeMap<String, Heights>) -> Heights {
         let (saved, mut greatest) = (&self.plan.saved, Heights::new());
         for id in nodes {

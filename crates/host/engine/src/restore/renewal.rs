@@ -13,7 +13,8 @@ use crate::status::certificates;
 use crate::stored::ChainContext;
 use crate::{Engine, ErrorContext as _, Event, Progress, Result};
 
-/// Runs the plugins' renewal if a certificate of a node or CA has expired. Returns the current chain.
+/// If a certificate of a node or CA has expired, runs the plugin operations that renew certificates. Returns the chain's state after any
+/// renewal.
 pub(super) async fn renew_expired(
     engine: &Engine,
     chain: ChainContext,
@@ -29,7 +30,7 @@ pub(super) async fn renew_expired(
         progress,
     };
     for renewal in operations(&chain.services).filter(|(_, operation)| is_renewal(operation)) {
-        // Add a margin of one day for the certificates that would expire during the start.
+        // Also renew the certificates that expire within one day, so that none expires while the nodes are starting.
         let mut args = json!({RENEW_ARGUMENT: 1});
         if renewal
             .1
@@ -53,7 +54,8 @@ pub(super) async fn renew_expired(
     chain.reload(engine).await
 }
 
-/// Applies the renewal as a revision of the restore, so that other commands keep waiting for the restore.
+/// Applies a certificate renewal during a restore. The new revision is recorded under the command name `restore`, so that other commands
+/// still see the restore as unfinished.
 struct Renewer<'a> {
     engine: &'a Engine,
     chain: &'a ChainContext,

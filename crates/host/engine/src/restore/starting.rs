@@ -1,8 +1,8 @@
-//! Starts the nodes of a restored chain in stages, so that no block of the backup is replaced.
+//! Starts the nodes of a restored chain in stages, so that no block in the backup is replaced.
 //!
-//! The nodes in a backup were copied at different heights. If the nodes with older copies formed a quorum alone, they would replace
-//! finalized blocks with new blocks. So the voter with the newest copy starts first. Then just enough voters start to form a quorum, so
-//! that every decision needs the first voter. The remaining nodes start after this quorum has caught up.
+//! A backup copies the nodes at different block heights. If only nodes with older data formed a quorum, they would replace finalized blocks
+//! with new blocks. So the voter with the newest data starts first. Then just enough additional voters start to form a quorum. That quorum
+//! cannot decide anything without the first voter. The remaining nodes start after this quorum has caught up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -31,16 +31,17 @@ use crate::{Engine, Interrupt, Progress, Result};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Pause between two checks of a pod that does not respond.
 const EXPLAIN_INTERVAL: Duration = Duration::from_secs(10);
-/// How long to wait for an answer from the voter with the newest copy while it runs alone. Some nodes answer only when they are connected
-/// to other nodes.
+/// How long to wait for the first restored voter to respond while no other voter is running. The wait is limited because some nodes respond
+/// only when they are connected to other nodes.
 pub(super) const ALONE: Duration = Duration::from_mins(1);
 
-/// The voters of the first two stages.
+/// The voters to start in the first and the second stage of a restore. All other nodes start afterward.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Stages {
-    /// For each consensus group, the voter that was copied last.
+    /// The voters of the first stage. For each consensus group, this is the voter that the backup copied last, which has the newest data.
     pub(super) newest: BTreeSet<String>,
-    /// The nodes of the first stage, plus enough of the next newest voters to form a quorum.
+    /// The voters of the second stage. These are the voters of the first stage, plus just enough other voters to form a quorum. Voters with
+    /// newer data are chosen first.
     quorum: BTreeSet<String>,
 }
 
@@ -64,7 +65,7 @@ impl Stages {
     }
 }
 
-/// The start of one restored chain.
+/// Starts the nodes of a restored chain.
 pub(super) struct Starter<'a> {
     pub engine: &'a Engine,
     pub plan: &'a Plan,
@@ -114,8 +115,9 @@ impl Starter<'_> {
             .copied()
             .filter(|id| !left_stopped.contains(*id))
             .collect();
-        // If all blocked voters were stopped when the backup was made, start them anyway to compare heights with the other parties. No
-        // later command makes this comparison.
+        // Decide which nodes must not start for the comparison of block heights with other parties. Normally, the nodes that were stopped
+        // at backup time stay stopped. But if that applies to all voters that await the comparison, start them anyway, because no later
+        // command makes this comparison.
         let excluded = if held.is_subset(&left_stopped) {
             &unusable
         } else {
@@ -133,7 +135,7 @@ impl Starter<'_> {
         }
         let saved = &plan.saved_head.subjects;
         let resuming = edit_head(&chain.store, |head| {
-            // Hooks that were due when the chain was saved are called once the nodes run.
+            // Restore the list of plugin hooks that were pending at backup time. These hooks are called when the nodes are running.
             for (id, record) in &mut head.subjects {
                 if let Some(then) = saved.get(id) {
                     record.due.extend(then.due.iter().cloned());
@@ -185,7 +187,8 @@ impl Starter<'_> {
         Ok(true)
     }
 
-    /// Stops the nodes of `left_stopped` that were started only to compare the heights.
+    /// Stops the nodes that were started only to compare block heights with other parties. `left_stopped` lists the nodes that must be
+    /// stopped when the restore ends.
     async fn stop_again(&self, named: &Stopped, left_stopped: &BTreeSet<String>) -> Result<()> {
         if self
             .chain
@@ -203,8 +206,8 @@ impl Starter<'_> {
         self.apply(named.clone(), options).await
     }
 
-    /// Unblocks these nodes, so that they can start. The journal blocks restored voters until their heights are compared with other
-    /// parties.
+    /// Allows these nodes to start, by removing them from the list `unconfirmed` in the chain's journal. A restore puts voters on that list
+    /// until their block heights have been compared with those of other parties.
     pub(super) async fn release(&self, nodes: &BTreeSet<String>) -> Result<()> {
         if !self.chain.head.journal().unconfirmed.is_disjoint(nodes) {
             edit_journal(&self.chain.store, |journal| {
@@ -223,7 +226,8 @@ impl Starter<'_> {
         self.engine.change(request, self.progress).await.map(drop)
     }
 
-    /// Warns if the backup of a running chain ignored the plugins' backup rules. Returns true if the chain has such rules.
+    /// Warns that the backup may be inconsistent, if the plugins require a certain copy order or a stopped chain for backups. Call this
+    /// only for a backup that did not follow such rules. Returns whether a warning was reported.
     async fn warn_of_ignored_rules(&self) -> Result<bool> {
         let rules = NetworkHooks::new(self.chain)?.backup_rules().await?;
         let reason = Some(rules.requires_stop.as_str()).filter(|reason| !reason.is_empty());
@@ -234,9 +238,11 @@ impl Starter<'_> {
         Ok(has_rules)
     }
 
-    /// Starts a quorum that includes the node with the newest copy. Waits until all members of the quorum have the blocks of that copy.
-    /// `copied` lists the nodes to start, in the order in which they were copied. `left_stopped` lists the nodes that were stopped when the
-    /// backup was made.
+    /// Starts the voter with the newest data, and then enough other voters to form a quorum. Waits until all these voters have the newest
+    /// blocks.
+    ///
+    /// `copied` lists the nodes to start, in the order in which the backup copied them. `left_stopped` lists the nodes that were stopped
+    /// when the backup was made.
     async fn start_quorum(
         &self,
         quorums: &[Group],
@@ -264,7 +270,8 @@ impl Starter<'_> {
         Ok(())
     }
 
-    /// Starts `voters` and the nodes without a ledger, which voters may depend on. Nodes that run already keep running.
+    /// Starts the given voters. Also starts the nodes that have no ledger, because the voters may depend on them. Does not stop any running
+    /// node, except for the nodes in `left_stopped`.
     async fn start_voters(
         &self,
         voters: &BTreeSet<String>,
@@ -323,7 +330,8 @@ impl Starter<'_> {
             let pending = nodes.iter().find_map(|node| {
                 let reason = match answers.get(&node.id) {
                     None => Some("it does not respond".to_owned()),
-                    // A node may answer before it has opened its ledgers.
+                    // Keep waiting if the node reports no ledgers and its pod is not ready. A node can respond before it has opened its
+                    // ledgers.
                     Some(heights) if heights.is_empty() && !ready.contains(&node.id) => {
                         Some("it is not ready".to_owned())
                     }
@@ -393,7 +401,7 @@ mod tests {
             (Rule::TwoThirds, "a b c d", "a b d"),
             (Rule::Majority, "a b c", "a b"),
             (Rule::MoreThanTwoThirds, "a b c", "a b c"),
-            // Voters of another party have no copy.
+            // The voters `x`, `y` and `z` belong to another party, so they are not in the backup.
             (Rule::TwoThirds, "a b x y z", "a b"),
         ] {
             let consensus = Group {

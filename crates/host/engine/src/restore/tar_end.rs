@@ -1,23 +1,26 @@
-//! Detects a volume whose tar stream is truncated. Earlier releases could save such a stream without an error.
+//! Detects whether the tar archive of a volume is truncated. Earlier releases could write a truncated archive to a backup without reporting
+//! an error.
 //!
-//! The reader of the `tar` crate cannot do this. It must read from its own source instead of being fed bytes, and it accepts an archive
-//! that is cut off between two entries.
+//! The `tar` crate cannot be used for this check. Its reader pulls bytes from a source, but here the bytes arrive in chunks. It also
+//! accepts an archive that is cut off between two entries.
 
 use tar::Header;
 
 const BLOCK: usize = 512;
-/// The offset of the flag that indicates that a sparse map continues in another block.
+/// The position of the "is extended" flag in a tar block that belongs to the map of a GNU sparse file. If the flag is set, the map
+/// continues in the next block.
 const IS_EXTENDED: usize = 504;
 
 /// Tracks the headers of one tar archive, to detect its end.
 #[derive(Default)]
 pub(super) struct TarEnd {
-    /// The received bytes of the next header.
+    /// A buffer for the next tar header, which may arrive in several chunks.
     block: Vec<u8>,
-    /// The remaining bytes of the current entry.
+    /// The number of data bytes that remain in the current tar entry.
     left: u64,
     in_sparse_map: bool,
-    /// True once the end marker was read. Also true after a header that this check cannot interpret.
+    /// True after the archive's end marker has been read. Also true after a header that this check cannot interpret, so that such an
+    /// archive is not reported as truncated.
     pub is_reached: bool,
 }
 
@@ -56,7 +59,8 @@ impl TarEnd {
         self.left = size.unwrap_or_default();
         self.in_sparse_map =
             kind.is_gnu_sparse() && header.as_gnu().is_some_and(tar::GnuHeader::is_extended);
-        // A pax header can override the size of the next entry.
+        // Stop checking at the end marker, or at a header without a valid size. Also stop at a pax header, because it can override the size
+        // of the next entry.
         self.is_reached =
             self.block.first() == Some(&0) || size.is_none() || kind.is_pax_local_extensions();
     }

@@ -6,8 +6,8 @@ use chain_model::spec::changes::changes;
 use chain_model::state::Revision;
 use chain_runtime::recorded::changed_builds;
 
-/// Returns the differences between two revisions. The likely purpose of the revision comes first: a restore, an upgrade of a
-/// third-party plugin, or a change of the spec.
+/// Describes the differences between two revisions, one per line. The lines that best explain the newer revision come first: a restore,
+/// then an upgrade of a third-party plugin, then changes to the spec.
 pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
     let spec = without_replaced_pins(before, after);
     let mut lines = changes(&spec, &without_replaced_pins(after, before));
@@ -43,8 +43,8 @@ pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
     lines
 }
 
-/// Returns the spec of `revision` without the pins of plugins that have a different build in the revision `other`. [`changed_builds`]
-/// already describes these differences, with version numbers.
+/// Returns the spec of `revision`, but omits the entry of each plugin that has a different build in the revision `other`. This avoids
+/// listing a plugin upgrade twice, because [`changed_builds`] already describes it with version numbers.
 fn without_replaced_pins(revision: &Revision, other: &Revision) -> Value {
     let is_replaced = |digest: &str| {
         revision.lock.iter().any(|(role, own)| {

@@ -4,9 +4,11 @@ use chain_render::options::PREVIOUS_DEFAULT;
 use chain_runtime::Catalog;
 use serde_json::{Value, json};
 
-/// Makes a rollback undo options that were introduced later. `now` is the current spec, and `then` is the earlier spec. If an option is
-/// missing from the earlier spec, sets it there to its previous default. Skips third-party plugins, because a rollback returns to their
-/// earlier builds.
+/// Makes a rollback also undo plugin options that did not exist yet in the target revision. `now` is the current spec, and `then` is the
+/// spec of the target revision.
+///
+/// If the target spec lacks such an option, adds the option with its previous default, as declared in the plugin's schema. Skips
+/// third-party plugins, because a rollback restores their earlier builds.
 pub(super) fn reset(then: &mut Value, now: &Value, catalog: &Catalog) {
     let services = now
         .get("services")
@@ -32,7 +34,8 @@ fn reset_entry(then: &mut Value, now: &Value, schema: &Value) {
         .flatten()
     {
         let keyword = |key: &str| schema.get("properties")?.get(name)?.get(key);
-        // A revision records every default, so an option that it lacks did not exist yet.
+        // Add the option with its previous default if the earlier spec lacks it. A revision records even the default values, so a missing
+        // option means that the option did not exist yet.
         if let Some(previous) = keyword("default").and(keyword(PREVIOUS_DEFAULT))
             && previous != value
             && let Some(entry) = then.as_object_mut()

@@ -23,8 +23,9 @@ pub(super) fn keep(earlier: &mut Value, current: &Value) {
     }
 }
 
-/// Copies the volume sizes between the entries of two lists. Entries are matched by name, or by position if they have no name. If the
-/// earlier value is a count, it is first expanded into that many entries.
+/// Copies the volume sizes from a list in the current spec, such as `nodes`, to the same list in the earlier spec. Entries are matched by
+/// name, or by position if they have no name. If the earlier spec has only a count, such as `nodes: 3`, the count is first expanded into a
+/// list.
 fn keep_in_list(earlier: &mut Value, current: &[Value]) {
     if let Some(count) = earlier.as_u64() {
         let entry = |(index, _)| {

@@ -1,8 +1,8 @@
-//! Erases the chain's own copy of a key that has moved to a secret store or a hardware token.
+//! Erases the chain's own copy of a private key that has moved to a secret store or a hardware token.
 //!
-//! A key Secret is immutable, and also contains other items. So the erasure has three steps. First, the other items are copied to a new
-//! Secret. Then a single write to the chain's state marks the old Secrets as empty. Finally, the old Secrets are replaced. Each step checks
-//! what already exists, so you can run the command again after an interruption.
+//! The key is stored in an immutable Secret, together with other items such as certificates. So erasing it takes three steps. First, the
+//! other items are copied to a new Secret. Then a single write to the chain's state marks the old Secrets as empty. Finally, the old
+//! Secrets are replaced with empty Secrets. Each step is idempotent, so you can run the command again after an interruption.
 
 mod other_copies;
 
@@ -82,9 +82,9 @@ pub enum EraseError {
 /// What the key Secrets of a subject contain.
 struct Contents {
     head: Head,
-    /// The names of the Secrets that have the key, or an earlier version of it.
+    /// The names of the Secrets that contain the private key to erase, or an earlier version of that key.
     holders: BTreeSet<String>,
-    /// The private items of those keys.
+    /// The secret bytes of every stored version of the key to erase.
     keys: Vec<Vec<u8>>,
     /// The new key Secret, which contains all items except the erased key. `None` if the newest Secret already has exactly these items.
     copy: Option<Vault>,
@@ -102,7 +102,8 @@ struct Eraser<'a, S> {
 }
 
 impl Engine {
-    /// Erases the stored copy of an external key. Returns the key's name, and whether a key Secret had it.
+    /// Erases the chain's stored copy of a private key that is now kept externally. Returns the key's name, and whether a stored copy was
+    /// found.
     #[doc(hidden)]
     pub async fn erase_key(
         &self,
@@ -191,7 +192,8 @@ impl<S: Store> Eraser<'_, S> {
             Box::pin(self.move_other_items(&contents)).await?;
             contents = self.read().await?;
             self.check_unmounted(&contents).await?;
-            // Check the node again, because these pods were replaced since the first check.
+            // If pods mounted the old Secret, they have been restarted since the first check. Check again that the node still works with
+            // its external key.
             if !pods.is_empty() {
                 self.check_node().await?;
             }
@@ -347,7 +349,7 @@ impl<S: Store> Eraser<'_, S> {
         Ok(step)
     }
 
-    /// Returns the name of each pod that mounts a Secret with the key, and the name of that Secret.
+    /// Finds the pods that mount a Secret containing the private key. Returns a map from the pod's name to the Secret's name.
     async fn mounting_pods(&self, contents: &Contents) -> Result<BTreeMap<String, String>> {
         let mut found = BTreeMap::new();
         for secret in &contents.holders {
@@ -379,7 +381,8 @@ impl<S: Store> Eraser<'_, S> {
         Err(EraseError::Mounted { pod, secret, hint }.into())
     }
 
-    /// Runs `write` with the lock of the store.
+    /// Runs the callback `write` while the chain is locked in the store that holds the keys. For a cluster, the command already holds the
+    /// lock. For a folder, this function takes the lock.
     async fn locked(&self, write: impl AsyncFnOnce(&Transaction) -> Result<()>) -> Result<()> {
         if self.request.folder.is_none() {
             return write(&transaction::current()?).await;
@@ -389,7 +392,8 @@ impl<S: Store> Eraser<'_, S> {
         transaction.end_after(self.store, write(&transaction)).await
     }
 
-    /// Updates the pods, or the files of the folder, to match the store.
+    /// Renders the chain from its stored state. Applies the result to the cluster, or writes it to the output folder if the chain is
+    /// applied from a folder.
     async fn render(&self) -> Result<()> {
         let options = Options {
             command: Some(format!("{ROTATE} {}", self.node.name)),
@@ -432,8 +436,8 @@ impl<S: Store> Eraser<'_, S> {
         }
     }
 
-    /// Writes a new key Secret with the items that are not erased. The next render adopts this Secret, as it would adopt a Secret from an
-    /// interrupted command.
+    /// Copies all items except the erased key, such as certificates, to a new key Secret. Then renders the chain again. The renderer finds
+    /// the new Secret and starts using it, as it does with a Secret that an interrupted command has left.
     async fn move_other_items(&self, contents: &Contents) -> Result<()> {
         if let Some(copy) = &contents.copy {
             let new = [self.placed(copy)];
@@ -480,7 +484,7 @@ impl<S: Store> Eraser<'_, S> {
         .await
     }
 
-    /// Replaces each Secret that the state lists as erased.
+    /// Overwrites the old key Secrets with empty Secrets. Affects only the Secrets that are marked as erased in the chain's state.
     async fn replace_secrets(&self) -> Result<()> {
         let (head, id) = (self.read().await?.head, &self.node.id);
         let cluster = self.chain.store.clone().with_births(&head);

@@ -73,7 +73,8 @@ pub(super) async fn next_key(
     if stored.as_ref() == Some(&next) {
         return Ok(stored);
     }
-    // Validate the options now, so that an error does not occur after the old key has lost its vote.
+    // Validate the new key's options now, with a dry run. Otherwise, an invalid option would only be noticed after the old key has been
+    // removed from the voters.
     let options = Options {
         dry_run: true,
         ..Options::default()

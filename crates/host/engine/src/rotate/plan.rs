@@ -17,7 +17,7 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Event, Progress, Result};
 
-/// Returns the subject with this name or ID that has a declared key.
+/// Finds the node or other subject that has this name or ID. Considers only the subjects for which a plugin declares a cryptographic key.
 pub(super) fn subject<'a>(chain: &'a ChainContext, name: &str) -> Result<&'a Subject, RotateError> {
     let has_keys = |subject: &&Subject| {
         !subject.foreign && !keys_of(&chain.services, &chain.public, &subject.id).is_empty()
@@ -59,7 +59,8 @@ pub(super) async fn make(
     progress: &Progress,
 ) -> Result<Rotation> {
     let (head, name) = (&chain.head, subject.name.clone());
-    // A CA and a certificate that it issues must not change at the same time.
+    // Look for an unfinished rotation of this subject, or of its ancestors or descendants. Related keys must not be rotated at the same
+    // time. An example is the key of a CA and a certificate that the CA issues.
     if let Some((id, rotation)) = head
         .journal()
         .rotations
@@ -72,7 +73,8 @@ pub(super) async fn make(
         return Err(RotateError::Unfinished(command(chain, name_of_id(&id), &rotation.key)).into());
     }
     let keys = keys_of(&chain.services, &chain.public, &subject.id);
-    // If the user names no key, pick the key that matters most to the network.
+    // Rank the subject's keys, to select a default if the user names no key. Prefer a key that can be rotated, then a key whose rotation
+    // must be announced to the network, then a key that is named after the subject's kind.
     let rank = |(name, key): &(&String, &Key)| {
         (
             key.refusal.is_none(),
@@ -111,8 +113,9 @@ pub(super) async fn make(
     if let Some(reason) = &declared.refusal {
         return Err(refuse(reason));
     }
-    // Separate the inherited default hooks from the plugins' own hooks. A service with an inherited hook does not know which of its keys
-    // must be announced to the network, so the stack decides that.
+    // Choose the `rotate` hooks that may plan this rotation. A plugin's own hook is asked only if the key is declared as `coordinated`,
+    // which means that the network must be told about a new key. Inherited default hooks are always asked, after the others. A service with
+    // such a hook does not know which of its keys the network must be told about, so the stack decides that.
     let (inherited, mut planners): (Vec<_>, Vec<_>) = hooks(&chain.services, ROTATE)
         .filter(|_| addon_of(subject).is_none())
         .partition(|(service, operation)| is_default(service, operation));

@@ -14,7 +14,7 @@ use crate::{ErrorContext as _, Progress, Result};
 /// The format of the time at the end of a backup's name. It makes the names sort by time.
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ.age";
 
-/// The backups of one schedule in a folder that may also hold other files.
+/// The backup files of one schedule. Their folder may also contain unrelated files.
 pub(super) struct Series<'a> {
     folder: &'a Path,
     prefix: String,
@@ -34,12 +34,13 @@ impl<'a> Series<'a> {
             .join(format!("{}{}", self.prefix, time.strftime(TIME_FORMAT)))
     }
 
-    /// Deletes the incomplete files of killed runs.
+    /// Deletes the incomplete backup files that remain after a backup process was killed.
     pub fn delete_partial(&self, progress: &Progress) {
         delete(self.list(".part", progress), progress);
     }
 
-    /// Deletes the oldest backups until `keep` remain, and returns their paths. Keeps `newest` even if the clock went back.
+    /// Deletes the oldest backups until only `keep` backups remain, and returns the deleted paths. Never deletes the backup that was just
+    /// written (`newest`), even if a clock change makes it look old.
     pub fn prune(&self, newest: &Path, keep: u32, progress: &Progress) -> Vec<PathBuf> {
         let mut older = self.list("", progress);
         older.retain(|path| path != newest);
@@ -47,7 +48,8 @@ impl<'a> Series<'a> {
         delete(older, progress)
     }
 
-    /// Returns the paths that consist of a backup's name and `suffix`, oldest first.
+    /// Lists this schedule's backup files, oldest first. `suffix` is an extra file name ending to require, such as `.part` for incomplete
+    /// files.
     fn list(&self, suffix: &str, progress: &Progress) -> Vec<PathBuf> {
         let listed =
             storage::list(self.folder).context(format!("cannot list {}", self.folder.display()));

@@ -1,4 +1,5 @@
-//! Finds the certificates that have expired, or expire soon. The public data has them, so no Secret is read.
+//! Finds the certificates that have expired or will expire soon. Reads no Secret, because the certificates are part of the chain's public
+//! data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +39,8 @@ fn own_expiries(chain: &ChainContext) -> Vec<Expiry<'_>> {
         .filter(|subject| !subject.foreign);
     let own: BTreeSet<&str> = own.map(|subject| subject.id.as_str()).collect();
     let mut all = expiries(&chain.public, |id| own.contains(id));
-    // A revoked identity cannot be renewed, so skip it unless the network depends on it.
+    // Skip the subjects whose certificate was revoked, because a revoked identity cannot be renewed. But keep nodes and CAs, because the
+    // network depends on their certificates.
     let revoked = revoked(chain);
     let is_revoked =
         |expiry: &&Expiry<'_>| revoked.contains(&expiry.id) && !is_essential(chain, expiry.subject);
@@ -87,8 +89,8 @@ fn listed(pem: &[u8]) -> Vec<CertificateId> {
     entries.collect()
 }
 
-/// Returns the `rotate` command that renews a certificate. This requires a plugin to declare a rotatable key that includes the certificate
-/// and has no secret items.
+/// Returns the `rotate` command that renews a certificate, if there is one. A plugin declares each rotatable key as a list of stored items.
+/// The command is suggested only if such a list includes the certificate and contains no secret item.
 fn rotation(chain: &ChainContext, expiry: &Expiry<'_>) -> Option<Remedy> {
     let subject = chain
         .topology
@@ -133,13 +135,14 @@ pub(crate) fn of_backup(head: &Head, public: &PublicData) -> Vec<String> {
     all.into_iter().map(|finding| finding.message).collect()
 }
 
-/// Returns the findings about the certificates of this party's own subjects.
+/// Returns errors and warnings about this party's certificates that have expired or will expire soon.
 pub(crate) fn check(chain: &ChainContext) -> Vec<Finding> {
     let operations = chain.services.iter();
     let mut operations = operations.flat_map(|service| &service.plugin.descriptor.operations);
-    // By convention, a plugin that issues certificates has an operation with `renew` in its name.
+    // Find the plugin operation to suggest for renewing certificates. By convention, its name contains `renew`.
     let renew = operations.find(|operation| operation.name.contains("renew"));
-    // Treat an expired CA specially. The nodes with certificates from that CA reject each other until all of them have restarted.
+    // Check whether a CA has expired. If so, the suggested command must allow a loss of quorum, because the CA's nodes reject each other
+    // until all of them have restarted.
     let is_ca = |id: &String| chain.nodes().all(|node| node.id != *id);
     let has_expired_ca = expired(chain).iter().any(is_ca);
     let hint = renew.map(|operation| {
@@ -166,7 +169,8 @@ pub(crate) fn check(chain: &ChainContext) -> Vec<Finding> {
         .into_iter()
         .filter(|expiry| expiry.is_due(now))
     {
-        // A rotation needs a working network, which is impossible with an expired CA.
+        // Suggest `rotate` only if the certificate is still valid. A rotation needs a working network, and the network does not work after
+        // a CA has expired.
         let rotation = rotation(chain, &expiry).filter(|_| expiry.is_valid(now));
         match groups.iter_mut().find(|(other, _)| *other == rotation) {
             Some((_, group)) => group.push(expiry),
@@ -269,7 +273,8 @@ fn findings(
     findings.collect()
 }
 
-/// Returns the certificate in a PEM file that expires first, or `None` if the file has no certificate.
+/// Finds the certificate in a PEM file that expires first, and returns its expiry time and ID. Returns `None` if the file has no
+/// certificate.
 fn expiry(pem: &[u8]) -> Option<(Timestamp, CertificateId)> {
     let ends = CertificateDer::pem_slice_iter(pem)
         .map_while(Result::ok)

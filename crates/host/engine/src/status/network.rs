@@ -19,7 +19,8 @@ pub(super) async fn check(
     reads_keys: bool,
 ) -> crate::Result<Health> {
     let running = stored.running()?;
-    // Report nothing here. The status already reports the unfinished restore, and finishing it is the only fix.
+    // Skip the health check if the chain is stopped or a restore is unfinished. The status already reports an unfinished restore, and the
+    // only fix is to finish it.
     if !stored.head.journal().unconfirmed.is_empty() || is_stopped(stored) {
         return Ok(Health::default());
     }
@@ -53,8 +54,10 @@ pub(super) fn stopped_chain(stored: &ChainContext) -> Option<Finding> {
     Some(fault.resolved_by(remedy, chain, home))
 }
 
-/// Returns an error for each consensus that lacks a quorum because voters were stopped on purpose. A stopped chain needs no
-/// quorum, and nodes that a command has paused have their own findings.
+/// Returns an error for each consensus group that has lost its quorum because the user stopped voters.
+///
+/// Returns nothing if the whole chain is stopped, because it then needs no quorum. Also returns nothing while a command has paused nodes,
+/// because separate findings report these nodes.
 pub(crate) async fn stopped_quorum_faults(
     stored: &ChainContext,
     view: &NetworkView,

@@ -1,5 +1,5 @@
-//! Implements `status` without a probe. Combines the status of each chain's Kubernetes objects with a survey, which shows whether the chain
-//! can commit.
+//! Implements `status` without `--probe`. For each chain, combines the status of its Kubernetes objects with a health summary (`Survey`),
+//! which shows whether the chain can commit transactions.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::placement::Layout;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
-/// The surveys of several chains, by namespace and name of the chain.
+/// The health summaries of several chains. The map key is the chain's namespace and name.
 pub type Surveys = BTreeMap<(String, String), Survey>;
 
 impl Engine {
@@ -31,7 +31,8 @@ impl Engine {
         Ok(self.survey(connection, selection, progress).await?.0)
     }
 
-    /// Like [`Engine::status_with_tolerance`], with the other parties and the program of each chain.
+    /// Like [`Engine::status_with_tolerance`], but also returns each chain's other parties, and the name and version of the software that
+    /// the chain runs.
     pub async fn status_with_parties(
         &self,
         connection: &Connection,
@@ -46,8 +47,9 @@ impl Engine {
         Ok((seen, parties, programs))
     }
 
-    /// Like [`Engine::status`], but also returns the fault tolerance, the errors and the survey of each chain. If the user lacks a chain's
-    /// plugins or may not query its nodes, the rest of the status is still returned.
+    /// Like [`Engine::status`], but also checks each chain's fault tolerance and network errors, and returns a health summary for each
+    /// chain. These checks need the chain's plugins and access to its nodes. If a check cannot run, the rest of the status is still
+    /// returned.
     pub async fn survey(
         &self,
         connection: &Connection,
@@ -105,7 +107,8 @@ impl Engine {
         ))
     }
 
-    /// Replaces the advice to roll back an upgrade that cannot be undone.
+    /// Corrects the hints in a status that suggest a rollback. If the last upgrade cannot be undone, replaces these hints with other
+    /// advice.
     async fn correct_rollback_hints(
         &self,
         home: &Connection,

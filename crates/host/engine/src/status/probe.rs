@@ -1,7 +1,7 @@
-//! `status --probe` and `doctor`: what the nodes report through the hooks `status` and `health` of their plugins.
+//! Queries the nodes for `status --probe` and `doctor`, through the plugin hooks `status` and `health`.
 //!
-//! The nodes are queried concurrently. An unresponsive node or a plugin error counts as an error, regardless of the pod's status. All
-//! other plugin notes are warnings.
+//! The nodes are queried concurrently. If a node does not respond or a plugin reports an error, the result is an error, even if the pod is
+//! ready. All other notes from plugins become warnings.
 
 mod causes;
 mod notes;
@@ -56,9 +56,10 @@ pub struct Probe {
     pub node_faults: Vec<Finding>,
     /// Problems of the network as a whole.
     pub network_faults: Vec<Finding>,
-    /// The findings that may become problems.
+    /// Warnings about conditions that may cause problems later, such as a certificate that expires soon.
     pub warnings: Vec<Finding>,
-    /// Whether no request reached any node. In that case, `node_faults` does not reflect the state of the nodes themselves.
+    /// True if no request reached any node. In that case, the errors in `node_faults` describe the failed connections, and say nothing
+    /// about the nodes' health.
     pub is_unreachable: bool,
 }
 
@@ -70,11 +71,11 @@ pub struct Examination {
     pub probe: Probe,
     /// The messages of the errors that keep the chain from committing.
     pub(crate) outages: Vec<String>,
-    /// Whether the probe was complete. If it was, an empty `outages` list proves that the chain can commit.
+    /// Whether the probe was complete. If this is true and `outages` is empty, the chain can commit transactions.
     pub(crate) is_conclusive: bool,
-    /// The IDs of the nodes that do not respond, or that an error names.
+    /// The IDs of the nodes that do not respond, or for which an error was reported.
     pub(crate) failing: BTreeSet<String>,
-    /// The names of the unready nodes for which a finding already explains the cause.
+    /// The names of the unready nodes whose problem is already explained by an error or warning.
     pub(crate) explained: BTreeSet<String>,
 }
 
@@ -217,7 +218,7 @@ fn fill(columns: &mut ExtraColumns, headers: &[String], names: &[String], replie
             };
             (name.clone(), value)
         });
-        // Nodes of different kinds may share a column.
+        // Add the values to an existing column if it has the same header. Different kinds of nodes can report the same column.
         match columns.iter_mut().find(|(known, _)| known == header) {
             Some((_, all)) => all.extend(values),
             None => columns.push((header.clone(), values.collect())),

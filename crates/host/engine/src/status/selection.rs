@@ -35,7 +35,7 @@ pub struct Selection {
 pub struct SeenChains {
     /// The status of each chain, sorted by name.
     pub chains: Vec<ChainStatus>,
-    /// The state records, each with a connection to the chain's primary namespace.
+    /// The stored state of each chain, together with a connection to the chain's primary namespace.
     pub heads: Vec<(Connection, Head)>,
     /// The names of deleted chains that were left out.
     pub deleted: Vec<String>,
@@ -119,7 +119,7 @@ pub(super) async fn read_status(
 }
 
 impl Selection {
-    /// Selects one chain of the namespace by name, or all of them.
+    /// Selects the chain with the given name in the current namespace. If `chain` is `None`, selects all chains in that namespace.
     pub fn named(chain: Option<&str>) -> Self {
         Self {
             chain: chain.map(str::to_owned),
@@ -147,7 +147,7 @@ impl Selection {
         Ok(seen)
     }
 
-    /// Reads the state records and the objects of a namespace's chains concurrently.
+    /// Reads the status of the chains in one namespace. Fetches their stored state and their Kubernetes objects concurrently.
     async fn read_namespace(
         &self,
         flags: &ConnectFlags,
@@ -185,7 +185,8 @@ impl Selection {
         })
     }
 
-    /// Removes deleted chains that have no nodes, unless the user named a chain. Returns the names of the removed chains.
+    /// Removes from `chains` the deleted chains that have no nodes left, and returns their names. Removes nothing if the user asked for a
+    /// chain by name.
     fn leave_deleted_out(&self, chains: &mut Vec<ChainStatus>) -> Vec<String> {
         let is_deleted = |chain: &ChainStatus| {
             let phase = chain.phase.as_deref();

@@ -18,8 +18,8 @@ use crate::placement::Layout;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
-/// The maximum number of ready nodes to query without a probe. A larger chain is judged by its pod status, which needs no request per
-/// node.
+/// Without `--probe`, the nodes are queried only if at most this many are ready. For a larger chain, the status is based on the pods alone,
+/// which avoids one request per node.
 pub(crate) const MAX_QUICKLY_ASKED: usize = 25;
 
 const NO_READY_NODE: &str = "no node is ready";
@@ -29,22 +29,22 @@ const NO_READY_NODE: &str = "no node is ready";
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum CommitState {
-    /// Enough members take part, and the health check has found no outage.
+    /// The chain can commit: enough members participate, and the health check has found no outage.
     Yes,
     /// The chain is halted.
     No,
-    /// Something was not checked, or cannot be observed.
+    /// It is unknown whether the chain can commit, because a check did not run or some nodes cannot be observed.
     #[default]
     Unknown,
 }
 
-/// Whether the chain can commit now, and why not.
+/// Whether the chain can commit transactions now. Includes the reason if the answer is not yes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Commits {
     /// Whether the chain can commit.
     pub state: CommitState,
-    /// The reason, unless the chain can commit.
+    /// Why the chain cannot commit, or why that is unknown. Empty if the chain can commit.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
 }
@@ -53,7 +53,7 @@ pub struct Commits {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Survey {
-    /// The failures that the chain survives, if its plugins name voters.
+    /// The failures that the chain survives, such as the loss of a zone. `None` if the plugins do not report which nodes the chain needs.
     pub tolerance: Option<FaultTolerance>,
     /// What is known about other parties.
     pub parties: OtherParties,
@@ -61,13 +61,14 @@ pub struct Survey {
     pub findings: Vec<Finding>,
     /// Whether the chain can commit.
     pub commits: Commits,
-    /// Whether the nodes have reported their own state. If not, the fault tolerance assumes that every node with a ready pod works.
+    /// True if the nodes were queried and reported their own state. If false, the fault tolerance is an estimate that assumes that every
+    /// node with a ready pod works.
     pub has_evidence: bool,
     /// Describes this party's broken nodes, by ID. A node is broken if its pod is ready but it does not participate in the network.
     pub broken: BTreeMap<String, String>,
-    /// The plugin and image tag that identify the chain's software to users.
+    /// The name and version of the software that the chain runs, as a plugin name followed by an image tag.
     pub program: Option<String>,
-    /// The names of the unready nodes for which a finding already explains the cause.
+    /// The names of the unready nodes whose problem is already explained by an error or warning.
     pub(crate) explained: BTreeSet<String>,
 }
 
@@ -78,7 +79,8 @@ pub(crate) struct Observation {
 }
 
 impl Observation {
-    /// Queries the ready nodes. Skips a node that has lost a volume, because its list of voters may be outdated.
+    /// Builds the network view by querying the ready nodes. Does not query a node that has lost a volume, because that node's list of
+    /// voters may be outdated.
     pub async fn live(
         chain: &ChainContext,
         status: &ChainStatus,
@@ -128,7 +130,8 @@ impl Observation {
 }
 
 impl Survey {
-    /// Evaluates an observation. `hosts` has the Kubernetes nodes, and `examined` is the result of a probe.
+    /// Builds a chain's health summary from a view of its network. `hosts` contains the Kubernetes nodes. `examined` is the result of a
+    /// probe, if one was run.
     pub(crate) async fn new(
         chain: &ChainContext,
         status: &ChainStatus,
@@ -153,7 +156,8 @@ impl Survey {
         }
         let mut survey = Self {
             commits: commits(chain, status, &view, examined),
-            // An older plugin cannot tell whether the voters of other parties run.
+            // Count the view as confirmed only if the nodes responded and the state of every other party's voter was reported. An older
+            // plugin cannot tell whether those voters are running.
             has_evidence: is_live
                 && !view.is_blind
                 && view
@@ -168,7 +172,8 @@ impl Survey {
             broken,
             ..Self::default()
         };
-        // An unfinished takeover can look like a halt. Check for it only after a halt, because the check costs a request per node.
+        // If the chain seems halted, check whether a takeover from another deployment tool is unfinished. The nodes that have not moved yet
+        // look stopped, although they are running. Run this check only when needed, because it costs one request per node.
         if survey.commits.state == CommitState::No
             && Box::pin(crate::take_over::is_under_way(chain))
                 .await
@@ -180,7 +185,8 @@ impl Survey {
             };
             return survey;
         }
-        // A stopped chain and an unfinished restore have their own findings and remedies.
+        // Add the findings about network members, unless no node is ready or a restore is unfinished. Separate findings report those two
+        // cases and suggest the fix.
         if status.ready > 0 && chain.head.journal().unconfirmed.is_empty() {
             let found = survey.member_findings(chain, &view, examined).await;
             survey.findings.extend(found);
@@ -214,7 +220,8 @@ impl Survey {
             .then(|| format!("for the remedy, run: {doctor}"));
         let mut findings = network::stopped_quorum_faults(chain, view).await;
         if findings.is_empty() {
-            // An outage from the health check already explains the broken nodes.
+            // If the health check has reported an outage, do not also report a lost quorum for the broken nodes. The outage already
+            // explains the problem.
             let has_outage = examined.is_some_and(|examined| !examined.outages.is_empty());
             let is_broken = |id: &str| !has_outage && self.broken.contains_key(id);
             findings = view.quorum_errors(is_broken, hint.as_deref());
@@ -224,7 +231,8 @@ impl Survey {
         for (id, description) in &self.broken {
             let warning = Code::VoterAbsent.warning(description.clone(), hint.clone());
             match examined {
-                // Skip this node. Its cluster has a separate finding, and no command could restart the node.
+                // Add no finding for this node. Either the probe has already reported the node, or its cluster is unreachable. An
+                // unreachable cluster has a separate finding, and no command could restart a node there.
                 Some(examined) if examined.failing.contains(id) || unreached.contains(id) => {}
                 Some(_) if view.state(id) == Some(Liveness::Down) => {
                     let lead = "if no other finding explains that, check the network policies and firewalls between the nodes, and then run";
@@ -242,7 +250,8 @@ impl Survey {
         findings
     }
 
-    /// Returns the parts of the survey that still hold once no pod of the chain is ready.
+    /// Updates this health summary for a chain that no longer has any ready pod. Keeps only the findings that can still be true: expiring
+    /// certificates, full volumes and crashes.
     #[must_use]
     pub fn without_ready_nodes(mut self) -> Self {
         let codes = [
@@ -262,8 +271,8 @@ impl Survey {
         }
     }
 
-    /// Combines the findings of this survey with the findings of a probe. If the quorum is lost, omits the outages that result from that
-    /// loss.
+    /// Returns the probe's results together with the findings of this health summary. If the quorum is lost, omits the probe's outage
+    /// errors, because the lost quorum already explains them.
     pub(crate) fn complete(&self, examined: &Examination) -> Probe {
         let mut probe = examined.probe.clone();
         if self
@@ -335,7 +344,8 @@ fn commits(
 }
 
 impl Engine {
-    /// Queries the nodes of a chain that have a pod. Fails if the user's grants or the stored spec cannot be read.
+    /// Queries each node of a chain that has a pod, as `status --probe` does. Fails if the user's plugin permissions or the stored spec
+    /// cannot be read.
     pub async fn probe(
         &self,
         stored: &ChainContext,
@@ -347,7 +357,8 @@ impl Engine {
             .0)
     }
 
-    /// Like [`Engine::probe`], with the verdict, the fault tolerance and the nodes of other parties.
+    /// Like [`Engine::probe`], but also returns a health summary. The summary shows whether the chain can commit, its fault tolerance, and
+    /// the nodes of other parties.
     pub async fn probe_and_survey(
         &self,
         chain: &ChainContext,
@@ -379,8 +390,8 @@ impl Engine {
         Ok((survey.complete(&examined), survey))
     }
 
-    /// Returns the failures that a chain survives now, with the voters that its nodes report. Returns `None` if its plugins name
-    /// no voters.
+    /// Returns the failures that a chain can survive now, such as the loss of a zone. Queries the nodes for the current list of voters.
+    /// Returns `None` if the plugins report no voters.
     pub async fn fault_tolerance(
         &self,
         chain: &ChainContext,

@@ -29,7 +29,8 @@ const GIB: f64 = 1_073_741_824.0;
 /// The volumes of a chain.
 #[derive(Default)]
 pub struct Report {
-    /// The usage of the fullest volume, by node name.
+    /// The values for the volume column of the status table, by node name. Each value shows how full the node's fullest volume is, such as
+    /// `85%`.
     pub column: BTreeMap<String, String>,
     /// The names of the nodes that are out of space.
     pub full: BTreeSet<String>,
@@ -143,7 +144,8 @@ fn growth_hint(
             node.subject.name
         );
     }
-    // Start from the largest volume, because the flag sets the size of all volumes and no volume can shrink.
+    // Suggest twice the current size, but at least the size of the chain's largest volume. `--storage-size` applies to all volumes, and a
+    // volume cannot shrink.
     let size = largest(nodes.iter().flat_map(|node| &node.claims)).max(2.0 * size);
     let apply = suggest!(
         "apply",
@@ -157,7 +159,7 @@ fn growth_hint(
     )
 }
 
-/// Returns one warning for all PVCs that are smaller than they request.
+/// Returns a single warning that lists all PVCs with a pending expansion. The capacity of such a PVC is less than its requested size.
 pub fn pending_expansion(chain: &ChainContext, nodes: &[LiveNode<'_>]) -> Option<Finding> {
     let claims: Vec<&Value> = nodes
         .iter()

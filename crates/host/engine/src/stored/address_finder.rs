@@ -83,7 +83,8 @@ impl<'a> AddressFinder<'a> {
         self.ports.get(port).is_some_and(|kind| kind.for_peers)
     }
 
-    /// Returns the address at which other parties reach a port. For a node port, the address uses `host`.
+    /// Returns the address at which other parties can reach a port. If the port is exposed through a `NodePort` Service, the argument
+    /// `host` sets the host part of the address.
     pub fn for_parties(
         &self,
         subject: &Subject,
@@ -114,7 +115,8 @@ impl<'a> AddressFinder<'a> {
         addresses.is_some_and(|found| found.is_awaited(self.service_port(subject, endpoint)))
     }
 
-    /// The external addresses of the load balancer that publishes a port. `None` without such a Service.
+    /// Returns the external addresses of the load balancer that exposes a port. Returns `None` if no `LoadBalancer` Service exposes the
+    /// port.
     pub(crate) fn of_load_balancer(
         &self,
         subject: &Subject,
@@ -124,7 +126,8 @@ impl<'a> AddressFinder<'a> {
         addresses.of_load_balancer(self.service_port(subject, endpoint))
     }
 
-    /// Returns the chain's subjects, with the address for external clients filled in on each of this party's endpoints.
+    /// Returns a copy of the chain's subjects, such as its nodes. In the copy, each of this party's endpoints has the address that clients
+    /// outside the cluster must use.
     pub fn subjects_for_clients(&self) -> Vec<Subject> {
         let mut subjects = self.subjects.to_vec();
         for subject in subjects.iter_mut().filter(|subject| !subject.foreign) {
@@ -147,7 +150,8 @@ impl<'a> AddressFinder<'a> {
         subjects
     }
 
-    /// Returns the `host` that the spec sets for a subject's node, or else for its cluster.
+    /// Returns the host name that the spec configures for a subject. The node's own `host` field takes precedence over the `host` field of
+    /// its cluster.
     fn host(&self, subject: &Subject) -> Option<&str> {
         let node = node_of(subject, self.subjects).and_then(|node| self.nodes.get(node));
         let of_cluster = || {

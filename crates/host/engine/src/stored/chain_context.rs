@@ -1,4 +1,5 @@
-//! Loads a stored chain for operations, by resolving the spec of its current revision again.
+//! Loads a stored chain so that commands and plugin operations can use it. Loading includes resolving the spec of the chain's current
+//! revision.
 
 use std::collections::BTreeSet;
 
@@ -54,7 +55,8 @@ impl ChainContext {
         Ok(crate::change::ready_nodes(&self.clusters, &self.head.chain, &nodes).await?)
     }
 
-    /// Reads the chain called `name`, or the only chain of the namespace. Follows a reference to its primary namespace.
+    /// Reads the chain called `name`. If `name` is `None`, reads the only chain in the namespace. If the chain's state is in another
+    /// namespace, follows the reference ConfigMap to that namespace.
     pub async fn read(
         engine: &mut Engine,
         connection: &Connection,
@@ -65,7 +67,7 @@ impl ChainContext {
         Self::from_home(engine, home, progress).await
     }
 
-    /// Reads a chain that was found.
+    /// Loads a chain whose state and primary namespace have already been looked up.
     pub async fn from_home(
         engine: &mut Engine,
         home: HomeConnection,
@@ -78,8 +80,8 @@ impl ChainContext {
         })
     }
 
-    /// Reads the chain of `head`. `connection` must use the chain's primary namespace. The engine then uses the plugin builds that the
-    /// chain records.
+    /// Loads a chain from its state record (`head`). `connection` must use the chain's primary namespace. As a side effect, the engine
+    /// switches to the plugin builds that are recorded for this chain.
     pub async fn of(
         engine: &mut Engine,
         connection: &Connection,
@@ -152,7 +154,7 @@ impl ChainContext {
         .await
     }
 
-    /// Like [`Self::of`], but asks nothing, reports no warnings, and leaves the engine's plugin builds unchanged.
+    /// Like [`Self::of`], but never prompts the user and reports no warnings. Also does not change which plugin builds the engine uses.
     pub(crate) async fn quietly(engine: &Engine, home: &Connection, head: Head) -> Result<Self> {
         let (mut catalog, quiet) = (engine.catalog.clone(), Progress::default());
         let clusters = connect_clusters(engine, home, &head).await?;
@@ -206,7 +208,8 @@ impl ChainContext {
             .review(catalog, &builds, &file.spec.plugins, &is_needed)
             .await?;
         catalog.select_recorded(&revision, &BTreeSet::new());
-        // Modify a clone of the catalog instead of the original, because a later request of this engine may need the add-ons.
+        // Replace the unavailable add-on plugins with placeholders. Do this in a clone of the catalog, because a later request to the same
+        // engine may need the real add-ons.
         let catalog = &mut catalog.clone();
         catalog.select_placeholders(&file.spec, &head, &revision, true);
         check_builds(&head, &revision, &file, catalog, &namespace, progress)?;
@@ -246,8 +249,8 @@ impl ChainContext {
         })
     }
 
-    /// Returns a warning for each add-on whose build the user has not accepted. The text `effect` describes what the command skips as a
-    /// result.
+    /// Returns a warning for each add-on that cannot be used, because its plugin is not installed or not accepted by the user. `effect` is
+    /// text for the warning that says what the command skips as a result.
     pub fn unavailable_addons(&self, effect: &str) -> Vec<Finding> {
         let warning = |build: &OutsidePlugin| {
             let is_stored = build
@@ -286,7 +289,8 @@ impl ChainContext {
         stored_spec::file_of(home, &self.head, &self.revision).await
     }
 
-    /// Returns the file of the latest revision, which the running command may have written since it read this chain.
+    /// Returns the chain file of the latest stored revision. That revision can be newer than `self.revision`, if the running command has
+    /// changed the chain since loading it.
     pub(crate) async fn latest_file(&self) -> Result<ChainFile> {
         let latest = self.store.load_head().await?.map(|stored| stored.head);
         let Some(head) = latest.filter(|head| head.revision != self.head.revision) else {
@@ -296,8 +300,8 @@ impl ChainContext {
         stored_spec::file_of(self.clusters.of("")?, &head, &revision).await
     }
 
-    /// Finds a subject of the given kind. `name` can be the subject's ID, its name, or `NAME.PARENT`. It can also be the part of the
-    /// subject's name before the first dot, if that part is unique.
+    /// Finds a subject of the given kind, such as a peer. `name` can be the subject's ID or its full name. It can also be `NAME.PARENT`,
+    /// where `PARENT` is the name of the subject's parent. A short name, such as `peer0` for `peer0.org1`, works if it is unique.
     pub fn subject(&self, kind: &str, name: &str) -> Option<&Subject> {
         named(&self.topology.subjects, kind, name)
     }
@@ -364,7 +368,8 @@ fn named<'a>(subjects: &'a [Subject], kind: &str, name: &str) -> Option<&'a Subj
         })
 }
 
-/// Fails if a plugin of the revision is missing, and reports the plugins whose build differs from the recorded build.
+/// Checks the plugins that the revision uses. Fails if a plugin is missing. Warns if the available build of a plugin differs from the build
+/// that the revision recorded.
 fn check_builds(
     head: &Head,
     revision: &Revision,

@@ -20,7 +20,7 @@ pub fn warn_of_overrides(resolved: &Resolved, progress: &Progress) {
 
 /// Saves a copy of each of the chain's plugin files, so that later commands do not need the file's path. Warns if a copy cannot be written.
 pub fn keep_copies(resolved: &Resolved, progress: &Progress) {
-    // A user without a home directory has no place for copies, and passes the paths each time.
+    // Save no copies if the user has no home directory. Such a user must pass the plugin's path to every command.
     let Ok(installed) = InstalledPlugins::of_user() else {
         return;
     };

@@ -12,7 +12,7 @@ pub struct HomeConnection {
     pub connection: Connection,
     /// The chain's state record.
     pub head: Head,
-    /// The namespace that the command was run in, if the command followed a reference from there.
+    /// The namespace that the command was run in, if that is not the chain's primary namespace.
     pub from: Option<String>,
 }
 

@@ -39,8 +39,10 @@ impl fmt::Display for MissingKeys {
     }
 }
 
-/// Fails if a key Secret is missing. Only reports an event in two cases: the change does nothing but stop pods (`stops` is true), or the
-/// chain was restored from a backup that lacked the Secret. Does not read any key.
+/// Fails if one of the chain's key Secrets is missing. Does not read any private key.
+///
+/// In two cases, a missing Secret causes only a warning. The first is a change that only stops pods (`stops` is true). The second is a
+/// chain that was restored from a backup that did not contain the Secret.
 pub fn check(secrets: &KnownSecrets, head: &Head, stops: bool, progress: &Progress) -> Result<()> {
     let chain = &head.chain;
     for place in &secrets.forbidden_namespaces() {
@@ -93,7 +95,8 @@ pub(crate) async fn lost(chain: &ChainContext) -> Result<Vec<LostVault>> {
     Ok(secrets.lost(&chain.head))
 }
 
-/// Returns the connection to a lost Secret's namespace, and the running pods that still have the Secret.
+/// Finds the running pods that still have the files of a lost Secret mounted. Returns a connection to the Secret's namespace, and these
+/// pods.
 pub(crate) async fn holders(
     clusters: &Clusters,
     head: &Head,
@@ -110,8 +113,10 @@ pub(crate) async fn holders(
     Ok((connection, pods))
 }
 
-/// Detects whether a change stops the last pods that still have the keys of a lost Secret. If so, returns a step for the data-loss guard to
-/// approve. The callback `stops` receives a pod's label `chain.dev/node`, and returns whether that pod will stop.
+/// Checks whether a change would destroy the last copy of some private keys. After a key Secret is lost, its keys exist only in the running
+/// pods that mount it. If the change stops all of these pods, returns a step for the data-loss guard to approve.
+///
+/// The callback `stops` receives a pod's label `chain.dev/node`, and returns whether the change stops that pod.
 pub(crate) async fn last_copies(
     (clusters, head): (&Clusters, &Head),
     lost: &[LostVault],

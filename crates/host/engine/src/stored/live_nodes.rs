@@ -39,7 +39,7 @@ pub(crate) fn is_ready(pod: &Value) -> bool {
     condition(pod, "Ready", "status") == "True" && !is_terminating(pod)
 }
 
-/// Reads the selected nodes. Sends two requests for each of their namespaces.
+/// Reads the pod and the PVCs of each selected node. Sends two list requests per namespace: one for pods and one for PVCs.
 pub async fn read<'a>(
     chain: &'a ChainContext,
     is_selected: &dyn Fn(&Subject) -> bool,
@@ -103,7 +103,8 @@ pub async fn outages<'a>(
         .collect())
 }
 
-/// Fails with a suggested fix if `outages` is not empty. This keeps a command from waiting for pods that can neither stop nor start.
+/// Fails if any pod is affected by a failed Kubernetes node, which means that `outages` is not empty. The error suggests a fix. Without
+/// this check, a command would wait for pods that can neither stop nor start.
 pub fn refuse_outages(chain: &str, home: &str, outages: &[&Outage]) -> Result<(), OperationError> {
     let problems = outage::findings(outages, chain, home);
     if problems.is_empty() {

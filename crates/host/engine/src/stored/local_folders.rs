@@ -1,8 +1,10 @@
 //! Remembers the local paths of the folders that a chain uses, so that `apply NAME` can read these folders again.
 //!
 //! The paths are stored in the user's data directory. If they were stored in the cluster, other users could choose which local files are
-//! uploaded. Each path is tied to the chain's UID and to the digest of the folder's content. So a version of the folder that someone else
-//! has deployed is not replaced.
+//! uploaded.
+//!
+//! Each path is saved under the chain's UID and the digest of the folder's content. If someone else later deploys different content, the
+//! digest no longer matches. So this user's older local folder does not overwrite that content.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,7 +17,7 @@ use chain_render::Resolved;
 use chain_transaction::amend::folder_values;
 use serde_json::Value;
 
-/// Paths by digest.
+/// Maps the digest of a folder's content to the folder's local path.
 type Paths = BTreeMap<String, PathBuf>;
 
 fn directory() -> io::Result<PathBuf> {
@@ -23,7 +25,8 @@ fn directory() -> io::Result<PathBuf> {
     Ok(data.ok_or(io::ErrorKind::NotFound)?.join("folders"))
 }
 
-/// Returns the file name for a chain's UID. The UID comes from the cluster, so it is not used as a file name directly.
+/// Returns the name of the file that stores a chain's folder paths. The name is a hash of the chain's UID, because the UID comes from the
+/// cluster and may not be a safe file name.
 fn file_name(uid: &str) -> String {
     format!("{}.json", digest_of(uid.as_bytes()))
 }
@@ -45,8 +48,8 @@ pub fn remember(uid: &str, resolved: &Resolved) -> io::Result<()> {
     own_folder::replace(&directory, &file_name(uid), &[&serde_json::to_vec(&paths)?])
 }
 
-/// Replaces each folder of a stored spec with the path that this user read it from, if that directory still exists. Returns the
-/// paths.
+/// Makes a stored spec refer to this user's local folders again. A stored spec identifies each folder by a digest. This function replaces
+/// the digest with the path from which this user uploaded the folder, if that path still exists. Returns the inserted paths.
 pub fn restore_paths(uid: &str, loaded: &mut LoadedSpec) -> serde_json::Result<Vec<String>> {
     let Ok(paths) = load(uid) else {
         return Ok(Vec::new());

@@ -14,7 +14,7 @@ use chain_runtime::contract::Subject;
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
-/// Names of volumes by the id of their node.
+/// Maps a node's ID to the names of the volumes that the node has lost.
 pub type LostVolumes = BTreeMap<String, BTreeSet<String>>;
 
 /// Whether nodes of this kind need `repair` after they lose a volume.
@@ -24,8 +24,8 @@ pub fn needs_repair(services: &[ResolvedService], kind: &str) -> bool {
     })
 }
 
-/// Finds the PVCs among the `applied` objects that are missing or being deleted. `subjects` are all subjects of the chain, and
-/// `is_checked` selects the nodes to check. Sends one request per namespace.
+/// Finds the chain's PVCs that are missing or being deleted. `applied` lists the objects that should exist. `subjects` lists all subjects
+/// of the chain, and the callback `is_checked` selects the nodes to check. Sends one request per namespace.
 pub async fn find<'a>(
     clusters: &Clusters,
     chain: &str,
@@ -65,7 +65,7 @@ pub async fn find<'a>(
     Ok(lost)
 }
 
-/// Returns the volumes of a stored chain's node whose PVCs are missing or being deleted.
+/// Returns the names of the volumes that one node has lost. A volume is lost if its PVC is missing or being deleted.
 pub async fn of_node(chain: &ChainContext, node: &str) -> Result<BTreeSet<String>, ClusterError> {
     let lost = find(
         &chain.clusters,

@@ -1,5 +1,5 @@
-//! Supports chains that the first release created. For a file option that is set on a single node, that release stored the file's path
-//! instead of its content.
+//! Supports chains that were created by the first release of this program. Some options take a file as their value. If such an option was
+//! set for a single node, that release stored the file's path instead of its content.
 
 use chain_model::spec::{ChainSpec, Nodes};
 use chain_model::state::Revision;
@@ -8,10 +8,10 @@ use chain_render::resolve::STACK_ROLE;
 use chain_runtime::Catalog;
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// Removes local file paths from the per-node options in `spec`, which is the spec of `revision`. Stored state must never name a local
-/// file. Returns a warning for each removed path, together with the plugin's name.
+/// Removes each per-node option that contains a local file path from the spec of a stored revision. A stored spec must never cause a local
+/// file to be read. Returns a warning for each removed option, together with the plugin's name.
 ///
-/// Do not render an existing node from the result, because the node would lose its file.
+/// Do not use the resulting spec to render an existing node, because the node would lose that file.
 pub(crate) fn omit_paths(
     spec: &mut ChainSpec,
     revision: &Revision,

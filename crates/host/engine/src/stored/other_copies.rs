@@ -32,7 +32,7 @@ impl OtherCopy {
         !is_down(self.head.phase)
     }
 
-    /// Points a suggested command at this copy.
+    /// Adds this copy's context and namespace to a suggested command, so that the command acts on this copy.
     pub fn target(&self, command: Suggestion) -> Suggestion {
         command
             .in_context(&self.context)
@@ -74,7 +74,7 @@ pub async fn place_of(home: &Connection) -> Result<Origin, ClusterError> {
 pub struct CopySearch<'a> {
     /// The connection flags that the user gave.
     pub flags: &'a ConnectFlags,
-    /// The namespace of the copy that is about to run.
+    /// The connection to the namespace in which the chain is about to start. The search looks for copies everywhere else.
     pub here: &'a Connection,
     /// The chain's name.
     pub chain: &'a str,
@@ -100,7 +100,7 @@ impl CopySearch<'_> {
         Ok(copies.collect())
     }
 
-    /// The copy in a recorded place.
+    /// Looks for a copy of the chain in the given cluster and namespace.
     pub async fn at(&self, place: &Origin) -> Lookup {
         match tokio::time::timeout(TIMEOUT, self.connect_and_read(place)).await {
             Ok(Ok(lookup)) => lookup,
@@ -151,7 +151,8 @@ impl CopySearch<'_> {
         }
     }
 
-    /// Updates the list of restored copies that have replaced this chain. Removes each copy that can no longer be found.
+    /// Updates the chain's list of the places where its backups were restored. Removes each place in which the restored copy can no longer
+    /// be found.
     pub async fn forget_missing(
         &self,
         head: &Head,
@@ -166,10 +167,11 @@ impl CopySearch<'_> {
         crate::transaction::edit_head(store, |head| head.set_other_copies(&recorded)).await
     }
 
-    /// Refuses to start a stopped or deleted chain while another copy of it is running. Searches this cluster for copies. Also checks the
-    /// copies that `head` records, which may be in other clusters or in namespaces that the user cannot list.
+    /// Checks that a stopped or deleted chain can start safely, because no other copy of it is running. Searches this cluster for copies.
+    /// Also checks the copies that are listed in the chain's state (`head`). These may be in other clusters, or in namespaces that the user
+    /// cannot list.
     ///
-    /// Fails if another copy is running. Also fails if a restored copy has replaced this chain and cannot be checked.
+    /// Fails if another copy is running. Also fails if a backup of this chain was restored elsewhere and that copy cannot be checked.
     pub async fn check_start(&self, head: &Head, progress: &Progress) -> Result<()> {
         let chain = self.chain;
         let mut copies = self.in_cluster().await?;
@@ -191,7 +193,8 @@ impl CopySearch<'_> {
                     }
                     .into());
                 }
-                // Only report this, because the cluster of the original chain is often shut down after a move.
+                // The original chain, from which this chain was restored, cannot be checked. Only warn, because users often shut down the
+                // old cluster after moving a chain.
                 Lookup::Unknown(ref reason) => progress.emit(StoredEvent::OriginalUnchecked {
                     chain,
                     place,

@@ -1,4 +1,5 @@
-//! Rebuilds the chain file of a stored chain. `get` prints this file, and commands that receive no file modify it.
+//! Rebuilds the chain file from a chain's stored state. `get` prints this file. Commands that are run without a file use it as the starting
+//! point for their changes.
 
 use crate::{ErrorContext as _, Result};
 use chain_cluster::live::common_metadata;
@@ -6,8 +7,8 @@ use chain_cluster::{ClusterError, Connection};
 use chain_model::spec::{ChainFile, Metadata};
 use chain_model::state::{Head, ObjectMetadata, Revision};
 
-/// Returns the chain file for a revision of a chain in a cluster. `connection` must use the chain's primary namespace. Fails if this
-/// host cannot parse the stored spec.
+/// Returns the chain file for one revision of a chain that is stored in a cluster. `connection` must use the chain's primary namespace.
+/// Fails if this version of the program cannot parse the stored spec.
 pub async fn file_of(
     connection: &Connection,
     head: &Head,
@@ -19,8 +20,8 @@ pub async fn file_of(
     Ok(file)
 }
 
-/// Returns the labels and annotations that the user's file sets on every object. A revision from an older host lacks them, so they are
-/// read from the live objects instead.
+/// Returns the labels and annotations that the chain file sets on every object. Older versions of this program did not store them in the
+/// revision. In that case, reads them from the objects in the cluster.
 pub async fn metadata_of(
     connection: &Connection,
     head: &Head,
@@ -32,7 +33,7 @@ pub async fn metadata_of(
     })
 }
 
-/// Returns the chain file of a chain that is stored in a folder. Fails if this host cannot parse the stored spec.
+/// Returns the chain file of a chain that is stored in a folder. Fails if this version of the program cannot parse the stored spec.
 pub fn file_in_folder(chain: &str, revision: &Revision) -> Result<ChainFile> {
     let metadata = revision.metadata.clone().unwrap_or_default();
     with_metadata(chain, revision, metadata)

@@ -1,4 +1,4 @@
-//! Moves one node from its predecessor workload to the chain's workload, or back.
+//! Moves one node from the workload of another deployment tool (its predecessor) to the chain's workload, or back.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ pub(super) struct Member {
 }
 
 impl Member {
-    /// Returns all nodes of a chain whose workloads have a predecessor.
+    /// Returns the nodes of a chain that replace a workload of another deployment tool.
     pub async fn all(stored: &ChainContext) -> Result<Vec<Self>> {
         let mut members = Vec::new();
         for subject in stored.nodes() {
@@ -55,7 +55,7 @@ impl Member {
         format!("statefulset/{}", self.workload.name)
     }
 
-    /// Whether the predecessor runs, and whether the chain's workload runs.
+    /// Returns the running state of the node's two workloads: first the other deployment tool's workload, then the chain's workload.
     pub async fn places(&self, stored: &ChainContext) -> Result<(Running, Running), ClusterError> {
         let connection = stored.clusters.of(&self.workload.cluster)?;
         let object = get(connection, &self.workload).await?;
@@ -63,7 +63,7 @@ impl Member {
         Ok((before, Running::of(object.as_ref())))
     }
 
-    /// Stops the predecessor, and starts the node.
+    /// Takes over the node: stops the other deployment tool's workload, and starts the chain's workload.
     pub async fn take(
         &self,
         engine: &Engine,
@@ -126,7 +126,7 @@ impl Member {
         }
     }
 
-    /// Stops the node, and starts the predecessor.
+    /// Moves the node back: stops the chain's workload, and starts the other deployment tool's workload.
     pub async fn give_back(
         &self,
         engine: &Engine,

@@ -1,5 +1,5 @@
-//! Asks the plugins about the nodes of a takeover, wherever each node runs. A ready pod is not enough: another tool's pod may be
-//! ready before its node answers.
+//! Checks the health of nodes through their plugins during a takeover. Each node is queried in the pod where it currently runs, which may
+//! belong to the other deployment tool. Pod readiness is not enough, because that tool's pod may be ready before its node responds.
 
 use std::time::Duration;
 
@@ -21,10 +21,11 @@ use crate::stored::ChainContext;
 use crate::transaction::edit_head;
 use crate::{Event, Progress, Result, with_causes};
 
-/// The chain, with the original workload in place of each node that has not moved.
+/// A view of the chain during a takeover. For each node that has not moved yet, requests go to the other deployment tool's workload.
 pub(super) struct Network {
     chain: ChainContext,
-    /// The IDs of the nodes with a ready pod, and whether that pod is the original one.
+    /// The nodes that have a ready pod. Each entry contains the node's ID, and a flag that is true if the pod belongs to the other
+    /// deployment tool.
     ready: Vec<(String, bool)>,
 }
 
@@ -105,7 +106,8 @@ impl Network {
             .unwrap_or_else(|error| Some(with_causes(&error)))
     }
 
-    /// Describes the nodes besides `node` that are missing.
+    /// Returns the reasons why `node` cannot be moved yet, such as other nodes that are down. An empty list means that the network can run
+    /// without this node.
     async fn missing(&self, node: &Subject, members: &[Member]) -> Result<Vec<String>> {
         let answers = members.iter().map(|Member { subject, .. }| async move {
             let ready = self.ready.iter().find(|(id, _)| *id == subject.id);
@@ -115,7 +117,8 @@ impl Network {
             }
         });
         let answers = join_all(answers).await;
-        // If no original node answers, assume that the plugins cannot query them, and rely on pod readiness alone.
+        // Check whether the plugins can query the other deployment tool's pods at all. If none of these pods responds, assume that they
+        // cannot be queried, and use only their readiness.
         let can_query = answers
             .iter()
             .any(|(_, is_original, problem)| *is_original && problem.is_none());

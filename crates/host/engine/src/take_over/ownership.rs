@@ -1,5 +1,5 @@
-//! Makes the user of the new pod the owner of the files on a node's PVC. The original pod may have run as root, and Kubernetes applies
-//! `fsGroup` neither to `hostPath` nor to NFS volumes.
+//! Changes the owner of the files on a node's PVC to the user that the new pod runs as. This is needed because the original pod may have
+//! run as root, and Kubernetes does not apply `fsGroup` to `hostPath` or NFS volumes.
 
 use std::time::Duration;
 
@@ -19,14 +19,15 @@ const SCRIPT: &str = r#"find /volumes -mindepth 1 ! -user "$0" -exec chown -h "$
 
 /// A change of the owner of the files on one PVC.
 pub(super) struct Ownership {
-    /// The node. Its workload is modified to run as root.
+    /// The node and its volume. This copy of the node's workload is changed to run as root, so that the temporary pod can run `chown`.
     node: NodeVolumes,
     user: u64,
     group: u64,
 }
 
 impl Ownership {
-    /// Returns `None` if the node has no PVC from `nodeClaims`, or if its original pod does not run as root.
+    /// Plans the change of file ownership for a node. Returns `None` if no change is needed: the node does not reuse a PVC through
+    /// `nodeClaims`, or its original pod does not run as root.
     pub async fn of(member: &Member, chain: &ChainContext) -> Result<Option<Self>> {
         let Some(claim) = chain_render::node_claims::of(&chain.resolved.spec, &member.subject)
         else {

@@ -20,7 +20,7 @@ pub enum Condition {
     Created,
     /// The chain was deleted or purged, and its pods have terminated.
     Deleted,
-    /// A field of `status -o json` has this value, or any value.
+    /// A field in the output of `status -o json` has the given value. If no value is given, any non-empty value matches.
     Field(Template, Option<String>),
 }
 
@@ -95,7 +95,8 @@ impl Condition {
     }
 }
 
-/// Lists the nodes that are in a state: `not ready: node0, node1`.
+/// Formats a message that lists the nodes for which `filter` returns true, such as `not ready: node0, node1`. Returns `None` if no node
+/// matches.
 fn nodes(state: &str, chain: &ChainStatus, filter: impl Fn(&NodeStatus) -> bool) -> Option<String> {
     const MAX_NAMED: usize = 5;
     let matching = chain.nodes.iter().filter(|node| filter(node));

@@ -1,4 +1,4 @@
-//! Finds copies of a key in Secrets that an erasure must not edit.
+//! Finds copies of a private key in Secrets that do not belong to the chain. Erasing a key must not modify these Secrets.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::Result;
 
-/// Returns the Secrets of a namespace that have one of these keys, and that the chain does not own.
+/// Returns the names of the Secrets in a namespace that contain any of these private keys. Skips the chain's own Secrets.
 pub(super) async fn find(
     connection: &Connection,
     chain: &str,

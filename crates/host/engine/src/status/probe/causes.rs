@@ -1,6 +1,7 @@
-//! Merges the reports about a chain, so that each cause has only one finding. For each node, only the most specific report is kept. From
-//! most to least specific, the reports are: an expired certificate or a full volume, a report from the plugin hook `health`, a crash, and a
-//! report from the plugin hook `status`.
+//! Merges the results of all checks of a chain, so that each problem is reported only once.
+//!
+//! If several checks report on the same node, only the most specific report is kept. An expired certificate or a full volume is the most
+//! specific. Next is a report from the plugin hook `health`, then a crash, and finally a report from the plugin hook `status`.
 
 use std::collections::BTreeSet;
 
@@ -104,7 +105,7 @@ fn quote(volumes: &volumes::Report, node: &str) -> String {
     })
 }
 
-/// Returns one error for the nodes that crash in the same way.
+/// Returns errors for crashing nodes. Nodes that crash for the same reason share one error.
 fn crashes(
     stored: &ChainContext,
     nodes: &[&NodeStatus],

@@ -38,7 +38,8 @@ pub(super) fn classify(
     (faults, warnings)
 }
 
-/// Groups identical notes. If an error has no hint, calls `advise` to add one, and passes the name of the first affected node.
+/// Converts the nodes' replies into errors and warnings, and merges identical messages. For each error without a hint, calls the callback
+/// `advise` to add a hint. The callback receives the name of the first affected node.
 fn group_notes(
     replies: Vec<NodeReply>,
     advise: impl Fn(Finding, &str) -> Finding,
@@ -59,7 +60,8 @@ fn group_notes(
             }
             Ok(report) => {
                 for note in report.notes {
-                    // If the node did not respond, treat a warning as the explanation of that error.
+                    // If the node did not respond, report the plugin's warnings as errors too. They probably explain why the node did not
+                    // respond.
                     let is_fault = note.severity == Severity::Error || !answers;
                     explained |= is_fault;
                     let notes = if is_fault { &mut faults } else { &mut warnings };
