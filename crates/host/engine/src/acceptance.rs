@@ -25,9 +25,9 @@ use crate::{ErrorContext, Result, grants};
 
 /// A stored plugin build that the user must accept or decline.
 pub struct Offer<'a> {
-    /// The build. Only its descriptor was read.
+    /// The plugin build. Only its descriptor (its metadata, such as the name and the requested permissions) has been read.
     pub plugin: &'a Plugin,
-    /// What the chain records about the build. The signer and the source are not verified.
+    /// The information that the chain stores about the build. Nobody has verified the signer and the source that are named there.
     pub record: &'a OutsidePlugin,
     /// Whether the user has accepted the build by listing it in [`Acceptance::names`].
     pub is_named: bool,
@@ -39,15 +39,17 @@ pub type Reviewer = Box<dyn Fn(&Offer<'_>) -> bool + Send + Sync>;
 /// Decides which stored builds may run. The default accepts none.
 #[derive(Default)]
 pub struct Acceptance {
-    /// The builds to accept, as `NAME` or `NAME@DIGEST`. A bare name is ignored if it refers to a local build.
+    /// The builds to accept, as `NAME` or `NAME@DIGEST`. A `NAME` without a digest is ignored if this computer already has a plugin
+    /// with that name.
     pub names: Vec<String>,
     /// Asks the user about builds that are not listed in `names`. If this is `None`, only the listed builds are accepted.
     pub reviewer: Option<Reviewer>,
-    /// The builds that are approved in the `CronJob` of a scheduled task. They are accepted for this process only.
+    /// The plugin builds that a scheduled task may run, as listed in the task's `CronJob`. They are accepted for this process only.
     pub approval: Approval,
-    /// Accept builds for this process only, and save neither builds nor grants. Set it for a dry run.
+    /// If true, builds are accepted for this process only. Neither the builds nor their permissions are saved. Set this for a dry
+    /// run.
     pub is_temporary: bool,
-    /// The digests that the reviewer has declined.
+    /// The digests of the builds that the user has declined. The user is not asked about these builds again.
     declined: Mutex<BTreeSet<String>>,
 }
 
@@ -110,7 +112,8 @@ impl Declined {
     }
 }
 
-/// Returns the command-line flag that accepts exactly this build. The build's record is untrusted, so its text is reduced to one word.
+/// Returns the command-line flag that accepts exactly this build. The build's name and digest are untrusted, so spaces and special
+/// characters are removed from them.
 pub fn flag(build: &OutsidePlugin) -> String {
     let mut word = format!(
         "{}@{}",
@@ -122,8 +125,8 @@ pub fn flag(build: &OutsidePlugin) -> String {
 }
 
 impl Acceptance {
-    /// Adds each stored and accepted build in `builds` to the catalog. Asks the reviewer only about the builds that `is_needed`
-    /// selects.
+    /// Adds the accepted plugin builds to the catalog, and returns the declined builds. Each entry of `builds` is read from
+    /// `source`. The user is asked about a build only if `is_needed` returns true for the build's name.
     pub(crate) async fn review(
         &self,
         catalog: &Catalog,
@@ -144,7 +147,8 @@ impl Acceptance {
             let is_available = catalog
                 .build(record)
                 .is_some_and(|build| approved.is_none() || build.accepted_permissions().is_some());
-            // If an older local build exists too, the name alone is ambiguous and selects neither build.
+            // Detect an ambiguous name: the user gave a plugin name without a digest, and this computer has an older build of that
+            // plugin. Such a name selects neither the stored build nor the local build.
             let is_ambiguous = self.names.contains(name)
                 && local.is_some_and(|local| {
                     !may_switch(record, local, &catalog.accepted_names(&self.names), &[])

@@ -1,4 +1,5 @@
-//! Extends the wait for a pod whose node imports blocks. Some nodes become ready only when they have nearly all blocks.
+//! Extends the wait for a pod while its node is catching up with the chain. Some nodes become ready only after they have imported
+//! nearly all blocks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,9 +15,9 @@ use crate::status::StatusEvent;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
-/// The time between two observations.
+/// The interval between two queries of the nodes' block heights.
 const INTERVAL: Duration = Duration::from_secs(15);
-/// How long the nodes may go without a new block.
+/// The wait ends if no lagging node imports a block for this long.
 const PATIENCE: Duration = Duration::from_mins(2);
 /// A node that lacks at most this many blocks has caught up.
 const LEVEL: u64 = 20;
@@ -28,7 +29,8 @@ fn height(member: &Member) -> u64 {
         .fold(0, |sum, height| sum.saturating_add(*height))
 }
 
-/// Returns the sum of the heights that a node will have in its ledgers once it has caught up with the other nodes.
+/// Returns the block height that a node must reach to catch up with the other nodes. If the node has several ledgers, returns the
+/// sum over these ledgers.
 fn target(view: &NetworkView, member: &Member) -> u64 {
     let highest = |ledger: &String| {
         let all = view.own.values().chain(&view.parties.members);
@@ -39,7 +41,8 @@ fn target(view: &NetworkView, member: &Member) -> u64 {
     targets.fold(0, u64::saturating_add)
 }
 
-/// Adds the heights from the hook `observe` to a view. The hook `quorum` may describe only the voters.
+/// Adds the block heights in `observed` to the network view. They come from the plugin hook `observe`. The view itself comes from
+/// the plugin hook `quorum`, which may describe only the voters.
 pub(crate) fn with_heights(
     mut view: NetworkView,
     observed: BTreeMap<String, Heights>,
@@ -111,7 +114,7 @@ pub(crate) async fn follow(
 }
 
 impl Engine {
-    /// Like [`follow`] for a stored chain. Returns false at once if the user has set a timeout.
+    /// Calls [`follow`] for the nodes of an existing chain. If the user has set an explicit timeout, returns false without waiting.
     pub(crate) async fn follow_catch_up(
         &self,
         chain: &ChainContext,
@@ -131,7 +134,8 @@ impl Engine {
 mod tests {
     use super::*;
 
-    /// Follows a node whose height after a number of seconds is given by `height_at`. Returns the result and the elapsed minutes.
+    /// Runs `follow` for a simulated node. `height_at` maps the elapsed seconds to the node's block height. Returns the result of
+    /// `follow` and the elapsed minutes.
     async fn followed(height_at: impl Fn(u64) -> Option<u64>) -> (bool, u64) {
         let start = Instant::now();
         let seconds = || start.elapsed().as_secs();

@@ -112,8 +112,8 @@ impl Engine {
         let declined =
             Box::pin(self.provide_builds(&mut catalog, Source::Cluster, &mut spec, skips_addons))
                 .await?;
-        // For a spec from a file, select the plugin builds that the chain already uses. A stored spec always pins its builds, but a file
-        // might not.
+        // If the spec comes from a file, select the plugin builds that the chain already uses. A spec that is stored in the cluster
+        // always names exact builds, but a file might not.
         if spec.path.is_some() {
             let selecting = plugin_builds::select(
                 &self.connect,
@@ -124,7 +124,8 @@ impl Engine {
             );
             Box::pin(selecting).await?;
         }
-        // A stored spec already has the values of its profile.
+        // Fill in the settings of the chosen profile, such as `production`. Skip this for a spec that is stored in the cluster,
+        // because such a spec already contains these settings.
         let last = self.revision_for_profile(Source::Cluster, &spec).await;
         let is_stored = spec.path.is_none()
             && spec.file.spec.release.is_some()
@@ -150,7 +151,8 @@ impl Engine {
         Box::pin(request.plan_unchecked(self, progress)).await
     }
 
-    /// Plans the latest revision without the code of its add-ons, for a command that only inspects, stops or restarts nodes.
+    /// Plans the chain's latest revision without running any add-on plugins. Use this for commands that only inspect, stop or
+    /// restart nodes.
     pub(crate) async fn plan_nodes(
         &self,
         chain: &ChainContext,
@@ -167,11 +169,13 @@ impl Engine {
         Box::pin(request.plan_unchecked(self, progress)).await
     }
 
-    /// Stores the plan as a revision, and applies and prunes its objects. After an interruption, repeat the same request to complete the
-    /// work.
+    /// Stores the plan as a revision, and applies and prunes its objects. After an interruption, repeat the same request to complete
+    /// the work.
     ///
-    /// The request is planned again in two cases: if the preflight checks have not run, or if another chain has since taken a value that
-    /// the plan chose, such as a node port. Fails if the chain has changed since it was planned. To prevent that, use [`Engine::change`].
+    /// The request is planned again if the preflight checks have not run. It is also planned again if the plan chose a value, such
+    /// as a node port, and another chain now uses that value.
+    ///
+    /// Fails if the chain has changed since it was planned. To prevent that, use [`Engine::change`].
     pub async fn apply(&self, plan: Plan, progress: &Progress) -> Result<Outcome> {
         if plan.request.options.dry_run {
             return Err(ChangeError::DryRun.into());
@@ -237,7 +241,7 @@ impl Engine {
         .await
     }
 
-    /// Calls [`Engine::lock`] for the chain that a file names, unless the command holds a lock.
+    /// Locks the chain that `file` describes, by calling [`Engine::lock`]. Does nothing if the command already holds a lock.
     pub async fn lock_for(&self, file: &ChainFile, progress: &Progress) -> Result<()> {
         if transaction::is_locked() {
             return Ok(());
@@ -257,7 +261,7 @@ impl Engine {
         .await
     }
 
-    /// Restarts the pods of the subjects with these IDs, and changes nothing else. Stopped nodes stay stopped.
+    /// Restarts the pods of the given nodes, and changes nothing else. `subjects` holds the node IDs. Stopped nodes stay stopped.
     pub async fn restart(
         &self,
         request: Request,
@@ -274,8 +278,8 @@ impl Engine {
     }
 }
 
-/// Merges a patch (RFC 7396) into the latest spec of a chain, or renews items, and applies the result. `command` names the
-/// revision in the history.
+/// Changes a chain as `amendment` describes, and applies the result. An amendment either merges a patch (RFC 7396) into the latest
+/// spec, or renews generated data such as certificates. The chain's history shows the new revision under the name `command`.
 pub async fn amend(
     engine: &Engine,
     chain: &ChainContext,
@@ -317,7 +321,7 @@ pub(crate) async fn apply_amendment(
     apply_amendment_with(engine, chain, amendment, options, progress).await
 }
 
-/// Like [`apply_amendment`], with all options.
+/// Like [`apply_amendment`], but takes a complete `Options` value.
 pub(crate) async fn apply_amendment_with(
     engine: &Engine,
     chain: &ChainContext,
@@ -342,7 +346,8 @@ pub(crate) async fn apply_amendment_with(
                 }
                 spec => spec?,
             };
-            // Unset `stopped`. The plan then inherits the stopped nodes, except the nodes that the patch removes.
+            // Clear the list of stopped nodes in the spec. Without that list, the plan keeps the currently stopped nodes stopped,
+            // and ignores any nodes that the patch removes.
             if patch.get("stopped").is_none() && matches!(file.spec.stopped, Some(Stopped::Some(_)))
             {
                 file.spec.stopped = None;
@@ -356,7 +361,8 @@ pub(crate) async fn apply_amendment_with(
     let mut request = engine
         .resolve(Request::new(file, options), progress)
         .await?;
-    // An operation that replaces a plugin is a migration, so the data format may change.
+    // Automatically accept each built-in plugin that the operation adds to the spec. An operation that replaces a plugin is a
+    // migration, so it is allowed to change the data format.
     for service in &request.resolved.services {
         let name = service.plugin.name();
         if before

@@ -32,7 +32,7 @@ use chain_render::connect::{self as hook, KeySource, secret};
 #[derive(Debug)]
 #[allow(missing_docs, reason = "each variant is documented")]
 pub enum ConnectEvent<'a> {
-    /// The preferred local port of an endpoint is in use, so the endpoint has this port.
+    /// The endpoint's preferred local port is in use, so the endpoint is forwarded from `port` instead.
     OtherPort { endpoint: &'a Endpoint, port: u16 },
     /// Connections wait, because no node of this endpoint is ready.
     Waiting(&'a str),
@@ -88,19 +88,19 @@ pub enum ConnectError {
     ForeignFile(PathBuf),
 }
 
-/// A Secret for pods, as it was applied.
+/// A Secret that was created or updated to give application pods their connection settings.
 #[derive(Debug)]
 pub struct AppliedSecret {
     /// The name of the Secret.
     pub name: String,
     /// The folder at which a pod must mount the files.
     pub mount_path: String,
-    /// The key and the relative path of each file.
+    /// For each file, its key in the Secret's `data` map and its path relative to `mount_path`.
     pub files: Vec<(String, String)>,
 }
 
 impl Engine {
-    /// Returns the endpoints that `user` connects to. Reads no key Secret.
+    /// Returns the endpoints that an application connects to when it acts as `user`. This function does not read any private keys.
     pub async fn endpoints(
         &self,
         chain: &ChainContext,
@@ -143,7 +143,8 @@ impl Engine {
         if wants_addresses {
             match AddressFinder::of(chain).await {
                 Ok(finder) => topology.to_mut().subjects = finder.subjects_for_clients(),
-                // Published addresses are optional, so a developer needs no permission to list Services.
+                // Continue without external addresses if the user may not list Services. The addresses are optional, and a developer
+                // should not need that permission.
                 Err(error) if error.is_forbidden() => {}
                 Err(error) => return Err(error.into()),
             }
@@ -184,8 +185,8 @@ impl Engine {
         }
         let arguments = secret::arguments(&chain.head.chain, name, &entry);
         let hook::Described { answer, notes } = self.describe(chain, &arguments).await?;
-        // Do not report the notes about undeclared variables here, because the plan reports them. In a Secret, these variables keep their
-        // names.
+        // Report the plugins' messages. Skip the warnings about environment variables that a plugin has not declared, because the
+        // plan reports them later. In a Secret, such variables are not renamed.
         for (plugin, note) in notes
             .iter()
             .filter(|(_, note)| note.code != chain_render::undeclared::CODE)

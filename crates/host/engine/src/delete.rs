@@ -45,11 +45,12 @@ pub struct Plan {
     pub from_git: bool,
     /// For each object, whether it would be deleted or kept. The chain's stored records, such as its revisions, are not listed.
     pub objects: Vec<(ObjectId, Outcome)>,
-    /// What the deletion destroys. To ask the user, pass it to [`Intent::guard`](crate::Intent::guard).
+    /// Describes what the deletion destroys. To ask the user for confirmation, pass this value to
+    /// [`Intent::guard`](crate::Intent::guard).
     pub step: Step,
     /// The folders that a purge leaves behind on user-provided PVCs.
     pub kept_folders: Vec<KeptFolders>,
-    /// `None` if the chain is deleted already.
+    /// The clusters and namespaces to delete objects from. `None` if the chain is already deleted.
     targets: Option<Targets>,
 }
 
@@ -206,7 +207,8 @@ impl Plan {
 }
 
 impl Engine {
-    /// Locks and deletes the chain of a plan, without asking. Updates the plan's `from_git`.
+    /// Locks and deletes the chain that `plan` describes, without asking for confirmation. Also refreshes `plan.from_git` from the
+    /// chain's current state.
     pub async fn delete(&self, plan: &mut Plan, progress: &Progress) -> Result<()> {
         if !self.intent.allow_quorum_loss {
             Box::pin(self.check_deletion_quorum(plan)).await?;
@@ -245,8 +247,8 @@ async fn delete(targets: &Targets, from_git: bool, reporter: &Reporter<'_>) -> R
     }
     if !targets.request.purge {
         edit_head(store, |head| {
-            // Mark the chain as deleted (a tombstone), unless it is deployed from Git. A Git sync would recreate the chain without removing
-            // that mark.
+            // Mark the chain's state as deleted (a tombstone). Skip this for a chain that is deployed from Git, because a later Git
+            // sync would recreate the workloads but leave the state marked as deleted.
             if !from_git {
                 head.phase = Phase::Tombstone;
                 head.applied = 0;

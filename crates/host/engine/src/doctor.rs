@@ -39,9 +39,9 @@ const FIX: &str = "doctor --fix";
 /// What to diagnose.
 #[derive(Debug, Clone, Default)]
 pub struct Request {
-    /// The chain, if the namespace has several.
+    /// The name of the chain. It can be omitted if the namespace has only one chain.
     pub chain: Option<String>,
-    /// Also queries the nodes.
+    /// If true, also queries the nodes themselves, in addition to checking the Kubernetes objects.
     pub probe: bool,
     /// Whether to fix problems before the diagnosis. This cleans up after an interrupted command, recreates missing objects, and finishes
     /// an interrupted change.
@@ -60,7 +60,7 @@ pub struct Diagnosis {
 }
 
 impl Engine {
-    /// Diagnoses a chain. The engine then uses the plugin builds that the chain records.
+    /// Diagnoses a chain. As a side effect, the engine switches to the plugin builds that this chain uses.
     pub async fn doctor(
         &mut self,
         connection: &Connection,
@@ -70,7 +70,8 @@ impl Engine {
         Box::pin(self.doctor_with_profile(connection, request, None, progress)).await
     }
 
-    /// Like [`Engine::doctor`], and also checks the chain against a profile of its stack.
+    /// Like [`Engine::doctor`], but also checks the chain against a profile. A profile is a named set of recommended settings, such
+    /// as `production`.
     pub async fn doctor_with_profile(
         &mut self,
         connection: &Connection,
@@ -85,7 +86,7 @@ impl Engine {
         )
     }
 
-    /// Like [`Engine::doctor_with_profile`], and also returns whether the chain can commit.
+    /// Like [`Engine::doctor_with_profile`], but also returns whether the chain can commit transactions.
     pub async fn diagnose(
         &mut self,
         connection: &Connection,
@@ -117,7 +118,7 @@ impl Engine {
             } else {
                 findings.extend(certificates::check(stored));
             }
-            // The remaining checks need every cluster.
+            // Run the remaining checks only if all of the chain's clusters are reachable.
             if status.unreached.is_empty() {
                 let checking = self.check_objects(stored, &status, request, profile, progress);
                 findings.extend(Box::pin(checking).await);
@@ -129,7 +130,8 @@ impl Engine {
         {
             findings.push(of_error(&error));
         }
-        // Drop the drift findings, because objects differ from the revision while a command changes them.
+        // Remove the drift findings if a command is running or was interrupted. In that situation, objects are expected to differ
+        // from the revision.
         if findings
             .iter()
             .any(|finding| [Code::CommandRunning, Code::CommandInterrupted].contains(&finding.code))
@@ -204,7 +206,7 @@ impl Engine {
             .ok_or_else(|| selection.no_chain(home, &[]))
     }
 
-    /// Returns whether there was something to fix.
+    /// Applies the safe automatic fixes of `doctor --fix`. Returns whether there was anything to fix.
     async fn fix(&mut self, home: &Connection, name: &str, progress: &Progress) -> Result<bool> {
         let quiet = &Progress::default();
         // Read the status before locking the chain, because the status of a locked chain does not report missing objects.
@@ -266,8 +268,8 @@ impl Engine {
         let is_drift =
             |finding: &Finding| finding.code == Code::Drift && finding.remedy == Remedy::APPLY;
         if let revision @ Some(_) = head.rollback_target() {
-            // Adjust the drift findings. After a failed rollout, some nodes still have the previous configuration, and they must not be
-            // updated to the failed revision.
+            // The last rollout has failed, so suggest `rollback` instead of `apply` for drifted objects. Some nodes still have the
+            // previous configuration, and `apply` would update them to the failed revision.
             for finding in findings.iter_mut().filter(|finding| is_drift(finding)) {
                 (finding.hint, finding.remedy) =
                     (head.rollback_hint(home), Remedy::Rollback { revision });
@@ -291,7 +293,8 @@ impl Engine {
     }
 }
 
-/// Returns the findings about fault tolerance, volume expansion, and pods that could not rejoin after a restart.
+/// Checks how well the chain survives failures and restarts. Reports low fault tolerance, unfinished volume expansions, and pods
+/// that could not rejoin the network after a restart.
 async fn resilience(
     chain: &ChainContext,
     status: &ChainStatus,
@@ -397,8 +400,8 @@ fn remedies(status: &ChainStatus) -> impl Iterator<Item = &Remedy> {
     advice.filter_map(|(hint, remedy)| hint.as_ref().and(Some(remedy)))
 }
 
-/// Returns whether `apply` may run automatically. The status must suggest `apply`, and must not show a problem that needs the user's
-/// decision, such as lost keys or lost data.
+/// Returns whether `doctor --fix` may run `apply` automatically. The status must suggest `apply` as a fix. It must also show no
+/// problem that needs the user's decision, such as lost keys or lost data.
 fn is_safe_to_apply(status: &ChainStatus) -> bool {
     let mut others = remedies(status)
         .filter(|remedy| **remedy != Remedy::CleanUp)

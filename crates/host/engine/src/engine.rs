@@ -10,7 +10,7 @@ use chain_runtime::{Catalog, Runtime};
 use crate::{ErrorContext as _, Result};
 use chain_transaction::WhenBusy;
 
-/// Runs the requests of one command. The history of a chain shows all changes of one engine as one revision.
+/// Runs the requests of one command. If one `Engine` makes several changes, the chain's history shows them as a single entry.
 pub struct Engine {
     /// How to connect to the primary cluster.
     pub connect: ConnectFlags,
@@ -18,15 +18,16 @@ pub struct Engine {
     pub catalog: Catalog,
     /// The name of the command in the history of a chain.
     pub command: String,
-    /// Replaces the timeouts that hooks declare.
+    /// If set, overrides the timeouts that plugins declare for their hooks.
     pub hook_timeout: Option<Duration>,
     /// What to do if another command is changing the chain.
     pub when_busy: WhenBusy,
     /// Decides which plugin builds may run, among the builds that are stored with a chain.
     pub acceptance: crate::acceptance::Acceptance,
-    /// The caller's extra permissions, such as `--yes`, and the callback that asks the user for confirmation.
+    /// What the caller has allowed in advance, for example with `--yes`. Also holds the callback that asks the user for
+    /// confirmation.
     pub intent: crate::Intent,
-    /// Whether the engine runs a schedule, with only the permissions of the schedule's Role.
+    /// True if the engine runs a scheduled task. It then has only the permissions of that task's RBAC Role.
     pub(crate) is_scheduled: bool,
     pub(crate) signs: crate::doctor::halt::Signs,
     runtime: OnceLock<Runtime>,
@@ -65,7 +66,8 @@ impl Engine {
         self.runtime.get()?.cache_note()
     }
 
-    /// Returns the ID that all revisions of this engine share.
+    /// Returns the change ID, which is the same for all revisions that this engine creates. The first call uses `generate` to create
+    /// the ID.
     pub fn change_id(&self, generate: impl FnOnce() -> String) -> &str {
         self.change_id.get_or_init(generate)
     }

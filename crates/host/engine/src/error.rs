@@ -116,7 +116,8 @@ pub enum Error {
     UnreachableKeys(#[from] crate::restore::UnreachableKeys),
 }
 
-/// Returns the text of an error and of its causes, separated by colons. Skips a cause that its wrapper only repeats.
+/// Returns the message of an error and the messages of its causes, separated by colons. Omits a message if it is identical to the
+/// previous message.
 pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     let mut texts: Vec<String> = causes.map(|cause| compose!("{cause}")).collect();

@@ -20,14 +20,14 @@ use crate::Result;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 
-/// How other parties name and reach this party.
+/// The settings of an export. They define this party's name, and the addresses at which other parties reach its nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Settings {
     /// The name of this party.
     pub party: String,
-    /// The host for node ports.
+    /// The host name or IP address that other parties use to reach this party's node ports.
     pub host: Option<String>,
     /// Whether the other parties run in the same cluster.
     pub same_cluster: bool,
@@ -53,16 +53,16 @@ impl Settings {
     }
 }
 
-/// This party as other parties see it.
+/// The result of an export: the description of this party's nodes for other parties, and any problems with their addresses.
 #[non_exhaustive]
 pub struct Export {
-    /// The content of the bundle.
+    /// The content of the bundle, which is the file that other parties import.
     pub party: Party,
-    /// The peer ports that have no address.
+    /// The peer-to-peer ports that other parties cannot reach, because the ports have no external address.
     pub unreachable: Vec<String>,
-    /// How to publish these ports, if the stack needs an option for that.
+    /// A hint on how to expose the peer-to-peer ports. It is set only if the user must turn on an option of the stack plugin.
     pub publish_hint: Option<String>,
-    /// The addresses that may not lead to their nodes.
+    /// Warnings about configured addresses that may not point to their nodes.
     pub warnings: Vec<Finding>,
     record: Record,
 }
@@ -114,7 +114,8 @@ impl Export {
         rules::attach(&mut party, &chain.resolved);
         let record = Record::current(chain, &addresses, settings, None);
         let record = record.with_time(&chain.head, chain_process::clock::now_ms());
-        // Use the revision's time if it is later. A restore brings back an old export record, but writes a new revision.
+        // Set the bundle's timestamp to the export time or the revision's creation time, whichever is later. After a restore, the
+        // export time comes from the backup and is old, but the revision is new.
         update::set_time(&mut party, record.time_ms.max(chain.revision.created_ms));
         Ok(Self {
             party,
@@ -125,8 +126,9 @@ impl Export {
         })
     }
 
-    /// Stores what was exported, so that later commands keep the node ports and report changes. If there is nothing new to store, this
-    /// always succeeds. A write fails if the chain is locked or the user may not change it.
+    /// Records this export in the chain's state. Later commands use the record to keep the exported node ports, and to warn when
+    /// other parties need a new bundle. Writes nothing if the record is unchanged. A write fails if the chain is locked, or if the
+    /// user may not change the chain.
     pub async fn record(&self, chain: &ChainContext) -> Result<()> {
         let services = ports::live_services(&chain.clusters, &chain.head).await?;
         let node_ports = ports::NodePorts::of_services(&services, &chain.resolved.namespace);
@@ -143,7 +145,8 @@ impl Export {
     }
 }
 
-/// Returns the subjects that a bundle describes.
+/// Returns the subjects to export: this party's own nodes and organizations. Leaves out add-ons and the subject that represents the
+/// chain itself.
 fn own_subjects(subjects: &[Subject]) -> impl Iterator<Item = &Subject> {
     subjects.iter().filter(|subject| {
         !subject.foreign
@@ -152,8 +155,8 @@ fn own_subjects(subjects: &[Subject]) -> impl Iterator<Item = &Subject> {
     })
 }
 
-/// Returns the facts about a subject, without the locations of keys. Also omits the add-ons' facts, because other parties do not run
-/// the add-ons.
+/// Returns the public data (facts) that plugins have recorded about a node or organization, for export. Omits the locations of
+/// external private keys. Also omits the facts of add-ons, because other parties do not run the add-ons.
 fn stack_facts(chain: &ChainContext, subject: &Subject) -> BTreeMap<String, Value> {
     let facts = chain.public.facts.get(&subject.id);
     let mut facts = facts.cloned().unwrap_or_default();
@@ -172,7 +175,8 @@ fn born_ms(subjects: &[Subject]) -> u64 {
     chain.map_or(0, |chain| chain.born_ms)
 }
 
-/// Returns the stack's data about a subject without the key `private`, which only this party's plugins may see.
+/// Returns the extra JSON data that the stack plugin has attached to a node or organization. Removes the field `private`, which only
+/// this party's plugins may see.
 fn public_extra(subject: &Subject) -> Value {
     let mut extra: Value = serde_json::from_str(&subject.extra).unwrap_or_default();
     if let Some(all) = extra.as_object_mut() {

@@ -99,7 +99,7 @@ pub fn asked(plugin: &Plugin) -> BTreeSet<String> {
     descriptor
         .permissions
         .iter()
-        // Exclude the permissions for local files, which only the user can name.
+        // Exclude the permissions to read local files. A plugin cannot request these, because only the user may choose the files.
         .filter(|permission| !permission.starts_with(chain_render::local_inputs::PERMISSION))
         .cloned()
         .chain(takes)
@@ -160,15 +160,18 @@ pub fn permissions(resolved: &Resolved, granted: &Grants) -> Grants {
     grants
 }
 
-/// Returns the name of the permission to read another role's secret item.
+/// Returns the name of the permission that lets a plugin read another plugin's secret, such as a private key. The name has the form
+/// `take:ROLE/ITEM`.
 pub fn take_permission(role: &str, item: &str) -> String {
     format!("take:{role}/{item}")
 }
 
-/// Returns the secret sharing that both plugins' descriptors and the user approve, as (creating role, receiving role, item).
+/// Returns which secrets each plugin may read from other plugins. Each entry is (role that owns the secret, role that reads it, name
+/// of the secret). Both plugins must declare the sharing, and the user must have approved it.
 pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
-    // Collect the consents that must be withheld. A consent covers a whole role, and one node may use a different plugin for that role.
-    // Without this check, that plugin could use a consent that was given only to the chain-wide plugin.
+    // First collect the secrets that some plugin requests without the user's approval, and exclude them from the result. The result
+    // grants access by role, but a single node can use a different plugin for the same role. That plugin must not benefit from an
+    // approval that the user gave only to the chain-wide plugin.
     let withheld: Consents = offers(resolved)
         .filter(|offer| !offer.has_consent(granted))
         .map(|offer| offer.consent())

@@ -46,16 +46,18 @@ pub struct Step {
     pub(crate) consent: Consent,
     /// For each ledger that this step removes from a node, the copies that remain on other nodes.
     pub(crate) copies: Copies,
-    /// Whether the step may proceed even if no other copy exists. That is the case with `--purge`, or if the data stays on its volume.
+    /// True if the step may destroy the last copy of a ledger without `--allow-data-loss`. This is set for `--purge`, and if the
+    /// data stays on its volume.
     pub(crate) needs_no_copy: bool,
-    /// The alternatives that avoid the loss. A refusal lists these first.
+    /// Suggestions for avoiding the loss. If the step is refused, the error message lists these suggestions first.
     pub(crate) remedies: Vec<String>,
-    /// The command to repeat with a flag, if it is known.
+    /// The command line that the user ran, if known. Hints use it to suggest the same command with an extra flag, such as `-y`.
     pub(crate) command: Option<String>,
 }
 
 impl Step {
-    /// A change that the user has requested, and that no command can reverse. The guard warns and proceeds.
+    /// Creates a step for an irreversible change that the user has explicitly requested. The guard prints a warning, but does not
+    /// ask for confirmation.
     pub fn one_way(action: impl Into<String>, effects: Vec<String>) -> Self {
         Self {
             action: action.into(),
@@ -70,7 +72,8 @@ impl Step {
         }
     }
 
-    /// A step that deletes more than the command's name says. The guard asks, or needs [`Intent::yes`].
+    /// Creates a step that deletes data which the user may not expect to lose. The user must confirm the step, either at a prompt or
+    /// with [`Intent::yes`].
     pub fn deletion(action: impl Into<String>, effects: Vec<String>) -> Self {
         Self {
             consent: Consent::Required,
@@ -99,7 +102,7 @@ impl Step {
         }
     }
 
-    /// Returns the effects and the other copies as indented lines.
+    /// Formats the step's effects, and the ledger copies that remain on other nodes, as indented lines.
     fn details(&self) -> String {
         let lines = self.effects.iter().cloned().chain(self.copies.lines());
         LINE.before_each("  ", lines.map(|line| line.replace('\n', " ")))
@@ -151,8 +154,8 @@ impl Intent {
     /// Reports a step, and fails unless the step may proceed. Call this before the step has any effect.
     pub async fn guard(&self, step: Step, progress: &Progress) -> Result<()> {
         self.preview(&step, progress)?;
-        // `--allow-data-loss` also counts as confirmation of a smaller loss. However, it does not count if the user must type the chain's
-        // name.
+        // Skip the prompt if the user has passed `--yes`. `--allow-data-loss` also skips the prompt, unless the step requires the
+        // user to type a name.
         let is_confirmed = self.yes || (self.allow_data_loss && step.name.is_none());
         if is_confirmed || step.consent == Consent::Implied {
             return Ok(());
@@ -181,7 +184,8 @@ impl Intent {
         Ok(())
     }
 
-    /// Fails if a step would destroy a last copy without consent. Call this again if time has passed since [`Self::guard`].
+    /// Fails if the step would destroy the last copy of a ledger, and the user has not allowed data loss. Call this again if time
+    /// has passed since [`Self::guard`], because other copies may have disappeared.
     pub(crate) fn check_copies(&self, step: &Step) -> Result<()> {
         if !step.copies.unseen().is_empty() && !step.needs_no_copy && !self.allow_data_loss {
             return Err(Refusal::LastCopy(Box::new(step.clone())).into());

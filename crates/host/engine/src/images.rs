@@ -7,7 +7,8 @@ use chain_model::spec::ChainSpec;
 use chain_model::state::labels::IMAGES;
 use chain_render::chain_update::Prepared;
 
-/// Returns the images of all pods. The pods that copy volumes use an image of their node, unless a schedule names another one.
+/// Returns all container images that the chain uses. The temporary pods for backups add no image, because they reuse the node's
+/// image. The exception is a scheduled backup that specifies its own image.
 pub fn list(spec: &ChainSpec, prepared: &Prepared) -> BTreeSet<String> {
     let backups = spec
         .schedules

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use crate::guard::Step;
 use crate::repair::OperatorError;
 
-/// Settings that apply to all requests. Add each new confirmation or setting of a command here, because a new field in a request type would
-/// break the code that uses that type.
+/// Settings that apply to all requests, such as confirmations that the user has given in advance.
+///
+/// Note for maintainers: add new command settings to this struct. A new field in a request struct would break the code that
+/// constructs that struct.
 ///
 /// ```ignore
 /// let mut engine = Engine::new(connect, catalog);
@@ -15,21 +17,24 @@ use crate::repair::OperatorError;
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct Intent {
-    /// Confirms each step that the [guard](crate::guard) would ask about. This does not allow the loss of a last copy.
+    /// Answers yes to every confirmation prompt of the [guard](crate::guard). This does not allow destroying the last copy of a
+    /// ledger.
     pub yes: bool,
     /// Allows a step to destroy the last known copy of a ledger.
     pub allow_data_loss: bool,
     /// Allows a deletion to halt the network for other parties. The request types for other commands have their own `allow_quorum_loss`
     /// field.
     pub allow_quorum_loss: bool,
-    /// Identifies the external key that `rotate` switches to, as pairs of option name and value. An empty value removes the option.
+    /// The plugin options that identify the new, externally stored private key for `rotate`. Each entry is an option name and its
+    /// value. An empty value removes the option.
     #[doc(hidden)]
     pub key_options: Vec<(String, String)>,
-    /// Asks the user about a step. It may block.
+    /// The callback that asks the user to confirm an irreversible step. The callback may block.
     pub confirm: Option<Confirm>,
 }
 
-/// Asks [`Step::question`]. The step has already been reported as a warning.
+/// A callback that shows [`Step::question`] to the user and returns the answer. The step's effects have already been printed as a
+/// warning.
 pub type Confirm = Arc<dyn Fn(&Step) -> Result<Answer, OperatorError> + Send + Sync>;
 
 /// The result of a [`Confirm`].

@@ -29,7 +29,8 @@ impl Interrupt {
     ) -> Result<T> {
         let mut receiver = self.0.subscribe();
         tokio::select! {
-            // Check for an interruption first, because blocking I/O reports an interruption as an ordinary I/O error.
+            // If `work` fails after an interruption, return `Error::Interrupted` instead of its error. Blocking I/O reports an
+            // interruption as an ordinary I/O error.
             result = work => result.map_err(|error| self.check().err().unwrap_or_else(|| error.into())),
             _ = receiver.wait_for(|is_triggered| *is_triggered) => Err(Error::Interrupted),
         }

@@ -1,4 +1,5 @@
-//! Records temporary objects in the journal, and cleans up what an interrupted command has left there.
+//! Cleans up after interrupted commands. Each command records its temporary objects and paused nodes in a journal in the chain's
+//! state. The next command uses that journal to delete the objects and to start the nodes.
 
 pub(crate) mod conflicts;
 
@@ -29,7 +30,7 @@ pub(crate) fn needs_cleanup(head: &Head) -> bool {
         && (head.journal().needs_cleanup() || !head.stopped_for_backup().is_empty())
 }
 
-/// Changes the journal. `edit` runs again after a conflict.
+/// Updates the journal in the chain's state by calling `edit`. After a write conflict, `edit` is called again.
 pub(crate) async fn edit_journal(
     store: &ClusterStore,
     edit: impl Fn(&mut Journal),

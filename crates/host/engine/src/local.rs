@@ -18,7 +18,8 @@ pub use self::folder::{Folder, Written};
 use crate::change::{PrepareOptions, ResolvedRequest};
 use crate::{Progress, Result};
 
-/// The keys of a folder's chain cannot be found. Generating new keys would create a different chain with the same name.
+/// An error about an output folder that contains a chain whose keys cannot be found. The command must fail, because generating new
+/// keys would create a different chain with the same name.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum FolderError {
@@ -44,7 +45,8 @@ pub enum FolderError {
     },
 }
 
-/// Checks that the chain renders, so that the caller does not save a spec that `create` would refuse. Skips stored specs.
+/// Checks that the spec can be rendered, so that the caller does not save a spec that `create` would refuse. Does nothing for the
+/// stored spec of an existing chain.
 pub async fn validate(request: &ResolvedRequest) -> Result<()> {
     let (resolved, verb) = (&request.resolved, request.options.verb);
     if verb == Verb::Apply && resolved.source.path.is_none() {
@@ -77,7 +79,8 @@ pub async fn render(request: &ResolvedRequest, progress: &Progress) -> Result<Pr
     Ok(prepared)
 }
 
-/// Returns the Secrets with the keys that this run created. They complete the manifest of the other objects.
+/// Returns the Secrets for the keys that this run has generated. `prepared.objects` does not include these Secrets, so a complete
+/// manifest needs both.
 pub fn new_key_secrets(prepared: &Prepared, resolved: &Resolved) -> Result<Vec<Finished>> {
     let locations = prepared.locations();
     let secrets = parallel::map(&prepared.outcome.vaults, 32, |vault| {

@@ -34,7 +34,8 @@ pub enum Lock {
 
 /// The private keys or the passphrase that decrypt one backup.
 ///
-/// `restore` reads a backup several times. The file key is cached, so that prompts, plugins and scrypt run only once.
+/// `restore` reads a backup several times. This struct caches the decrypted file key, so that passphrase prompts, age plugins and
+/// scrypt run only once.
 pub struct Unlock {
     identities: Vec<Identity>,
     is_passphrase: bool,
@@ -42,7 +43,7 @@ pub struct Unlock {
 }
 
 impl Unlock {
-    /// Uses the first identity that matches the backup.
+    /// Decrypts with private keys (age identities). The first key that matches the backup is used.
     pub fn keys(identities: Vec<Identity>) -> Self {
         Self {
             identities,
@@ -143,7 +144,7 @@ pub enum AgeError {
     File(#[source] io::Error),
 }
 
-/// Classifies a read error. The decoders report invalid content as I/O errors.
+/// Converts a read error into `Damaged` or `File`. This is needed because the decoders report invalid file content as an I/O error.
 impl From<io::Error> for AgeError {
     fn from(error: io::Error) -> Self {
         use io::ErrorKind::{InvalidData, InvalidInput, UnexpectedEof};
@@ -174,7 +175,7 @@ impl<W: Write> Write for Encryptor<W> {
     }
 }
 
-/// Returns the decrypted content. A read fails when it reaches a modified chunk or a premature end.
+/// A reader that yields the decrypted content. Reading fails if the file was modified or truncated.
 pub type Decryptor<'a> = StreamReader<Box<dyn BufRead + 'a>>;
 
 /// Starts an encrypted file in `output`, as ASCII text if `armor` is true. Fails if an age plugin fails, the recipients cannot be

@@ -95,7 +95,7 @@ impl ArchiveReader {
         Ok(Some((path, entry.size())))
     }
 
-    /// Reads the current file, which must be a record. Fails if the archive is corrupted.
+    /// Reads the content of the current file. Use this for a metadata file, such as `head.json`. Fails if the archive is corrupted.
     pub fn content(&mut self, length: u64) -> Result<Vec<u8>, AgeError> {
         if length > MAX_ENTRY || length > self.left {
             return Err(AgeError::Damaged);

@@ -1,4 +1,4 @@
-//! The first record in a backup, which describes the backup.
+//! Defines `backup.json`, the first file in a backup. That file describes the backup.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,8 +9,8 @@ pub const INTERLEAVED_FORMAT: u32 = 2;
 /// The format of a backup that stores its nodes sequentially, without interleaving. All releases can read this format.
 pub const SEQUENTIAL_FORMAT: u32 = 1;
 
-/// The name of the last file in the archive. The file lists the block heights of each node just before the node was copied, by node ID and
-/// ledger. If a backup lacks this file, its nodes were not copied in a consistent order.
+/// The name of the last file in the archive. For each node and ledger, the file lists the block height just before the node was
+/// copied. If a backup lacks this file, its nodes were not copied in a consistent order.
 pub const HEIGHTS: &str = "heights.json";
 
 /// The description of a backup: its chain, origin and volumes.
@@ -29,7 +29,7 @@ pub struct Contents {
     pub created_ms: u64,
     /// The user who created the backup, as `user@host`.
     pub by: String,
-    /// The version of the host that created the backup.
+    /// The version of the program that created the backup.
     pub tool: String,
     /// The chain's location at the time of the backup.
     pub origin: Origin,
@@ -60,15 +60,15 @@ pub struct Origin {
 pub struct SavedVolume {
     /// The volume's folder in the archive.
     pub folder: String,
-    /// The ID of the subject whose pod uses the volume.
+    /// The ID of the node (or other subject) that uses the volume.
     pub subject: String,
     /// The name of the PVC.
     pub claim: String,
 }
 
 impl Origin {
-    /// Returns whether the backup was made in the given cluster. URLs are compared only if a UID is unknown, because many clusters
-    /// share a local URL such as `https://127.0.0.1:6443`.
+    /// Returns whether the backup was made in the given cluster. Compares the cluster UIDs. Falls back to the API server URLs only
+    /// if a UID is unknown, because many clusters share a local URL such as `https://127.0.0.1:6443`.
     pub fn is_in(&self, server: &str, cluster_uid: &str) -> bool {
         if cluster_uid.is_empty() || self.cluster_uid.is_empty() {
             self.server == server
@@ -79,7 +79,8 @@ impl Origin {
 }
 
 impl SavedVolume {
-    /// Creates the description of a subject's volume. The argument `place` distinguishes namespaces that are in different clusters.
+    /// Describes a node's volume in the backup. `place` is the node's namespace. Outside the primary cluster, `place` is
+    /// `CLUSTER.NAMESPACE`.
     pub fn new(subject: &str, place: &str, claim: &str) -> Self {
         Self {
             folder: format!("volumes/{place}/{claim}"),

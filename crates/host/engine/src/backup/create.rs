@@ -49,9 +49,10 @@ pub struct Request {
     pub armor: bool,
     /// How volumes are copied.
     pub volumes: VolumeMethod,
-    /// The class of all snapshots. By default, the class is looked up for each volume.
+    /// The `VolumeSnapshotClass` to use for all snapshots. By default, the class is looked up for each volume.
     pub snapshot_class: Option<String>,
-    /// An image with `sh` and `tar` to use instead of each node's image.
+    /// The container image for the temporary pods that copy volumes. It must contain `sh` and `tar`. Defaults to each node's own
+    /// image.
     pub image: Option<String>,
     /// How long a node may take to stop, start or send data, and how long the connection may be down.
     pub timeout: Duration,
@@ -85,7 +86,7 @@ pub enum VolumeMethod {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Copies {
-    /// Lets the options of the chain's stack decide.
+    /// The chain's own settings (the options of its stack plugin) choose between `Minimal` and `All`.
     Configured,
     /// If several running nodes store the same ledgers, copies only one of these nodes.
     Minimal,
@@ -126,7 +127,7 @@ impl Engine {
             .await
     }
 
-    /// Like [`Self::backup`], with a choice of the nodes to copy.
+    /// Like [`Self::backup`], but the `copies` argument selects which nodes are copied.
     pub async fn backup_with(
         &self,
         chain: &ChainContext,
@@ -241,8 +242,9 @@ async fn without_lost_keys(chain: &ChainContext, progress: &Progress) -> Result<
     Ok(marked)
 }
 
-/// Makes one attempt to write the archive. Returns `None` if the backup must start again, because a failed node was excluded from `sources`
-/// or because a checkpoint failed. The next attempt needs a new archive, because archives are append-only.
+/// Makes one attempt to write the archive. Returns `None` if the backup must start again. That happens if a checkpoint has failed,
+/// or if a node's copy has failed and another node can be copied instead. The next attempt needs a new archive, because archives are
+/// append-only.
 async fn attempt(
     pauses: &Pauses<'_>,
     nodes: &[Node],
@@ -261,7 +263,8 @@ async fn attempt(
     }
     // Check the destination first. If it is not writable or is too small, the backup must fail before any node is stopped.
     let expected_bytes = Box::pin(size::expected(nodes, request)).await?;
-    // Dropping `target` aborts its upload. It is dropped last, after the paused nodes have been started again.
+    // Create the output file or S3 upload. Dropping `target` aborts the upload. That drop happens last, after the paused nodes have
+    // been started again.
     let target = Target::create(&request.output, expected_bytes, interrupt)?;
     let groups = order.groups(nodes);
     tracing::info!(target: STEP, "reading the state and keys");
@@ -314,7 +317,8 @@ async fn attempt(
         copier.check(node).await?;
     }
     copier.copy_together(stopped(nodes)).await?;
-    // Keep the backup even if the chain does not recover after the last copy, because the user may then need it.
+    // Copy the running nodes. If all copies succeed but the chain does not recover afterward, still complete the backup. The user
+    // may then need the backup.
     let failed_before: BTreeSet<String> = pauses.without_checkpoint.borrow().clone();
     let recovery = match pauses.copy(&groups, &mut copier).await {
         Err(error) if *pauses.without_checkpoint.borrow() != failed_before => {
@@ -351,7 +355,7 @@ async fn attempt(
     Ok(Some(Outcome { bytes }))
 }
 
-/// The nodes that were stopped before the backup. Their data does not change, so their order does not matter.
+/// Returns the nodes that were already stopped before the backup. Their data does not change, so they can be copied in any order.
 fn stopped(nodes: &[Node]) -> impl Iterator<Item = &Node> {
     nodes.iter().filter(|node| node.method == Method::Stopped)
 }
@@ -364,8 +368,8 @@ async fn contents(
 ) -> Result<Contents> {
     let entropy = draw()?;
     Ok(Contents {
-        // Use the oldest format that can describe this backup. Earlier releases reject the newest format, because they would restore no
-        // data to the nodes that the backup has skipped (the replicas).
+        // Use the oldest format that can describe this backup. The newest format is needed only if the backup skips nodes
+        // (replicas). Earlier releases must reject such a backup, because they would restore no data to the skipped nodes.
         format: if !order.replicas.is_empty() {
             FORMAT
         } else if stopped(nodes).count() > 1 || request.is_consistent() {

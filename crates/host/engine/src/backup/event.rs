@@ -13,7 +13,7 @@ use chain_render::Resolved;
 pub enum BackupEvent<'a> {
     /// Nodes that an interrupted backup left stopped are being started again. Holds the node IDs.
     StartingLeftNodes(&'a [String]),
-    /// A scheduled run waits for this pod or command to finish.
+    /// A scheduled task is waiting for another pod or command to finish. Holds a description of that pod or command.
     WaitingForTurn(&'a str),
     /// A node uses a PVC that the chain does not manage. Its data is not copied.
     UnmanagedClaim { node: &'a str, claim: &'a str },
@@ -29,21 +29,23 @@ pub enum BackupEvent<'a> {
     SnapshotLeft(&'a str, &'a ClusterError),
     /// The copy of this node is truncated.
     Truncated(&'a str, &'a Resolved),
-    /// A minimal backup skips a node, because the copy of `source` restores it.
+    /// A minimal backup does not copy `node`, because `node` can be restored from the copy of the node `source`.
     Skipped { node: &'a str, source: &'a str },
     /// A minimal backup has found no node that it can skip.
     NothingSkipped,
-    /// The stream from this node broke, and its volume is read again.
+    /// The data stream from this node was interrupted, so the node's volume is read again.
     Retrying(&'a str, &'a crate::Error),
     /// The snapshots of this node failed, so the node is stopped for the copy.
     SnapshotFailed(&'a str, &'a crate::Error),
     /// This node keeps running, so the snapshots of its volumes are taken at different moments.
     SeparateSnapshots(&'a str),
-    /// A cluster-wide object may keep an unencrypted copy of a PVC.
+    /// A cluster-scoped Kubernetes object (`object`) may remain after the backup, and may keep an unencrypted copy of the PVC
+    /// `claim`.
     MayBeRetained { claim: &'a str, object: &'a str },
     /// The restore created a namespace.
     NamespaceCreated(ClusterNamespace<'a>),
-    /// Another copy of the chain could not be marked as replaced by this restore. So nothing prevents that copy from being started.
+    /// The restore could not mark another instance of the same chain as replaced. So nothing prevents a user from starting that
+    /// instance too.
     CopyNotMarked {
         chain: &'a str,
         namespace: &'a str,
@@ -53,8 +55,8 @@ pub enum BackupEvent<'a> {
     WaitingForBlocks(&'a str),
     /// The chain was stopped when it was backed up, so it is not started.
     StaysStopped(&'a Resolved),
-    /// The backup did not follow the plugins' backup rules, so the restore checks the network's health. If the plugins require a stopped
-    /// chain for backups, holds their reason.
+    /// The backup may be inconsistent, because it did not follow the plugins' backup rules. The restore therefore checks the
+    /// network's health. If the plugins allow backups only of a stopped chain, the field holds their explanation.
     MayBeInconsistent(Option<&'a str>),
     /// The data is restored, but the network failed its check.
     Unhealthy(&'a Resolved),

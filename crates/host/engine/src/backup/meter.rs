@@ -18,12 +18,13 @@ const PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_sec
 pub(crate) struct Meter {
     /// The copied bytes.
     pub bytes: Cell<u64>,
-    /// An estimate of all bytes.
+    /// The estimated total size in bytes.
     pub total: Cell<Option<u64>>,
 }
 
 impl Meter {
-    /// Runs `work`, and reports its progress if it is slow. `measure` is called only for slow work, and may set the total size.
+    /// Runs `work`, and reports its progress if it takes more than a few seconds. Only in that case, the future `measure` runs too.
+    /// `measure` may set the total size.
     pub(crate) async fn during<T>(
         &self,
         (chain, node, claim): (&ChainContext, &str, &str),
@@ -36,7 +37,8 @@ impl Meter {
             measure.await;
         };
         let reporting = async {
-            // Start measuring at the first byte. A restore reads one volume after another, so that byte may come late.
+            // Start the timer only when the first byte arrives. A restore reads one volume after another, so a volume may wait a
+            // long time for its first byte.
             while self.bytes.get() == 0 {
                 sleep(PAUSES.0 / 20).await;
             }

@@ -6,7 +6,8 @@ use futures::stream::{self, StreamExt as _};
 
 use crate::{Error, Interrupt, Result};
 
-/// How many nodes are copied at the same time. This is part of the backup format: it bounds how many nodes are interleaved.
+/// The maximum number of nodes that are copied at the same time. This value is part of the backup format, because it limits how many
+/// nodes' data can be interleaved in an archive.
 pub const MAX_NODES: usize = 4;
 
 /// A group of tasks in which the first error stops all tasks. The tasks are never dropped early, because each task must delete its

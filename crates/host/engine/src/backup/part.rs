@@ -1,5 +1,6 @@
-//! Compresses the parts of a volume. Volumes are split because a tar header must state the entry's size. Each part is one gzip
-//! member, so parts can be processed in parallel, and their concatenation is a valid gzip file.
+//! Compresses the parts of a volume. A volume is split into parts because tar needs to know the size of each entry in advance. Each
+//! part is a complete gzip stream (a "member"). So parts can be processed in parallel, and the concatenated parts form a valid gzip
+//! file.
 
 use std::io;
 
@@ -34,7 +35,7 @@ fn gzip(data: &[u8], level: i32) -> io::Result<Vec<u8>> {
 
 /// Decompresses a part, and verifies its length and checksum.
 pub fn decompress(packed: &[u8]) -> Result<Vec<u8>, AgeError> {
-    // A gzip member ends with its uncompressed length.
+    // Read the uncompressed length from the last four bytes of the gzip data.
     let length = packed
         .last_chunk()
         .map(|end| u32::from_le_bytes(*end) as usize);

@@ -8,7 +8,8 @@ use chain_model::state::PublicData;
 
 const PEM: &[u8] = b"-----BEGIN ";
 
-/// Finds immutable data that contains an address in `namespace`, and describes it as `ITEM of SUBJECT`.
+/// Searches immutable data, such as certificates and genesis blocks, for a host name in `namespace`. Returns the name and the owner
+/// of the first match, in the form `FILE of NODE`.
 pub fn fixed_address(public: &PublicData, namespace: &str) -> Option<String> {
     let names = |text: &str| {
         BASE64
@@ -30,7 +31,7 @@ pub fn fixed_address(public: &PublicData, namespace: &str) -> Option<String> {
     None
 }
 
-/// Returns whether `SERVICE.NAMESPACE` occurs in the bytes, or in any PEM block that they contain.
+/// Returns whether `bytes` contains a host name of the form `SERVICE.NAMESPACE`. Also searches the decoded content of PEM blocks.
 fn has_address(bytes: &[u8], namespace: &str) -> bool {
     let wanted = format!(".{namespace}").into_bytes();
     let is_label =

@@ -37,7 +37,7 @@ pub enum RecordsError {
     OtherKeys(String),
 }
 
-/// All records of a chain.
+/// Everything that is stored for a chain except its volumes: the state, revisions, public data, folders and keys.
 #[derive(Debug, Default)]
 pub struct Records {
     /// The state record, or `None` until it has been read.
@@ -53,11 +53,12 @@ pub struct Records {
 }
 
 impl Records {
-    /// Reads all records of a chain from a store. Fails if a record of a current subject is missing or unreadable.
+    /// Reads all records of a chain from a store. Fails if a record is missing or unreadable. However, the key Secrets of removed
+    /// nodes may be missing.
     pub async fn read<S: Store>(store: &S, head: Head) -> Result<Self, StoreError> {
         let mut records = Self::default();
         for number in store.list_revisions().await? {
-            // Later revisions are leftovers from an interrupted run.
+            // Skip revisions that are newer than the current revision. An interrupted command has left them behind.
             if number <= head.revision {
                 records.revisions.push(store.read_revision(number).await?);
             }
@@ -104,7 +105,8 @@ impl Records {
         Ok(records)
     }
 
-    /// Adds the chain's plugin builds from this computer, because earlier releases did not store builds with the chain.
+    /// Adds the chain's third-party plugin builds to the records, taking them from this computer. This is needed because earlier
+    /// releases did not store the builds with the chain.
     pub(crate) fn add_builds(&mut self, resolved: &chain_render::Resolved) -> crate::Result<()> {
         for plugin in chain_render::resolve::outside::plugins(resolved) {
             if let Some(address) = stored_address(&plugin.digest)
@@ -118,7 +120,8 @@ impl Records {
         Ok(())
     }
 
-    /// Returns the third-party plugin builds of a revision. The flag next to each build is true if these records contain the build.
+    /// Returns the third-party plugin builds that a revision uses. Each build is paired with a boolean that is true if these records
+    /// contain the build.
     pub(crate) fn builds(&self, number: u32) -> Vec<(OutsidePlugin, bool)> {
         let builds = self
             .revisions
@@ -159,7 +162,8 @@ impl Records {
         Ok(())
     }
 
-    /// Loads a file from an archive. Returns false if the file is not a record. Fails if this version cannot parse the record.
+    /// Parses one file of a backup archive, and adds it to these records. Returns false if the file is not a record, such as volume
+    /// data. Fails if this version cannot parse the record.
     pub fn take(&mut self, path: &str, content: &[u8]) -> Result<bool, RecordsError> {
         let folder = path.split_once('/').map_or("", |(folder, _)| folder);
         let name = path.rsplit('/').next().unwrap_or_default();

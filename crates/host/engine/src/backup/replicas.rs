@@ -14,7 +14,8 @@ use crate::operate::network_hooks::{Heights, lag, raise};
 
 /// The file of the archive that lists the replicas.
 pub const FILE: &str = "replicas.json";
-/// The maximum number of blocks that a source may lag behind. With a greater lag, the backup would have to wait for the source.
+/// The maximum number of blocks by which the node to copy may lag behind the other nodes. With a greater lag, the backup would have
+/// to wait for that node to catch up.
 const MAX_LAG: u64 = 100;
 
 /// A node that is restored from the copy of another node.
@@ -23,11 +24,11 @@ pub struct Replica {
     pub id: String,
     /// The ID of the node that was copied.
     pub source: String,
-    /// The replica's volumes. Each map key is the name of the matching PVC of the source node.
+    /// The volumes of this node. Each map key is the name of the source node's PVC from which the volume is restored.
     pub volumes: BTreeMap<String, ReplicaVolume>,
 }
 
-/// A PVC of a replica.
+/// A PVC of a node that the backup skips (a replica).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ReplicaVolume {
     pub claim: String,
@@ -35,7 +36,8 @@ pub struct ReplicaVolume {
     pub exclude: Vec<String>,
 }
 
-/// The nodes that can restore each other, and the nodes that must not be a source.
+/// The input for choosing which nodes to copy. Lists the groups of nodes that store the same data, and the nodes whose data must not
+/// be used to restore other nodes.
 #[derive(Default)]
 pub struct Sources {
     pub groups: Vec<Replicas>,
@@ -51,8 +53,8 @@ impl Sources {
     }
 }
 
-/// Returns the nodes that need no copy, because they can be restored from another node. A node that is missing from `heights` has unknown
-/// ledgers, so it is never skipped and never used to restore another node.
+/// Returns the nodes that the backup can skip, because they can be restored from another node's copy. If a node has no entry in
+/// `heights`, its ledgers are unknown. Such a node is never skipped, and is never used to restore another node.
 pub fn select(
     sources: &Sources,
     nodes: &[&NodeVolumes],
@@ -90,8 +92,9 @@ pub fn select(
         for members in classes.into_values() {
             let is_voter = |(node, _): &(&NodeVolumes, _)| voters.contains(&node.id);
             let mut voting = members.iter().filter(|member| is_voter(member)).peekable();
-            // Do not restore other nodes from a node that seems to be ahead of all voters. Such a node has blocks that the voters did not
-            // produce.
+            // If all voters in this group are unhealthy, copy every node of the group. The voters may only look unhealthy because a
+            // non-voting node is ahead of them. That node has blocks that the voters did not produce, so it must not be used to
+            // restore other nodes.
             if voting.peek().is_some()
                 && voting.all(|(node, _)| sources.unhealthy.contains(&node.id))
             {
@@ -133,7 +136,8 @@ impl Replica {
     }
 }
 
-/// Returns the index of the node to copy. Each candidate consists of a voter flag and the node's heights.
+/// Chooses the best node to copy, and returns its index in `candidates`. Each candidate is a pair: whether the node votes, and the
+/// node's block heights.
 fn best_source(candidates: &[(bool, &Heights)]) -> usize {
     let mut newest = Heights::new();
     for (_, heights) in candidates {
@@ -156,8 +160,8 @@ fn best_source(candidates: &[(bool, &Heights)]) -> usize {
     best.map_or(0, |(index, _)| index)
 }
 
-/// Returns the settings that affect how a node stores its data. Looks at the containers that mount the volumes of `group`. Returns their
-/// images, and those of their arguments that `group` lists as flags, including the values.
+/// Returns the settings that affect how a node stores its data. Only containers that mount a volume of `group` are considered. The
+/// result has each container's image, and the command-line flags that are listed in `group.flags`, with their values.
 fn storage_settings<'a>(workload: &'a Value, group: &Replicas) -> Vec<&'a str> {
     let mut settings = Vec::new();
     for container in list(workload, &["spec", "template", "spec", "containers"]) {

@@ -32,11 +32,12 @@ const PLANNED_PARTS: u64 = 9_000;
 const MIN_PART: u64 = 64 << 20;
 /// S3's limit on the size of one part.
 const MAX_PART: u64 = 5 << 30;
-/// Objects are read in ranges, because a restore can pause for longer than a server keeps a response open.
+/// The number of bytes to download per request. Objects are downloaded in ranges, because a restore can pause for longer than a
+/// server keeps one response open.
 const DOWNLOAD_RANGE: u64 = 16 << 20;
 /// How long a transfer repeats a request after its first failure.
 const RETRY_FOR: Duration = Duration::from_mins(5);
-/// How long a failed upload tries to delete its parts.
+/// The timeout for deleting the uploaded parts after an upload has failed.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why S3 cannot be used.

@@ -55,10 +55,11 @@ pub(super) enum Target {
 }
 
 impl Target {
-    /// Begins a backup. Fails if `path` is not writable, or if S3 cannot hold `expected_bytes`, so call this before you stop a node.
+    /// Creates the file or S3 upload for a backup. Fails if `path` is not writable, or if S3 cannot hold `expected_bytes`. So call
+    /// this function before you stop a node.
     ///
-    /// `expected_bytes` is an upper estimate, which determines the S3 part size. Once `interrupt` is triggered, a write or commit that is
-    /// waiting for S3 fails immediately. Both arguments are ignored for a local file.
+    /// `expected_bytes` is an upper estimate, which determines the S3 part size. Once `interrupt` is triggered, a write or commit
+    /// that is waiting for S3 fails immediately. Both arguments are ignored for a local file.
     pub fn create(path: &Path, expected_bytes: u64, interrupt: &Interrupt) -> Result<Self> {
         Ok(match s3_url(path).context("cannot write the backup")? {
             Some(url) => {

@@ -53,7 +53,7 @@ impl TargetFile {
         let file = options.open(&partial).map_err(failed)?;
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => return Err(TargetError::InUse(path.to_owned())),
-            // Some file systems do not support locks.
+            // Continue without a lock if locking fails, because some file systems do not support locks.
             Ok(()) | Err(TryLockError::Error(_)) => {}
         }
         file.set_len(0).map_err(failed)?;

@@ -26,7 +26,8 @@ const NO_PROGRAM: i32 = 127;
 /// How the tar of `BusyBox` reports a GNU sparse entry.
 const SPARSE_UNSUPPORTED: &str = "unknown typeflag: 0x53";
 
-/// The time for which pod creation may continue after an interruption. The create request must finish before the cleanup deletes the pod.
+/// How long a request to create a pod may continue after the command is interrupted. The request must finish before the cleanup
+/// tries to delete the pod.
 const START_GRACE: Duration = Duration::from_secs(2);
 
 /// A node with volumes.
@@ -37,14 +38,14 @@ pub struct NodeVolumes {
     pub name: String,
     /// The connection to the node's cluster and namespace.
     pub connection: Connection,
-    /// The live workload.
+    /// The node's `StatefulSet` or `Deployment`, as read from the cluster.
     pub workload: Value,
     /// The node's own volumes.
     pub volumes: Vec<SavedVolume>,
 }
 
 impl NodeVolumes {
-    /// The node's own PVC for a volume of its pod.
+    /// Returns the name of the PVC behind the pod volume named `volume`. Returns `None` unless that PVC belongs to this node.
     pub fn claim(&self, volume: &str) -> Option<&str> {
         let mut volumes =
             object::list(&self.workload, &["spec", "template", "spec", "volumes"]).iter();
@@ -54,13 +55,13 @@ impl NodeVolumes {
         claims.find(|claim| *claim == name)
     }
 
-    /// Returns the mounts that place each of the node's PVCs in a folder with the PVC's name.
+    /// Returns a (folder, PVC) pair for each PVC of the node. Each PVC is mounted in a folder that has the PVC's name.
     pub fn mounts(&self) -> Vec<(String, String)> {
         let claims = self.volumes.iter().map(|volume| &volume.claim);
         claims.map(|claim| (claim.clone(), claim.clone())).collect()
     }
 
-    /// Describes a temporary pod that mounts `claims` in place of the node.
+    /// Describes a temporary pod for copying data. The pod is based on the node's workload, and mounts the PVCs in `claims`.
     pub fn pod<'a>(
         &'a self,
         uid: &'a str,
@@ -170,8 +171,8 @@ pub(crate) fn is_killed(error: &Error) -> bool {
         || causes.any(|cause| cause.downcast_ref().is_some_and(is_killed))
 }
 
-/// Deletes the temporary pods that a killed command has left behind. Only the pods on the volumes of the given nodes (by ID) are deleted,
-/// so that these nodes can start.
+/// Deletes the temporary copy pods that a killed command has left behind, so that the given `nodes` can use their volumes and start.
+/// `nodes` holds node IDs.
 pub async fn remove_left_pods(chain: &ChainContext, nodes: &[String]) -> Result<(), ClusterError> {
     let head = &chain.head;
     let records = nodes.iter().filter_map(|id| head.subjects.get(id));
@@ -183,7 +184,7 @@ pub async fn remove_left_pods(chain: &ChainContext, nodes: &[String]) -> Result<
     Ok(())
 }
 
-/// Returns whether a workload uses a key Secret that a backup lacks.
+/// Returns whether a workload uses a key Secret that was missing at the time of the backup.
 pub(crate) fn needs_unsaved_keys(head: &Head, workload: &Value) -> bool {
     let mut secrets = head.subjects.keys().flat_map(|id| head.unsaved_keys(id));
     secrets.any(|secret| chain_cluster::mounted_keys::uses(workload, &secret))
@@ -229,7 +230,8 @@ pub async fn find(chain: &ChainContext, progress: &Progress) -> Result<Vec<NodeV
                 format!("{cluster}.{}", subject.namespace)
             };
             let mut existing = chain_render::node_claims::of(&chain.resolved.spec, subject);
-            // Check whether the node's previous workload, which another tool manages, still runs and writes to the PVC.
+            // Exclude a PVC that is still in use by another tool. If the node was taken over from another tool, that tool's workload
+            // may still be running and writing to the PVC.
             if let Some(predecessor) = existing.and_then(|_| Predecessor::of(workload))
                 && predecessor.running(connection).await? != Running::No
             {

@@ -18,7 +18,8 @@ use crate::stored::ChainContext;
 use crate::{Engine, Error, Event, Progress, Result, transaction};
 
 impl Plan {
-    /// Reads the stored chain, if the hook may need it.
+    /// Reads the chain as it is before this change. Returns `None` if the plugin hook `before-apply`, which needs this data, will
+    /// not be called.
     pub(super) async fn read_stored_chain(
         &self,
         engine: &Engine,
@@ -38,7 +39,8 @@ impl Plan {
         }
     }
 
-    /// Reports what the plugins would change on the ledger, and returns that as a step for the guard. Fails if a plugin refuses.
+    /// Asks the plugins what they would change on the ledger, and reports the answer. If something would be removed, returns a
+    /// `Step` that the data-loss guard must approve. Fails if a plugin refuses the change.
     pub(super) async fn check_ledger(&self, progress: &Progress) -> Result<Option<Step>> {
         let reports = self.call_before_apply(true, progress).await?;
         for report in &reports {
@@ -58,15 +60,16 @@ impl Plan {
         }))
     }
 
-    /// Describes what the plan removes from the ledger. The result lists the steps of the plugin hook `before-apply`, and each subject with
-    /// a plugin hook `before-remove`. Fails if a plugin refuses the change.
+    /// Returns a description of each thing that the plan removes from the ledger. The list starts with the steps that the plugin
+    /// hook `before-apply` reports. It then names each removed node or organization for which the plugin hook `before-remove` will
+    /// run. Fails if a plugin refuses the change.
     pub async fn ledger_removals(&self) -> Result<Vec<String>> {
         let reports = Box::pin(self.call_before_apply(true, &Progress::default())).await?;
         Ok(self.removals(&reports))
     }
 
-    /// When a party leaves, adds to `summary` the restarts that the plugin hook `before-apply` will cause. The rendered objects do not show
-    /// these restarts until the hook has stored its state.
+    /// Adds extra node restarts to `summary` when another party leaves the network. The plugin hook `before-apply` causes these
+    /// restarts. They cannot be predicted from the rendered objects, because the hook has not stored its result yet.
     pub(super) async fn add_hook_restarts(&self, summary: &mut Summary) {
         let is_leaving = matches!(self.request.options.party, Some(PartyChange::Leaves(_)));
         let Some(updates) = summary.updates.as_mut().filter(|_| is_leaving) else {
@@ -101,7 +104,8 @@ impl Plan {
             .collect()
     }
 
-    /// Lets the plugins change the ledger. Returns whether they stored state, in which case the rendered objects are outdated.
+    /// Calls the plugin hook `before-apply`, which may change the ledger. Returns true if a plugin has also changed the chain's
+    /// stored state. In that case, the objects must be rendered again.
     pub(super) async fn update_ledger(&mut self, progress: &Progress) -> Result<bool> {
         let reports = self.call_before_apply(false, progress).await?;
         let Some(before) = self.stored_chain.as_ref().filter(|_| !reports.is_empty()) else {
@@ -160,7 +164,8 @@ impl Plan {
                 allow_quorum_loss: self.request.options.allow_quorum_loss,
                 ..changes
             };
-            // Ignore errors. Many changes need no key, so the plugin decides whether a missing key is an error.
+            // Load the secret keys for the hook, and ignore errors. Many changes need no key, so the plugin decides whether a
+            // missing key is an error.
             let secrets = network.secrets(hook, "chain").await.unwrap_or_default();
             let executor = network.executor(progress, None);
             let report =

@@ -9,8 +9,8 @@ use super::Plan;
 use super::disruption::workload;
 
 impl Plan {
-    /// Returns a warning if this command creates the chain, and a cluster lacks CPU or memory for it. That is not an error, because an
-    /// autoscaler may add capacity.
+    /// Returns a warning if this command creates a new chain that needs more CPU or memory than a cluster has available. This is not
+    /// an error, because an autoscaler may add capacity.
     pub(super) async fn check_capacity(&self) -> Option<Finding> {
         if self.prepared.stored.is_some() {
             return None;
@@ -37,8 +37,8 @@ impl Plan {
     fn capacity_hint(&self, fitting_nodes: usize) -> String {
         let (resolved, options) = (&self.request.resolved, &self.request.options);
         let spec = &resolved.spec;
-        // Decide whether to suggest purging the chain and creating it again. That is bad advice if a purge would leave folders on a shared
-        // PVC, or if other parties may already know the nodes.
+        // Decide whether to suggest purging the chain and creating a smaller chain. Do not suggest that if the chain uses a shared
+        // PVC, because a purge leaves folders there. Do not suggest it either if other parties may already know the nodes.
         let can_start_over = spec.storage.claim.is_none() && options.party.is_none();
         let is_counted = matches!(spec.nodes, Some(Nodes::Count(_))) && self.parts.len() == 1;
         let smaller = Suggestion::repeat_with("--nodes", &fitting_nodes.to_string());

@@ -1,4 +1,5 @@
-//! Checks permissions, quotas, claims and admission in each cluster before the first write.
+//! Runs the preflight checks in each cluster before anything is written. They cover permissions, quotas, admission control, and
+//! conflicts with other chains, such as node ports that are in use.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -21,7 +22,7 @@ use super::{ChangeError, ChangeEvent, Plan};
 use crate::operate::hooks::pod_rights;
 use crate::{Progress, Result};
 
-/// The pending request for the state of the primary namespace.
+/// A background task that reads the state of the chain's primary namespace.
 pub(super) type NamespaceTask = JoinHandle<Result<NamespaceState, ClusterError>>;
 
 /// The state of each namespace, by (cluster, name).
@@ -31,7 +32,8 @@ type NamespaceStates = BTreeMap<(String, String), NamespaceState>;
 pub(super) struct ClusterChecks<'a> {
     plan: &'a Plan,
     progress: &'a Progress,
-    /// Findings about values, such as node ports, that another chain already uses. These values may be replaced with free values.
+    /// Findings about default values, such as node ports, that another chain already uses. The command may choose unused values
+    /// instead.
     replaceable: Vec<Finding>,
 }
 
@@ -44,7 +46,8 @@ impl<'a> ClusterChecks<'a> {
         }
     }
 
-    /// Checks each cluster. If other chains use some of the plan's values, such as node ports, also returns free replacements.
+    /// Checks each cluster, and returns the state of the namespaces. Another chain may already use one of the plan's default values,
+    /// such as a node port. In that case, also returns unused values to try instead.
     pub async fn run(
         mut self,
         primary: NamespaceTask,
@@ -81,8 +84,8 @@ impl<'a> ClusterChecks<'a> {
         // The two groups of checks only read from the cluster, so run them concurrently. The findings of the first group are reported
         // first.
         let first = async {
-            // Skip these checks for scheduled runs and for scaling. Such requests claim no new exclusive values, such as node ports, and
-            // need fewer permissions than a full apply.
+            // Skip these checks for scheduled tasks, and for requests that only stop or start nodes. Such requests reserve no new
+            // values, such as node ports. They also need fewer permissions than a full apply.
             if self.plan.request.is_scheduled || self.plan.request.scaled.is_some() {
                 return Ok(Vec::new());
             }
@@ -118,8 +121,8 @@ impl<'a> ClusterChecks<'a> {
         let (first, second, of_platform) =
             join3(first, second, Box::pin(check_platform(prepared, part))).await;
         let first = first.map_err(|error| error.of_cluster(&part.cluster))?;
-        // Set aside the findings about node port conflicts. If the second group of checks finds the Service that uses such a port, its
-        // finding is reported instead.
+        // Hold back the node port conflicts that the first group of checks has found. The second group may find the same conflict,
+        // and also name the Service that uses the port. In that case, only the second finding is reported.
         let (ports, first): (Vec<Finding>, Vec<Finding>) = first
             .into_iter()
             .partition(|finding| finding.claim.as_deref().is_some_and(is_node_port));
@@ -133,7 +136,8 @@ impl<'a> ClusterChecks<'a> {
         Ok(states)
     }
 
-    /// Returns a hint on how a new chain can use a single namespace, if its stack has an option for that.
+    /// Returns a hint that shows how to create the chain in a single namespace. Returns `None` if the chain already exists, or if
+    /// the stack plugin has no such option.
     fn single_namespace_hint(&self) -> Option<String> {
         let plan = self.plan;
         let mut options = properties(&plan.request.resolved.stack.plugin.descriptor.options);
@@ -149,7 +153,8 @@ impl<'a> ClusterChecks<'a> {
             })
     }
 
-    /// Reports warnings and collects replaceable values. Fails if there are other errors.
+    /// Handles the findings of one cluster. Prints the warnings. Saves the conflicts that can be resolved by choosing another value,
+    /// such as another node port. Fails if any other error remains.
     pub async fn report(&mut self, cluster: &str, findings: Vec<Finding>) -> Result<()> {
         let (mut problems, mut hints) = (Vec::new(), Vec::new());
         if findings
@@ -178,7 +183,7 @@ impl<'a> ClusterChecks<'a> {
                 Severity::Reserved | Severity::Warning => {}
                 Severity::Error => {
                     problems.push(finding.message);
-                    // Several errors may have the same hint.
+                    // Add each hint only once, because several errors may have the same hint.
                     let hint = finding.hint.filter(|hint| !hints.contains(hint));
                     hints.extend(hint);
                 }
@@ -241,7 +246,8 @@ pub(super) async fn check_claims(
     preflight::before_claim(connection, &checks).await
 }
 
-/// Fails with a list of all missing permissions. This is called when the user lacks even the permission to check whether the chain exists.
+/// Fails with a list of all permissions that the user lacks. Call this if the user is not even allowed to read whether the chain
+/// exists.
 pub(super) async fn check_permissions(connection: &Connection, prepared: &Prepared) -> Result<()> {
     let namespaces = BTreeSet::from([connection.namespace.clone()]);
     let findings = check_claims(prepared, connection, &namespaces, &[], true).await?;
@@ -255,7 +261,8 @@ pub(super) async fn check_permissions(connection: &Connection, prepared: &Prepar
     Err(ChangeError::Preflight { problems, hints }.into())
 }
 
-/// Returns the exclusive claims that the chain does not own yet.
+/// Returns the values that the plan newly reserves for this chain (its claims), such as node ports. Values that the chain already
+/// owns are left out.
 fn new_claims(prepared: &Prepared) -> Vec<String> {
     let exists = |head: &&Head| head.revision > 0 && head.phase != Phase::Tombstone;
     let stored = prepared.stored.as_ref().map(|stored| &stored.head);

@@ -16,12 +16,12 @@ use serde_json::{Value, json};
 use super::{ChangeError, Plan, ResolvedRequest};
 use crate::{Progress, Result};
 
-/// The result of the hook.
+/// The response of the plugin hook `choose-options`.
 #[derive(Deserialize)]
 struct Answer {
     #[serde(flatten)]
     chosen: Chosen,
-    /// Whether the values are temporary, so that the hook must be called again after the rollout.
+    /// True if the chosen option values are needed only during this rollout. The hook must then be called again after the rollout.
     #[serde(default)]
     again: bool,
 }
@@ -40,7 +40,8 @@ impl ResolvedRequest {
         true
     }
 
-    /// Returns whether the command is meant to roll out settings, like `apply`. Returns false for an operation that changes only one thing.
+    /// Returns whether the user expects this command to restart nodes with new settings, as `apply` does. Returns false for an
+    /// operation that changes only one thing.
     fn may_restart(&self) -> bool {
         let options = &self.options;
         let is_apply =
@@ -64,14 +65,14 @@ impl Plan {
         Ok(!values.is_empty())
     }
 
-    /// Asks the plugins for option values. Returns each value with its JSON pointer in the spec. The returned flag is true if any value is
-    /// temporary.
+    /// Asks the plugins to choose option values. Returns the values, each with the JSON pointer of its field in the spec. The
+    /// returned boolean is true if any value is needed only during this rollout.
     async fn ask_for_options(&self, progress: &Progress) -> Result<(Vec<(String, Value)>, bool)> {
         let (request, prepared) = (&self.request, &self.prepared);
         let outcome = &prepared.outcome;
         let (mut values, mut again) = (Vec::new(), false);
-        // Call the hook only for services, not for the stack plugin. A chosen value is stored under its service's role, and the stack has
-        // no role.
+        // Call the hook for each service plugin, but not for the stack plugin. The spec stores a chosen value under the plugin's
+        // role name, and the stack plugin has no role name.
         let due = hooks(&outcome.services, CHOOSE_OPTIONS);
         for (service, operation) in due.filter(|(service, _)| !service.role.is_empty()) {
             let before = prepared.changed_options.get(&service.key());
@@ -110,8 +111,8 @@ impl Plan {
         Ok((values, again))
     }
 
-    /// Builds the hook arguments that compare the planned nodes with the last fully applied revision. Returns `None` if the chain is new,
-    /// or if the request only stops nodes.
+    /// Builds the `nodes` argument of the plugin hook `choose-options`. For each node, the argument says how the plan differs from
+    /// the last fully applied revision. Returns `None` if the chain is new, or if the request only stops nodes.
     async fn node_arguments(&self, shared: &ResolvedService) -> Result<Option<NodeArguments>> {
         let (request, prepared) = (&self.request, &self.prepared);
         let is_change = self.chain.verb == Verb::Apply && !request.options.only_stops;
@@ -123,7 +124,8 @@ impl Plan {
         let applied = if prepared.revision.number == head.applied {
             None
         } else {
-            // After many failed revisions, the last applied revision may no longer be in the history.
+            // Read the last applied revision. After many failed revisions, the history may no longer contain that revision. In that
+            // case, read the oldest revision after it.
             let kept = self.chain.store.list_revisions().await?;
             let number = kept.range(head.applied..).next().unwrap_or(&head.revision);
             Some(NodeSpecs::new(
@@ -178,7 +180,7 @@ impl Plan {
     }
 }
 
-/// Whether the value fits a public option of the schema.
+/// Returns whether `schema` declares `option` as a non-secret option, and whether `value` is valid for that option.
 fn is_allowed(schema: &Value, option: &str, value: &Value) -> bool {
     let fits =
         |property| value.is_null() || validator(property).is_ok_and(|check| check.is_valid(value));

@@ -23,7 +23,7 @@ const MAX_NAMED: usize = 2;
 /// The length of the longest binary value that a diff shows.
 const MAX_SHOWN_BASE64: usize = 4096;
 
-/// How many objects to prune are read concurrently.
+/// The maximum number of concurrent requests when reading the objects that would be pruned.
 const MAX_CONCURRENT: usize = 64;
 
 /// The differences between a plan and the live objects.
@@ -31,12 +31,13 @@ const MAX_CONCURRENT: usize = 64;
 pub struct Diff {
     /// The objects that would be created, changed or deleted.
     pub changes: Vec<ObjectChange>,
-    /// The objects that are no longer part of the chain, but would not be deleted. The flag next to each object is true if the object holds
-    /// data.
+    /// The objects that are no longer part of the chain, but would not be deleted. Each object is paired with a boolean that is true
+    /// if the object holds data.
     pub kept: Vec<(ObjectId, bool)>,
     /// The nodes whose pods would restart, each with the reason.
     pub restarts: Vec<(String, Reason)>,
-    /// The nodes that would restart, by disruption group.
+    /// The nodes that would restart, grouped by disruption group. Each group has its own limit on how many nodes may be down at
+    /// once.
     pub groups: Vec<RestartGroup>,
 }
 
@@ -105,7 +106,8 @@ impl Plan {
         &self,
         part: &Part,
     ) -> Result<Vec<ObjectChange>, ClusterError> {
-        // A dry run fails in a namespace that does not exist yet, but everything in it is new anyway.
+        // Report the objects in a missing namespace as new, without asking the API server. A server dry run would fail for these
+        // objects.
         let is_absent = |object: &&Value| {
             let namespace = object
                 .pointer("/metadata/namespace")
@@ -128,7 +130,8 @@ impl Plan {
             let result = std::mem::replace(&mut preview.result, Ok(Value::Null));
             let merged = match result {
                 Ok(merged) => merged,
-                // A node port that moves within the chain becomes free once its old Service is updated.
+                // If the API server reports a node port conflict, show the object as it was rendered. The port may be moving between
+                // two Services of this chain, and becomes free once the old Service is updated.
                 Err(error) if error.is_about_node_ports() => {
                     let is_same = |object: &&Value| {
                         let namespace = &part.connection.namespace;

@@ -17,7 +17,7 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::{Progress, Result};
 
-/// An interruption of commits.
+/// Describes a period in which the network cannot commit transactions, because some nodes are stopped or restarting.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Downtime {
@@ -28,8 +28,8 @@ pub struct Downtime {
 }
 
 impl Downtime {
-    /// Records which requirements for committing would fail while any one of the `batches` of nodes is down. Assumes that the nodes in
-    /// `returning` are running.
+    /// Simulates stopping each batch of nodes in `batches`, one batch at a time. Records what would fail as a result, such as
+    /// endorsement on a channel. The nodes in `returning` count as running.
     fn add(&mut self, view: &NetworkView, returning: &Nodes, batches: &[Nodes]) {
         let mut change = Change {
             returning: returning
@@ -60,7 +60,7 @@ impl Downtime {
     }
 }
 
-/// Reports the downtime of pausing these nodes, one at a time.
+/// Warns if pausing these nodes, one at a time, would temporarily prevent the network from committing transactions.
 pub(crate) async fn report_pauses(
     chain: &ChainContext,
     paused: impl IntoIterator<Item = &String>,
@@ -81,7 +81,8 @@ pub(crate) async fn report_pauses(
 }
 
 impl Plan {
-    /// Reports the downtime of stopping the plan's nodes, and of restarting the selected workloads one at a time.
+    /// Warns if the plan would temporarily prevent the network from committing transactions. Considers the nodes that the plan
+    /// stops, and a rolling restart of the workloads for which `restarts` returns true.
     pub(super) async fn report_downtime(
         &self,
         restarts: impl Fn(&ObjectId) -> bool,
@@ -103,8 +104,8 @@ impl Plan {
         let view = view.with_pods(|id| !changes.stopping.contains(id));
         downtime.add(&view, &none, &batches);
         if !changes.added.is_empty() {
-            // Check again, assuming that the new nodes are running. Some requirements can be met only with the new nodes, for example after
-            // an organization has joined.
+            // Check the restarts again, this time counting the new nodes as running. The network may depend on the new nodes to
+            // commit, for example after an organization has joined.
             batches.retain(|batch| batch.is_disjoint(&changes.added));
             downtime.add(&view, &changes.added, &batches);
         }

@@ -89,7 +89,8 @@ pub enum ChangeError {
         review_and_apply(chain)
     )]
     NoWorkload { node: String, chain: String },
-    /// Too few voters would run. The text has the counts and how to proceed.
+    /// The change would leave too few running voters for a quorum. The message gives the number of voters, and explains how to
+    /// proceed.
     #[error("{0}")]
     QuorumLoss(String),
     #[error("{voter}{HINT}{advice}{HINT}to remove the node anyway, pass {OVERRIDE_FLAG}")]
@@ -117,7 +118,8 @@ pub enum ChangeError {
         /// The option's name.
         option: String,
     },
-    /// The change would downgrade a program that cannot open data from its newer version. The text includes the suggested fixes.
+    /// The change would downgrade a node's software, and the older version cannot read data that the newer version has written. The
+    /// message includes the suggested fixes.
     #[error("{0}")]
     Downgrade(String),
     /// The rollout failed, and a rollback can undo it.
@@ -136,7 +138,8 @@ pub(super) fn review_and_apply(chain: &str) -> String {
     )
 }
 
-/// Returns the error of type `T` that `error` wraps. Looks through added context, but not into the causes of other errors.
+/// Returns the inner error of type `T`, if `error` directly wraps such an error. Skips wrappers that only add context, such as
+/// `Error::Step`. Does not search deeper causes.
 pub(super) fn wrapped<T: std::error::Error + 'static>(error: &Error) -> Option<&T> {
     match error {
         Error::Change(ChangeError::RevisionFailed { source, .. }) => wrapped(source),

@@ -14,13 +14,14 @@ use super::{Choice, RemovedVoter, Summary, UnpulledImage};
 #[derive(Debug)]
 #[allow(missing_docs, reason = "each variant is documented")]
 pub enum ChangeEvent<'a> {
-    /// A plugin requests a permission that the user has not granted. `origin` is its name or path.
+    /// A plugin requests a permission that the user has not granted. `origin` is the plugin's name or file path.
     MissingGrant {
         plugin: &'a str,
         origin: &'a str,
         permission: &'a str,
     },
-    /// The objects are rendered. `new_plugins` are the plugins of a new chain, and `notes` are by plugin name.
+    /// The objects have been rendered, and the plugins' messages can be shown. `notes` pairs each message with the name of its
+    /// plugin. `new_plugins` lists the chain's plugins if the chain is new, and is empty otherwise.
     PluginNotes {
         new_plugins: Vec<&'a Descriptor>,
         notes: &'a [(String, Diagnostic)],
@@ -30,9 +31,10 @@ pub enum ChangeEvent<'a> {
     Recreating(&'a Head),
     /// The chain to create already exists with the same configuration.
     AlreadyExists(&'a Head),
-    /// The keys of this chain exist without its state, so the state was recreated from them.
+    /// The chain's key Secrets exist, but its state ConfigMap was missing. The command has recreated the state from the Secrets.
+    /// Holds the chain's name.
     StateRecreated(&'a str),
-    /// Another chain uses a default value, so a free value was chosen.
+    /// A default value, such as a node port, is already in use by another chain. The command chose an unused value instead.
     ValueChosen(&'a Choice),
     /// A preflight check found a problem that does not prevent the change.
     PreflightWarning(&'a Finding),
@@ -40,15 +42,16 @@ pub enum ChangeEvent<'a> {
     LostVolume(&'a Fault),
     /// The preflight checks passed for a change of an existing chain.
     Planned(&'a Summary),
-    /// The planned stops or restarts interrupt commits.
+    /// The network will temporarily be unable to commit transactions, because the plan stops or restarts nodes.
     InterruptsCommits(&'a super::Downtime),
-    /// This version of the program renders the stored spec differently. Holds the resulting changes, which the request did not ask for.
+    /// This version of the program generates different Kubernetes objects for the same spec. So the command will make changes that
+    /// the user did not ask for. Holds these changes.
     Upgrading(&'a super::Diff),
     /// These new host names do not resolve on this computer.
     UnresolvedHosts(&'a [&'a str]),
-    /// A plugin described the effect of its changed options. The text is the plugin's own.
+    /// The user has changed a plugin's options, and the plugin has described the effect. Holds the plugin's description.
     OptionsChanging(&'a str),
-    /// A node is removed, but its vote cannot be removed.
+    /// A node is being removed, but it stays in the set of voters, because the plugin has no command to remove a voter.
     VoterRemoved(&'a RemovedVoter),
     /// A namespace was created.
     NamespaceCreated { cluster: &'a str, name: &'a str },
@@ -56,25 +59,25 @@ pub enum ChangeEvent<'a> {
     ServiceApplied(&'a ObjectId, Outcome),
     /// These ports have no load balancer address yet.
     WaitingForAddresses(&'a [String]),
-    /// Applying begins. `is_repeated` means that this change has applied the objects before.
+    /// The command starts to apply the objects. `is_repeated` is true if the same change has already applied them once.
     ApplyStarted { objects: usize, is_repeated: bool },
     /// An object was applied, restarted or pruned.
     Object(&'a ObjectId, Outcome),
-    /// Applying waits for an object.
+    /// The command is waiting for an object before it continues to apply objects.
     WaitingForObject { id: &'a ObjectId, reason: &'a str },
-    /// Applying ended, with or without success.
+    /// The command has finished applying objects, whether or not it succeeded.
     ApplyEnded,
     /// This node is not restarted because it is stopped.
     SkippedStopped(&'a str),
-    /// Waiting for these nodes begins.
+    /// The command starts to wait for these nodes to become ready.
     WaitStarted(&'a [String]),
-    /// The state of some nodes, each with the reason why it is not ready.
+    /// The readiness of some nodes has been observed. Holds each node's name and, if the node is not ready, the reason.
     Readiness(&'a [(String, Option<&'a Reason>)]),
-    /// Waiting ended, with or without success.
+    /// The command has stopped waiting for the nodes, whether or not they are ready.
     WaitEnded,
-    /// Nodes did not become ready because of this image.
+    /// Nodes did not become ready, because the cluster cannot pull this image.
     ImageNotPulled(&'a UnpulledImage<'a>),
-    /// The objects are applied, but the chain's state does not record that.
+    /// The objects were applied, but this error prevented the command from marking the revision as applied.
     FinishNotRecorded(&'a dyn std::error::Error),
     /// This chain is ready and healthy.
     Ready(&'a str),

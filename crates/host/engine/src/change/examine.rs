@@ -24,7 +24,8 @@ impl Plan {
         for part in &self.parts {
             let mut findings = match Box::pin(self.examine_part(part)).await {
                 Ok(findings) => findings,
-                // An unreachable cluster must not hide the findings of the other clusters.
+                // Convert the error into a finding, and continue. An unreachable cluster must not hide the findings of the other
+                // clusters.
                 Err(error) => vec![
                     Code::CheckFailed.error(chain_cluster::error::one_line(&error), error.hint()),
                 ],
@@ -39,7 +40,8 @@ impl Plan {
         found
     }
 
-    /// Leaves out the RBAC objects of schedules if the user may not read them, as with the role `edit`.
+    /// Removes the RBAC objects of scheduled tasks from the plan if the user is not allowed to read them. For example, the
+    /// Kubernetes role `edit` does not allow that.
     pub(crate) async fn omit_unreadable_roles(&mut self) -> Result<(), ClusterError> {
         const RBAC: &str = "rbac.authorization.k8s.io";
         let (resolved, home) = (&self.request.resolved, &self.chain.primary);

@@ -11,7 +11,8 @@ use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result, transaction};
 
 impl Plan {
-    /// Returns the live and the planned Services, if the plan applies Services that other parties may use.
+    /// Returns the chain's Services twice: as they are in the cluster, and as they are planned. Returns `None` if no other party
+    /// uses these Services, or if the plan does not apply Services.
     async fn published_services(&self) -> Result<Option<(Services, Services)>> {
         let prepared = &self.prepared;
         if self.request.is_scheduled
@@ -70,7 +71,8 @@ impl Plan {
                         .get(name)
                         .is_none_or(|fixed| fixed.is_some() && fixed != number)
             });
-            // A removed node has no Service left.
+            // Report a lost port only if the plan still has a Service for the same pods. If no such Service remains, the node itself
+            // is being removed.
             if loses_port
                 && planned
                     .values()
@@ -95,8 +97,8 @@ impl Plan {
         .into())
     }
 
-    /// Reassigns to each Service the node ports that were exported to other parties. Skips a port if it is in use, or if the spec sets a
-    /// different port.
+    /// Makes each Service keep the node ports that other parties know from an earlier `export`. Requests each of these ports from
+    /// the API server again. Skips a port if it is in use, or if the spec sets a different port.
     pub(super) async fn keep_exported_ports(&mut self) -> Result<()> {
         let Some((live, planned)) = self.published_services().await? else {
             return Ok(());
@@ -121,8 +123,8 @@ impl Plan {
                     && specified.get(name) == Some(&None)
                     && current.get(name) != Some(&*number)
             });
-            // Prepare a second attempt with only the ports that other parties connect to. These ports then keep their numbers even if a
-            // client port is already in use.
+            // Prepare a fallback list with only the ports that other parties connect to. The request for all ports fails if a port
+            // for clients is already in use. The fallback then still keeps the ports that other parties need.
             let mut for_peers = all.clone();
             for_peers.retain(|name, _| dialed.contains(name.as_str()));
             let connection = self.chain.clusters.of(&id.cluster)?;
@@ -140,8 +142,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Warns if a node's `host` setting does not point to that node. Also warns if the applied revision differs from the last export. If
-    /// this check fails, the change still succeeds, and `doctor` can repeat the check.
+    /// Warns if a node's `host` setting does not point to that node. Also warns if the chain has changed since the last `export`, so
+    /// that other parties need a new bundle. Errors during these checks are ignored, because `doctor` can repeat the checks.
     pub(super) async fn report_addresses(&self, engine: &Engine, progress: &Progress) {
         let head = &self.prepared.head;
         let has_hosts = head.applied > 0 && hosts::are_set(&self.prepared.outcome.subjects);

@@ -14,8 +14,8 @@ use crate::revision::previous_configuration;
 use crate::transaction::edit_head;
 use crate::{Result, with_causes};
 
-/// The commands whose failure a rollback can undo. Operations are not listed: they may have changed the ledger too, so they must be run
-/// again instead.
+/// The commands that `rollback` can undo after a failure. Plugin operations are not listed, because they may also have changed the
+/// ledger. A failed operation must be run again instead.
 const REVERSIBLE: [&str; 5] = ["apply", "doctor", "rollback", "scale", "set"];
 
 /// A revision whose rollout failed, and that a rollback can undo.
@@ -53,7 +53,8 @@ impl fmt::Display for FailedRevision {
     }
 }
 
-/// Whether the error is about nodes that did not come up, as opposed to the API server or permissions.
+/// Returns whether the error means that nodes failed to start or to become healthy. Returns false for other causes, such as API
+/// server or permission errors.
 pub(crate) fn is_about_nodes(error: &ClusterError) -> bool {
     match error {
         ClusterError::NotReady { .. }
@@ -80,12 +81,13 @@ impl Plan {
         };
         let command = self.request.command.name.split(' ').next();
         let is_reversible = command.is_some_and(|name| REVERSIBLE.contains(&name));
-        // Blame the nodes for any error that is not a `ClusterError`, because such an error comes from a plugin hook or the health check.
+        // Decide whether the nodes caused the failure. Any error that is not a `ClusterError` counts as a node failure, because it
+        // comes from a plugin hook or the health check.
         let blames_nodes = wrapped(&error).is_none_or(is_about_nodes);
         if !is_reversible || !blames_nodes {
             return Err(error);
         }
-        // If the failure cannot be recorded, the original error is still the one to report.
+        // Mark the revision as failed. If that write fails too, return the original error.
         match self.mark_failed(applied).await {
             Ok(Some(revision)) => {
                 let head = Head {
@@ -103,7 +105,8 @@ impl Plan {
                 if let Some(advice) =
                     Box::pin(versions.refusal_of_rollback(revision.rollback_to)).await
                 {
-                    // Ignore the error. Showing the advice is more important than recording it.
+                    // Record that the revision cannot be rolled back. Ignore a write error, because it is more important to show the
+                    // advice to the user.
                     let _ =
                         edit_head(&self.chain.store, |head| head.mark_irreversible(number)).await;
                     let message = compose!("{revision}: {}{HINT}{advice}", with_causes(&error));
@@ -116,8 +119,9 @@ impl Plan {
         }
     }
 
-    /// Removes the failure marks from recent revisions that have the current configuration, which now works. There can be several such
-    /// revisions, because `stop` and `start` copy the latest revision.
+    /// Clears the "failed" status of recent revisions, because their configuration now works. Only revisions with the same
+    /// configuration as the current revision are affected. There can be several, because `stop` and `start` copy the latest
+    /// revision.
     async fn clear_failures(&self) -> Result<(), StoreError> {
         let (store, current) = (&self.chain.store, &self.prepared.revision);
         for number in (1..=current.number)

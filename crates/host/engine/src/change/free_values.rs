@@ -24,18 +24,18 @@ const MAX_REPLACED: usize = 16;
 /// The maximum number of retries after an API server refused the request's node ports.
 const MAX_REFUSALS: u32 = 8;
 
-/// A free value that replaces a default.
+/// An automatically chosen value, such as a node port. It replaces a default value that another chain already uses.
 #[derive(Debug)]
 pub struct Choice {
     /// The JSON pointer of the value in the spec.
     pub place: String,
     /// The new value.
     pub value: Value,
-    /// The conflict that the default caused.
+    /// The message that describes the conflict between the default value and another chain.
     pub conflict: String,
 }
 
-/// The free values that replace conflicting defaults in the next attempt.
+/// The values to use in the next planning attempt, instead of the default values that other chains already use.
 #[derive(Default)]
 pub(super) struct Replacement {
     choices: Vec<Choice>,
@@ -43,19 +43,20 @@ pub(super) struct Replacement {
     claims: BTreeSet<String>,
 }
 
-/// The state that a request keeps between attempts.
+/// Data that is carried over when the same request is planned again, for example after a port conflict.
 #[derive(Default)]
 pub(super) struct Attempts {
     pub has_reported_notes: bool,
     pub has_chosen_options: bool,
-    /// Whether a plugin has chosen options that last only for one rollout.
+    /// True if a plugin has set temporary option values for this rollout. A second revision must then set the final values.
     pub needs_follow_up: bool,
-    /// Whether this attempt is the follow-up revision, which comes after a rollout with temporary options from a plugin.
+    /// True if this attempt applies the second revision of the request. That revision replaces the temporary option values that a
+    /// plugin set for the first rollout.
     pub is_follow_up: bool,
-    /// The number of times that an API server refused node ports that had been free.
+    /// How many times an API server has rejected the chosen node ports, although the preflight checks had found them unused.
     refusals: u32,
     replaced_claims: BTreeSet<String>,
-    /// The conflicts that the last replacement resolved.
+    /// The conflict messages for the values that were most recently replaced, such as "port in use".
     conflicts: Vec<String>,
     unreported_choices: RefCell<Vec<Choice>>,
     reported_warnings: RefCell<BTreeSet<String>>,
@@ -80,8 +81,8 @@ impl Attempts {
             .insert(warning.message.clone())
     }
 
-    /// Improves the error if a plugin has refused an automatically chosen value. The new error describes the conflict that made the choice
-    /// necessary. Other errors are returned unchanged.
+    /// Improves the error if a plugin has rejected a value that the command chose automatically. The user never set that value, so
+    /// the new error instead describes the original conflict with another chain. Other errors are returned unchanged.
     pub fn explain(&self, error: Error) -> Error {
         if matches!(wrapped(&error), Some(ChainUpdateError::Pipeline(_)))
             && !self.conflicts.is_empty()
@@ -93,12 +94,14 @@ impl Attempts {
 }
 
 impl ResolvedRequest {
-    /// Prepares the request for a retry if `error` means that another chain took a value first. Any other error is returned to the caller.
+    /// Prepares the request for a retry if `error` is a conflict with another chain, such as a node port that is now in use. Returns
+    /// any other error to the caller.
     pub(super) fn prepare_retry(&mut self, error: Error) -> Result<()> {
         if wrapped(&error).is_some_and(ClusterError::is_about_node_ports)
             && self.attempts.refusals < MAX_REFUSALS
         {
-            // The chain's state is already written, so the next attempt changes an existing chain.
+            // Retry with `Verb::Apply` instead of `Verb::Create`. The failed attempt has already stored the chain's state, so the
+            // chain now exists.
             self.attempts.refusals += 1;
             self.options.verb = Verb::Apply;
             return Ok(());
@@ -109,7 +112,8 @@ impl ResolvedRequest {
         }
     }
 
-    /// Chooses a replacement for a value that another chain has claimed since the preflight checks.
+    /// Chooses a new value if another chain has reserved our default value after the preflight checks ran. Returns `None` for other
+    /// errors, or if the user has set the value explicitly.
     fn replacement_for(&self, error: &ChainUpdateError) -> Option<Replacement> {
         let ChainUpdateError::Claimed { claim, .. } = error else {
             return None;
@@ -129,7 +133,8 @@ impl ResolvedRequest {
         })
     }
 
-    /// Writes free values into the spec. Fails if an earlier replacement did not resolve the same conflict.
+    /// Writes the newly chosen values, such as unused node ports, into the spec. Fails if the same conflict occurred in an earlier
+    /// attempt, because changing the value evidently does not help.
     pub(super) fn use_replacement(&mut self, replacement: Replacement) -> Result<()> {
         let Replacement { choices, claims } = replacement;
         let attempts = &mut self.attempts;
@@ -165,7 +170,8 @@ impl Plan {
             .source_of(claim, self.existing_head().is_some())
     }
 
-    /// Returns whether a finding is about a default that may be replaced with a free value.
+    /// Returns whether the command can resolve a conflict by choosing another value, such as another node port. That is possible
+    /// only for a default value that is still allowed to change.
     pub(super) fn may_replace(&self, finding: &Finding) -> bool {
         finding.claim.as_ref().is_some_and(|claim| {
             let is_default = self.claim_source(claim).is_some_and(|source| !source.given);
@@ -204,7 +210,8 @@ impl Plan {
         })
     }
 
-    /// Chooses free values in place of the values that other chains use. Fails if no value is free.
+    /// Chooses an unused value for each conflict in `taken`, such as a node port that another chain uses. Fails if no unused value
+    /// is available.
     pub(super) async fn choose_free_values(&self, taken: &[Finding]) -> Result<Replacement> {
         let mut replacement = Replacement::default();
         for finding in taken {
@@ -258,8 +265,8 @@ impl Plan {
             return Ok(None);
         };
         let head = &self.prepared.head;
-        // Use the chain's UID to decide how many free port ranges to skip. Chains that are created concurrently see the same free ranges,
-        // and would otherwise choose the same range.
+        // After a conflict, skip a pseudo-random number of unused port ranges, based on the chain's UID. Chains that are created
+        // concurrently see the same unused ranges, and would otherwise all choose the first range.
         let skip = match self.request.attempts.refusals {
             0 => 0,
             times => {
@@ -271,7 +278,8 @@ impl Plan {
         };
         let find = |skip| find_free_node_ports(&head.chain, &head.uid, first, &blocks, skip);
         match find(skip).await? {
-            // Skip the port range that caused the conflict. It still looks free while the other Service is being created.
+            // If the search returns the port range that has just caused the conflict, take the next range. A range still looks
+            // unused while the other chain's Service is being created.
             Some(port) if port == first => find(skip + 1).await,
             port => Ok(port),
         }

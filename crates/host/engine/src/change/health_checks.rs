@@ -28,7 +28,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Calls the hook `ready`.
+    /// Waits until the network works, by calling the plugin hook `ready`.
     pub(crate) async fn wait_until_working(&self, progress: &Progress) -> Result<()> {
         Ok(Box::pin(self.hooks(progress).wait_until_working()).await?)
     }
@@ -60,8 +60,8 @@ impl Plan {
         self.pass_health_checks(&pending, progress).await
     }
 
-    /// Runs the plugin hooks that were postponed because nodes were stopped when the revision was applied. Does nothing until all nodes are
-    /// running.
+    /// Runs the postponed plugin hook `after-ready`. The hook is postponed if a revision is applied while some nodes are stopped.
+    /// Does nothing until all nodes are running.
     pub(crate) async fn finish_hooks(&self, progress: &Progress) -> Result<()> {
         let (head, hooks) = (&self.prepared.head, self.hooks(progress));
         let is_settled = head.applied == head.revision && !head.has_failed(head.revision);

@@ -12,7 +12,7 @@ use futures::stream::{self, StreamExt as _};
 use super::ChangeEvent;
 use crate::Progress;
 
-/// The timeout of all lookups together. Names without an answer are not reported.
+/// The total timeout for all DNS lookups. A name whose lookup times out is not reported as unresolved.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The maximum number of concurrent DNS lookups. Each lookup occupies a thread.

@@ -11,11 +11,12 @@ use chain_runtime::flags::image_flag;
 pub struct UnpulledImage<'a> {
     /// The image reference.
     pub image: &'a str,
-    /// The name of the flag that sets the image, without the leading dashes. Only the main container of a role has such a flag.
+    /// The command-line flag that sets the image, without the leading dashes. `None` unless the image belongs to a plugin's main
+    /// container, because other containers have no flag.
     pub flag: Option<String>,
-    /// The role that uses the image.
+    /// The role of the plugin that uses the image, such as `consensus`.
     pub role: &'a str,
-    /// The key of the image in the role's `images`.
+    /// The name under which the plugin lists the image in its `images` map.
     pub name: &'a str,
 }
 

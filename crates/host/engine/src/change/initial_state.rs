@@ -31,7 +31,8 @@ pub(super) struct ConnectedChain {
     pub records: BTreeMap<String, ClusterRecord>,
     pub store: ClusterStore,
     pub uid: String,
-    /// The verb of the request. If the request creates a chain that already exists, this is [`Verb::KeepRecordedSpec`].
+    /// The action to perform, such as create or apply. If the user asked to create a chain that already exists, this is
+    /// [`Verb::KeepRecordedSpec`].
     pub verb: Verb,
 }
 
@@ -143,7 +144,8 @@ impl ResolvedRequest {
         let (secrets, rendered) = Box::pin(join(listing, rendering)).await;
         let ((prepared, verb), secrets) = (rendered?, secrets?);
         let lost_keys = secrets.lost(&prepared.head);
-        // Nodes that do not need the lost keys may still stop and start, as they do in a backup.
+        // Tolerate missing key Secrets if the request only stops or starts nodes that do not use those Secrets. A backup, for
+        // example, pauses such nodes.
         let is_unaffected = self.scaled.as_ref().is_some_and(|nodes| {
             !lost_keys.is_empty() && !key_check::are_needed(&lost_keys, &prepared, nodes)
         });
@@ -165,7 +167,7 @@ impl ResolvedRequest {
         Ok((chain, prepared, namespace_task))
     }
 
-    /// Renders the objects before the addresses between clusters are known.
+    /// Renders the objects for the first time. The addresses between clusters are not known yet, so placeholders are used.
     async fn prepare_first(
         &self,
         stored: Option<StoredHead>,
@@ -210,7 +212,8 @@ impl ResolvedRequest {
             .review(&engine.catalog, &builds, &file.spec.plugins, &is_needed)
             .await?;
         let stored = declined.check(resolve_file(file.clone(), BTreeMap::new()))?;
-        // Ignore an overlay that names a different stack, because the settings of one stack do not fit the spec of another.
+        // Check whether the user's explicit settings (the overlay) can be merged into the stored spec. If they select a different
+        // stack plugin, they do not fit that spec. In that case, compare the two complete specs instead.
         let is_same_stack = stored.spec.stack == self.resolved.spec.stack;
         let overlay = self.options.overlay.as_ref();
         let Some(overlay) = overlay.filter(|overlay| is_same_stack || !overlay.names_stack())

@@ -19,7 +19,8 @@ use crate::guard::{Holders, Step};
 use crate::stored::ChainContext;
 
 impl Plan {
-    /// Returns the ledgers that would be lost if the plan were applied.
+    /// Finds the ledgers that applying the plan would destroy, because they are stored inside a pod and not on a volume. Returns the
+    /// loss as a `Step` that the data-loss guard must approve.
     pub(super) async fn lost_ledgers(&self) -> Result<Option<Step>> {
         let exposed = self.exposed_nodes().await?;
         if exposed.is_empty() {
@@ -38,7 +39,8 @@ impl Plan {
         Box::pin(self.loss(exposed, |id| updates.restarted.contains(id))).await
     }
 
-    /// Returns the ledgers that would be lost if some workloads restarted.
+    /// Finds the ledgers that a restart would destroy, because they are stored inside a pod and not on a volume. The callback
+    /// `restarts` selects the workloads that restart.
     pub(super) async fn lost_by_restart(
         &self,
         restarts: impl Fn(&ObjectId) -> bool,
@@ -51,7 +53,8 @@ impl Plan {
     async fn exposed_nodes(&self) -> Result<Vec<Exposed>> {
         let prepared = &self.prepared;
         let (head, services) = (&prepared.head, &prepared.outcome.services);
-        // If the workloads are already listed, use them instead of requesting the pods.
+        // Narrow down the nodes to check. If the workloads were already listed, their pod templates show which nodes may store a
+        // ledger outside a volume. That avoids requesting the pods of the other nodes.
         let is_listed = self.parts.iter().all(|part| part.listed.is_some());
         let is_suspect = |node: &&Subject| {
             let template = self
@@ -83,8 +86,8 @@ impl Plan {
         }
         let mut holders = Holders::up_to_date(&self.as_chain()).await?;
         holders.nodes.extend(changes.removed.iter().cloned());
-        // Evaluate the loss of each node separately. That is enough, because a restarted node catches up before the next node restarts, and
-        // the rollout checks the ledger copies again.
+        // For each affected node, find the ledger copies that remain without that node. Checking one node at a time is enough,
+        // because a restarted node catches up before the next node restarts. The rollout also repeats this check.
         let copies = exposed.iter().map(|one| {
             let mut lost = leaving.clone();
             lost.insert(one.node.id.clone());

@@ -12,7 +12,7 @@ use super::{ChangeError, ChangeEvent, Plan};
 use crate::{Progress, Result};
 
 impl Plan {
-    /// Finds the key Secrets of a chain of this name, if the chain has no state.
+    /// Searches for leftover key Secrets that belong to a chain with this name. Searches only if the chain has no state ConfigMap.
     pub(super) fn find_keys_without_state(
         &self,
     ) -> impl Future<Output = Result<Vec<FoundVault>, ClusterError>> + use<> {
@@ -31,7 +31,7 @@ impl Plan {
     pub(super) async fn check_keys_without_state(&self, keys: &[FoundVault]) -> Result<()> {
         let chain = self.prepared.head.chain.clone();
         if self.chain.store.load_head().await?.is_some() {
-            // Another command is creating the chain, and has written these keys.
+            // Report a conflict. The state exists now, so another command is creating the chain and has written these key Secrets.
             return Err(ChainUpdateError::HeadConflict { chain }.into());
         }
         let uids: BTreeSet<&str> = keys.iter().map(|key| key.chain_uid.as_str()).collect();

@@ -91,7 +91,8 @@ impl Engine {
 }
 
 impl Plan {
-    /// Returns a digest of the rendered objects that does not depend on which nodes run or vote.
+    /// Returns a digest of the chain's configuration, computed from the rendered objects. The digest stays the same when nodes are
+    /// stopped or started, or when the set of voters changes.
     pub(crate) fn configuration_digest(&self) -> String {
         let objects = self.parts.iter().flat_map(|part| &part.objects);
         let configuration =
@@ -109,7 +110,8 @@ impl Plan {
         )
     }
 
-    /// Marks the nodes that need `repair` in the state that the plan will store, and warns about them.
+    /// Finds the nodes whose PVCs were deleted, and warns about them. Also records in the planned state that these nodes need
+    /// `repair`.
     pub(super) async fn record_lost_volumes(&mut self, progress: &Progress) -> Result<()> {
         let prepared = &self.prepared;
         let (head, outcome) = (&prepared.head, &prepared.outcome);

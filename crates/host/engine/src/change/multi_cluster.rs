@@ -31,7 +31,8 @@ struct Addresses {
 }
 
 impl Rollout<'_> {
-    /// Finds the addresses, and renders the objects again if they were rendered with other addresses.
+    /// For a chain in several clusters, finds the addresses at which the clusters reach each other's nodes. Renders the objects
+    /// again if these addresses are new or have changed.
     pub async fn exchange_addresses(&mut self) -> Result<()> {
         if !is_multi_cluster(&self.plan.prepared.outcome.subjects) {
             return Ok(());

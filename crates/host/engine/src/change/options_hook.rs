@@ -1,4 +1,4 @@
-//! Calls the hooks about changed options: `choose-options` and `before-change`.
+//! Calls the plugin hooks that run when a plugin's options change: `choose-options` and `before-change`.
 
 use chain_operate::operate::{OperationCall, run_operation};
 use chain_operate::secrets::Secrets;

@@ -12,13 +12,13 @@ use chain_process::parallel;
 use chain_render::chain_update::Prepared;
 use chain_render::manifest::Finished;
 
-/// How long a list of live objects is reused. Hooks between the checks and the rollout may take longer.
+/// How long a cached list of live objects stays valid. The rollout must list the objects again if plugin hooks delay it for longer.
 const LIST_VALID_FOR: Duration = Duration::from_secs(2);
 
 /// The objects and namespaces of a chain in one cluster.
 #[derive(Clone)]
 pub(super) struct Part {
-    /// The name in the spec. It is empty for the primary cluster.
+    /// The cluster's name in the spec. It is empty for the primary cluster.
     pub cluster: String,
     pub connection: Connection,
     /// The objects to send to the API server.
@@ -27,7 +27,7 @@ pub(super) struct Part {
     pub namespaces: BTreeSet<String>,
     /// The live objects, and the time at which they were listed.
     pub listed: Option<(LiveObjects, Instant)>,
-    /// Whether a tool applies the chain from Git.
+    /// Whether a GitOps tool, such as Argo CD or Flux, applies the chain.
     pub from_git: bool,
 }
 
@@ -38,8 +38,8 @@ impl Part {
         (time.elapsed() < LIST_VALID_FOR).then_some(live)
     }
 
-    /// Returns the exclusive values (claims) to check in this cluster. The result is empty except in the primary cluster, because chains
-    /// record their claims only there.
+    /// Returns the reserved values (`claims`), such as node ports, that must be checked for conflicts in this cluster. Returns
+    /// nothing for a non-primary cluster, because chains record their reserved values only in their primary cluster.
     pub fn claims<'a>(&self, claims: &'a [String]) -> &'a [String] {
         if self.cluster.is_empty() { claims } else { &[] }
     }

@@ -1,4 +1,4 @@
-//! Carries over the permissions that a user has already granted to the chain's patches.
+//! Lets a chain keep the permissions that its `patches` already use, such as running privileged containers.
 //!
 //! Only the live objects can prove that a permission was granted. The stored spec is not proof, because a user who may not create
 //! privileged pods could still have edited the spec.
@@ -13,8 +13,8 @@ use chain_render::manifest::{PATCHES, Problem, uses_permission};
 use crate::stored::ChainContext;
 use crate::{Engine, Result};
 
-/// Returns the permissions that are needed to resolve `problems`, if these permissions are already in use. They count as in use if the
-/// patches are unchanged and the live objects already have the patched fields.
+/// Checks whether `problems` only report permissions that the chain's patches already use. If so, returns these permissions. A
+/// permission is already in use if the patches are unchanged and a live object already has the patched field.
 pub(super) async fn in_use(
     engine: &Engine,
     wanted: &Resolved,

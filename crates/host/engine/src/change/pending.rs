@@ -41,8 +41,8 @@ impl Engine {
         Ok(Latest::of(chain)?.upgrade(self, &[]).await?.is_some())
     }
 
-    /// Checks that `command` may render the chain. Fails if rendering would roll out changes that the command did not request. Also fails
-    /// if rendering needs an add-on that the user has not accepted.
+    /// Checks that `command` can safely render and apply the chain. Fails if that would also roll out unrelated changes, such as an
+    /// unfinished revision. Also fails if the chain has an add-on plugin that the user has not accepted.
     pub(crate) async fn check_may_render(&self, chain: &ChainContext, command: &str) -> Result<()> {
         if chain.resolved.placeholders().next().is_some() {
             self.resolve(
@@ -67,8 +67,9 @@ impl<'a> Latest<'a> {
         })
     }
 
-    /// Fails if the current revision is only partly applied. There are two exceptions: the same `command` created the revision, or the new
-    /// spec (`wanted`) overwrites all changes of the revision.
+    /// Fails if the current revision is only partly applied. Two cases are allowed. In the first case, the revision was created by
+    /// the same `command`, which is now being repeated. In the second case, the new spec (`wanted`) changes every field that the
+    /// revision changed.
     async fn check_finished(&self, command: &str, wanted: &Value) -> Result<()> {
         let (head, revision) = (self.head, self.revision);
         let is_own = revision
@@ -111,7 +112,8 @@ impl<'a> Latest<'a> {
         }
     }
 
-    /// Returns what this binary would change without any change of the spec.
+    /// Renders the stored spec with this version of the program, and compares the result with the cluster. Returns the differences,
+    /// or `None` if this version would change nothing.
     async fn upgrade(&self, engine: &Engine, grants: &[String]) -> Result<Option<Diff>> {
         if !engine.is_other_build(self.revision) {
             return Ok(None);
@@ -125,8 +127,8 @@ impl<'a> Latest<'a> {
         let request = Request::new(file_of(self.home, self.head, self.revision).await?, options);
         let plan = Box::pin(engine.plan_unchecked(request, &Progress::default())).await?;
         let diff = Box::pin(plan.diff()).await?;
-        // The finished steps of a key rotation change the disruption budgets and the rotated node. These changes do not come from a new
-        // release.
+        // Ignore the differences that an unfinished key rotation causes. A rotation changes the node's workload and the disruption
+        // budgets, and that is unrelated to the program version.
         let rotations = self.head.journal().rotations;
         let rotated = plan
             .own_subjects()
@@ -135,7 +137,8 @@ impl<'a> Latest<'a> {
         let is_of_rotation = |id: &ObjectId| {
             rotated.contains(id) || (!rotated.is_empty() && id.kind == "PodDisruptionBudget")
         };
-        // An object that is merely missing does not count as a change of the output.
+        // Decide whether this version renders different objects. An object that was only deleted from the cluster does not count as
+        // a difference.
         let differs = plan.prepared.revision.inventory != self.revision.inventory
             || diff
                 .changes
@@ -146,14 +149,15 @@ impl<'a> Latest<'a> {
 }
 
 impl Plan {
-    /// Checks for pending changes that the request did not ask for. Fails on such changes if the option `refuse_pending` is set. If this
-    /// binary renders the chain differently, reports the differences, and prevents older binaries from reverting them.
+    /// Checks whether the plan would also roll out changes that the user did not ask for. If the option `refuse_pending` is set,
+    /// such changes are an error. Without that option, reports the changes that come from a new version of this program. It then
+    /// also marks the chain, so that older versions cannot revert these changes.
     pub(super) async fn check_pending(
         &mut self,
         engine: &Engine,
         progress: &Progress,
     ) -> Result<()> {
-        // A chain that is being created, recreated or restored has no running pods to protect.
+        // Skip the check for a chain that is being created, recreated or restored. Such a chain has no running pods to protect.
         let stored = self.prepared.stored.as_ref();
         let Some(stored) =
             stored.filter(|stored| stored.head.applied > 0 && !stored.version.is_from_git())
@@ -182,7 +186,8 @@ impl Plan {
         match latest.upgrade(engine, &options.grants).await {
             Ok(None) => return Ok(()),
             Ok(Some(diff)) => progress.emit(ChangeEvent::Upgrading(&diff)),
-            // Ignore the error, because this request may be the fix. Assume that the output differs.
+            // If the stored spec cannot be compared, assume that this version renders it differently. Do not fail, because this
+            // request may fix the stored spec.
             Err(_) => {}
         }
         self.prepared.head.require_this_host();

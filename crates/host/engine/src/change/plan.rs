@@ -48,12 +48,14 @@ pub(super) enum Status {
     Unchecked,
     /// The preflight checks have passed.
     Checked,
-    /// The plan has new keys, but these key Secrets of the chain exist. The chain's state must be recreated from them first.
+    /// Key Secrets of this chain already exist, but its state ConfigMap is missing. So the plan has wrongly generated new keys. The
+    /// state must be recreated from the existing Secrets before anything is applied.
     StateLost(Vec<FoundVault>),
 }
 
 impl ResolvedRequest {
-    /// See [`Engine::plan`]. Where another chain uses a default value, such as a node port, this chooses a free value.
+    /// Plans the request, as described for [`Engine::plan`]. If another chain already uses a default value, such as a node port,
+    /// chooses an unused value instead.
     pub async fn plan(mut self, engine: &Engine, progress: &Progress) -> Result<Plan> {
         loop {
             let (mut plan, namespace) = Box::pin(Plan::read(self, engine, progress)).await?;
@@ -70,8 +72,8 @@ impl ResolvedRequest {
         }
     }
 
-    /// Like [`Self::plan_unchecked`], but also lets the plugins choose option values. If a plugin refuses to choose, its error is returned
-    /// next to the plan.
+    /// Like [`Self::plan_unchecked`], but also lets the plugins choose option values. If a plugin returns an error instead of
+    /// values, this function returns both the plan and that error.
     #[doc(hidden)]
     pub async fn plan_dry_run(
         self,
@@ -106,7 +108,7 @@ impl Plan {
         &self.prepared
     }
 
-    /// Reads the chain's state and renders its objects. Also returns the pending request for the primary namespace.
+    /// Reads the chain's state and renders its objects. Also returns a background task that is reading the primary namespace.
     pub(super) async fn read(
         mut request: ResolvedRequest,
         engine: &Engine,
@@ -149,7 +151,8 @@ impl Plan {
         Ok((plan, namespace))
     }
 
-    /// If the chain is halted, removes the hints that suggest `kubectl chain run`. The command prints the fix for the halt instead.
+    /// Removes the hints that suggest `kubectl chain run` if the chain is halted, because that command cannot work then. The user
+    /// gets advice on fixing the halt instead.
     pub(super) async fn omit_futile_hints(&mut self, engine: &Engine) {
         let advises_operation = |hint: &String| hint.contains("kubectl chain run ");
         let notes = &mut self.prepared.outcome.notes;
@@ -168,7 +171,8 @@ impl Plan {
         }
     }
 
-    /// Reports the plugins' notes, and whether the chain to create already exists. Later attempts do not repeat this.
+    /// Reports the plugins' messages. For `create`, also reports if the chain already exists. Reports only once, even if the request
+    /// is planned several times.
     pub(super) fn report_notes(&mut self, progress: &Progress) {
         if std::mem::replace(&mut self.request.attempts.has_reported_notes, true) {
             return;
@@ -201,7 +205,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns the subjects that do not belong to another party.
+    /// Returns this party's own subjects, such as its nodes and organizations. Leaves out the subjects of other parties.
     pub(super) fn own_subjects(&self) -> impl Iterator<Item = &Subject> {
         self.prepared
             .outcome

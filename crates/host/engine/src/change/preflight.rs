@@ -1,4 +1,4 @@
-//! The order of the checks that complete a plan.
+//! Runs the preflight checks of a plan in the required order.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -31,9 +31,9 @@ pub(super) struct Preflight {
     pub primary_uid: Option<String>,
     /// Whether a namespace of the chain lacks its reference ConfigMap.
     pub lacks_references: bool,
-    /// Whether a server dry run has accepted samples of the current objects.
+    /// Whether a representative sample of the plan's objects has passed a server-side dry run.
     pub is_sampled: bool,
-    /// The warning that a new chain does not fit.
+    /// A warning that the cluster lacks the CPU or memory for a new chain.
     pub shortage: Option<Finding>,
 }
 
@@ -46,7 +46,8 @@ pub(super) fn namespace_uid(state: &NamespaceState) -> Option<String> {
 }
 
 impl Plan {
-    /// Runs the checks and reports the plan. If other chains use some of its values, returns the values for the next attempt.
+    /// Runs the preflight checks, and reports a summary of the plan. Another chain may already use one of the plan's default values,
+    /// such as a node port. In that case, returns replacement values, and the caller must plan again.
     pub(super) async fn run_preflight(
         &mut self,
         namespace: NamespaceTask,
@@ -72,8 +73,8 @@ impl Plan {
             self.prepared.revision.command = Some(self.request.command.clone());
         }
         let keys = keys?;
-        // Check whether the namespace belongs to another chain with the same name. If so, the key Secrets belong to that chain, whose state
-        // is stored in another namespace.
+        // Handle key Secrets that exist without a state ConfigMap. Skip this if the namespace belongs to another chain with the same
+        // name. The Secrets then belong to that chain, which stores its state in another namespace.
         let store_error = checked.as_ref().err().and_then(wrapped::<StoreError>);
         if !keys.is_empty() && !matches!(store_error, Some(StoreError::NamespaceTaken { .. })) {
             // Discard the result of the checks, because they assumed a chain with new keys.
@@ -104,7 +105,8 @@ impl Plan {
             ))
             .await?;
         }
-        // Do not look up host names from a third-party operation, which could leak data through them.
+        // Check that new host names resolve. Skip the DNS lookups if a third-party plugin may have chosen the names, because the
+        // plugin could leak data through the lookups.
         let resolved = &self.request.resolved;
         if resolved.spec.plugins.is_empty()
             || resolved.source.path.is_some()
@@ -115,7 +117,7 @@ impl Plan {
         Ok(None)
     }
 
-    /// Refuses to start a stopped or deleted chain while a restored copy of it runs.
+    /// Refuses to start a stopped or deleted chain if the same chain was restored from a backup elsewhere and is running there.
     pub(super) async fn check_other_copies(
         &self,
         engine: &Engine,
@@ -171,10 +173,12 @@ impl Plan {
         let checks = join3(checking, references, self.check_capacity());
         let (checked, references, shortage) = Box::pin(checks).await;
         if !matches!(checked, Ok((_, None))) || references.is_err() {
-            // If another command has started in the meantime, that is the error to report.
+            // The checks did not pass. First test whether another command has changed the chain in the meantime. If so, report that
+            // conflict instead.
             prepared.check_head_unchanged(store).await?;
         }
-        // A namespace that belongs to another chain explains the conflicts with its objects, so that error comes first.
+        // If a namespace belongs to another chain, report that error first. It is the cause of any conflicts with the objects in
+        // that namespace.
         let references = match references {
             Err(taken @ StoreError::NamespaceTaken { .. }) => return Err(taken.into()),
             references => references,

@@ -33,7 +33,8 @@ pub struct Preview {
 }
 
 impl Plan {
-    /// Reports the summary of an unchecked plan, and returns its [refusals](Self::refusals).
+    /// Prints the summary of a plan for a dry run. Returns the errors that would prevent the plan from being applied (see
+    /// [refusals](Self::refusals)).
     pub async fn report_dry_run(&mut self, progress: &Progress) -> Vec<Error> {
         let mut parts = std::mem::take(&mut self.parts);
         for part in &mut parts {
@@ -53,7 +54,8 @@ impl Plan {
     /// Returns what would happen to each object.
     pub async fn preview(&self, comparison: Comparison) -> Result<Preview> {
         let (prepared, absent) = (&self.prepared, &self.preflight.absent);
-        // A server dry run fails in a namespace that does not exist yet, but everything in it is new anyway.
+        // Report the objects in a missing namespace as new, without asking the API server. A server dry run would fail for these
+        // objects.
         let is_new = |id: &ObjectId| absent.contains(&(id.cluster.clone(), id.namespace.clone()));
         let new = prepared.revision.inventory.iter().filter(|id| is_new(id));
         let mut outcomes: BTreeMap<ObjectId, Outcome> =

@@ -50,7 +50,8 @@ impl Plan {
         if options.allow_quorum_loss {
             return Ok(());
         }
-        // If other parties share the network, it keeps running after this party's last node stops.
+        // Check whether other parties share the network. If so, the network must keep its quorum even when this party stops its last
+        // node.
         let keeps_running =
             keeps_running || (!changes.stopping.is_empty() && self.is_shared(progress).await?);
         // If the whole chain stops, check the quorum as if no node were stopped. The chain needs no quorum now, but it must keep enough
@@ -100,7 +101,8 @@ impl Plan {
         self.check_removed_voters(&view, &changes, !keeps_running, progress)
     }
 
-    /// Refuses to remove a node that keeps its vote, if a command can remove that vote first.
+    /// Checks for nodes that the change removes while they are still voters. Fails if the user can first remove the node from the
+    /// voters with a command. If no such command exists, only warns.
     fn check_removed_voters(
         &self,
         view: &NetworkView,
@@ -110,7 +112,8 @@ impl Plan {
     ) -> Result<()> {
         let chain = &self.prepared.head.chain;
         for quorum in view.needs.quorums.iter().filter(|quorum| !quorum.follows) {
-            // The other party may no longer exist, so its removal must stay possible.
+            // Only warn about removed voters that belong to another party. That party may no longer exist, so it must always be
+            // possible to remove it.
             let foreign = changes
                 .removed
                 .iter()
@@ -145,9 +148,9 @@ impl Plan {
         Ok(())
     }
 
-    /// Observes the network until the callback `refusal` allows the change, and returns the last observation. Waits a limited time for
-    /// nodes that are starting, and then fails with the reason from `refusal`. The second argument of `refusal` lists the nodes that it
-    /// must treat as participating.
+    /// Queries the network repeatedly until the change is safe, and returns the last result. The callback `refusal` returns the
+    /// reason why the change is unsafe, or `None`. Its second argument lists the nodes that it must count as running. This function
+    /// waits a limited time for nodes that are starting, and then fails with the reason.
     async fn observe_until_allowed(
         &self,
         changes: &NodeChanges,
@@ -188,8 +191,8 @@ impl Plan {
         }
     }
 
-    /// Observes the network. Reads the pods of all possible voters, including the voters that `changes` removes. Then queries the nodes
-    /// that are ready.
+    /// Returns the current state of the network. First reads the pod status of every node that may be a voter, including nodes that
+    /// `changes` removes. Then queries the nodes that are ready.
     async fn observe(&self, changes: &NodeChanges, progress: &Progress) -> Result<NetworkView> {
         let removed = changes.removed.iter().filter(|node| !node.foreign);
         let kept = self.own_subjects();
@@ -204,8 +207,9 @@ impl Plan {
         Ok(view.with_pods(|id| up.contains(id)))
     }
 
-    /// Returns whether a node runs on an empty volume. Such a node cannot vote, even if its pod is ready. Returns false for a repaired node
-    /// that is waiting for a rollout, because the rollout starts and checks that node first.
+    /// Returns whether a node has lost its data and runs on an empty volume. Such a node cannot vote, even if its pod is ready.
+    /// Returns false if the node is already repaired and only waits for a rollout, because the rollout starts and checks that node
+    /// first.
     fn needs_repair(&self, id: &str) -> bool {
         let head = &self.prepared.head;
         !head.lost_volumes(id).is_empty() && !head.journal().awaiting_rollout.contains(id)
@@ -217,7 +221,8 @@ impl Plan {
             .any(|(_, operation)| serves(operation, &subject.kind))
     }
 
-    /// Lets the plugins ask the running nodes for the voters. The subjects still include the nodes that the change removes.
+    /// Returns the voters and their state, by calling the plugin hook `quorum`. The plugins query the nodes in `up`. The plugins
+    /// also see the nodes that `changes` removes.
     pub(super) async fn view(
         &self,
         changes: &NodeChanges,

@@ -1,10 +1,11 @@
 //! Stops, starts and pauses nodes without changing their configuration.
 //!
-//! The chain is rendered, but only three things are taken from the result: replica counts, disruption budget limits, and whether Jobs are
-//! suspended. All other fields keep their live values. So pods never receive changes from a failed revision or from a new binary.
+//! The chain is rendered, but only three things are taken from the result: replica counts, disruption budget limits, and whether
+//! Jobs are suspended. All other fields keep their live values. So pods never receive changes from a failed revision or from a new
+//! binary.
 //!
-//! The journal lists each node that should run according to the spec, but may be down. A cleanup starts these nodes. It therefore undoes a
-//! killed `stop`, and completes a killed `start`.
+//! The journal in the chain's state lists the nodes that may be down although the spec says that they should run. If a command is
+//! killed, the next cleanup starts these nodes. So an interrupted `stop` is undone, and an interrupted `start` is completed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -54,7 +55,8 @@ fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
         "metadata": {"name": id.name, "namespace": id.namespace},
     });
     let mut object = applied_fields(live);
-    // The first apply after a chain is no longer managed through Git removes the GitOps tool's labels and annotations.
+    // If a GitOps tool last applied the object, use the rendered metadata instead of the live metadata. The chain is no longer
+    // managed through Git, so this apply must remove that tool's labels and annotations.
     if let Some(metadata) = rendered
         .get("metadata")
         .filter(|_| is_applied_from_git(live) && id.kind != "Job")
@@ -70,7 +72,8 @@ fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
         }
     }
     for path in scaled_fields(&id.kind) {
-        // Take the replica count of a running add-on from the live object, because the count is stored nowhere else.
+        // When starting a workload, use the replica count that the live object records. An add-on can have several replicas, and
+        // that count is stored nowhere else.
         let running = json!(chain_model::addon::running_replicas(live));
         let wanted = get(rendered, path).map(|value| {
             if id.group == "apps" && *value == 1 {
@@ -93,7 +96,8 @@ fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
 }
 
 impl Engine {
-    /// Renders the latest revision with a different list of stopped nodes, and keeps only the changes that scale `nodes`.
+    /// Plans a change that only stops or starts `nodes`. If `stopped` is given, it replaces the list of stopped nodes in the spec.
+    /// All other differences from the cluster are left out of the plan.
     pub(crate) async fn plan_replicas(
         &self,
         chain: &ChainContext,
@@ -126,7 +130,8 @@ impl Engine {
         Ok(plan)
     }
 
-    /// Stops `nodes` if `options.only_stops` is set, or else starts them. Stores `stopped` in a new revision.
+    /// Stops or starts `nodes`. The nodes are stopped if `options.only_stops` is true. A new revision records `stopped` as the
+    /// complete list of stopped nodes.
     pub(crate) async fn set_stopped(
         &self,
         chain: &ChainContext,
@@ -185,7 +190,9 @@ impl Engine {
         Ok(plan)
     }
 
-    /// Stops nodes and their descendants without changing the spec. If `repair` is given, a later cleanup does not start these nodes again.
+    /// Temporarily stops the selected nodes and their child nodes, without changing the spec. If the command is killed, the next
+    /// cleanup normally starts the nodes again. If `repair` is given, the nodes are being repaired, and the cleanup leaves them
+    /// stopped.
     pub(crate) async fn pause(
         &self,
         chain: &ChainContext,
@@ -237,7 +244,7 @@ impl Engine {
     }
 }
 
-/// Returns the IDs of a node and of all subjects that stop with it.
+/// Returns the ID of a node and the IDs of its descendants in the chain's topology. The descendants stop together with the node.
 pub(crate) fn with_descendants(chain: &ChainContext, node: &str) -> Result<BTreeSet<String>> {
     Ok(stopped(
         &Stopped::Some([node.to_owned()].into()),
@@ -250,7 +257,8 @@ async fn release(chain: &ChainContext, nodes: &BTreeSet<String>) -> Result<()> {
 }
 
 impl Plan {
-    /// Replaces the rendered objects with rescaled live objects. Returns how many of them change.
+    /// Reduces the plan to stopping or starting `nodes`. Replaces each rendered object with its live object, and updates only the
+    /// scaling fields, such as `replicas`. Returns the number of objects that change.
     async fn keep_replicas(&mut self, nodes: &BTreeSet<String>) -> Result<usize> {
         let prepared = &mut self.prepared;
         prepared.changes.added.clear();
@@ -258,7 +266,8 @@ impl Plan {
         prepared.changed_options.clear();
         let selected = self.own_subjects().filter(|node| nodes.contains(&node.id));
         let workloads: BTreeSet<ObjectId> = selected.filter_map(workload).collect();
-        // An unfinished revision may have left a removed node unpruned. That node stops and starts together with the whole chain.
+        // If the whole chain stops or starts, also include the workloads of removed nodes that still exist. An interrupted change
+        // may not have pruned them.
         let unpruned = self
             .prepared
             .previous
@@ -333,7 +342,8 @@ impl Plan {
         }
     }
 
-    /// Returns whether the plan would add checkpoint rules to a live workload.
+    /// Returns whether the planned workload supports backup checkpoints while the `live` workload does not. Checkpoint support is
+    /// declared in pod annotations.
     pub(crate) fn declares_checkpoints(&self, live: &Value) -> bool {
         let has_rules = |workload: &Value| {
             let annotations = workload.pointer("/spec/template/metadata/annotations");
@@ -365,7 +375,8 @@ impl Plan {
         })
     }
 
-    /// Adds the nodes that the plan stops to the journal.
+    /// Records the nodes that the plan stops as paused in the journal. If the command is killed, the next cleanup starts these nodes
+    /// again.
     async fn record_pause(&self) -> Result<()> {
         let stopping = self
             .own_subjects()
@@ -388,14 +399,16 @@ impl Plan {
         Ok(recording.await?)
     }
 
-    /// Applies the objects of the plan, and stores nothing.
+    /// Applies the plan's Kubernetes objects, without storing a new revision.
     pub(super) async fn apply_objects(&mut self, progress: &Progress) -> Result<()> {
         Box::pin(Rollout::new(self, progress).apply_and_prune(false)).await
     }
 
-    /// Stores a copy of the latest revision with the plan's list of stopped nodes. If the latest revision is unfinished or has failed, the
-    /// copy gets the same status. The same write also updates the journal: it ends the pause of `nodes`, and marks the nodes in `starting`
-    /// as paused.
+    /// Stores a new revision that differs from the latest revision only in its list of stopped nodes. If the latest revision is
+    /// unfinished or has failed, the new revision gets the same status.
+    ///
+    /// The same write updates the journal's list of paused nodes. It removes `nodes` from that list, and then adds the nodes in
+    /// `starting`.
     pub(crate) async fn store_stopped(
         &self,
         nodes: &BTreeSet<String>,
@@ -439,7 +452,8 @@ impl Plan {
                 head.mark_failure(revision.number, target);
             }
             head.cancel_health_checks(&self.prepared.changes.stopped);
-            // A stopped node still needs the rest of its repair.
+            // Remove `nodes` from the list of paused nodes. Clear the other journal entries only for nodes that are starting,
+            // because a stopped node may have an unfinished repair.
             head.edit_journal(|journal| {
                 journal.paused.retain(|id, _| !nodes.contains(id));
                 journal.release(starting);

@@ -1,4 +1,4 @@
-//! Connects the code that applies objects to the events and the hooks of plugins.
+//! Defines the callbacks that run while objects are applied. They emit progress events and call plugin hooks.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -48,7 +48,7 @@ pub struct Options {
     pub verb: Verb,
     /// The name of the change in the chain's history. Defaults to [`Engine::command`].
     pub command: Option<String>,
-    /// The plan will only be read. [`Engine::apply`] refuses it.
+    /// If true, the plan is only for inspection. [`Engine::apply`] refuses to apply such a plan.
     pub dry_run: bool,
     /// Plan a change of a chain that Argo CD or Flux applies. Such a plan cannot be applied.
     pub allow_gitops: bool,
@@ -70,20 +70,22 @@ pub struct Options {
     pub allow_quorum_loss: bool,
     /// Keep objects that are no longer part of the chain.
     pub no_prune: bool,
-    /// The change only stops pods, which is allowed even if keys of the chain are lost.
+    /// True if the change only stops pods. Such a change is allowed even if some of the chain's key Secrets are missing.
     pub only_stops: bool,
-    /// Fail if the change would also roll out something else: a failed revision, an unfinished revision, or different output from a new
-    /// binary.
+    /// Fail if the change would also roll out unrelated changes. These can come from a failed revision, from an unfinished revision,
+    /// or from a new version of this program.
     pub refuse_pending: bool,
     /// Permissions for this request, each as `PLUGIN=PERMISSION`.
     pub grants: Vec<String>,
-    /// Plugins that switch to the build in the catalog.
+    /// The plugins for which the user accepts a different build. The chain switches from its recorded build to the build in the
+    /// catalog.
     pub accept_plugins: Vec<String>,
-    /// Another party that joins or leaves.
+    /// Set if this request adds another party to the network, or removes one.
     pub party: Option<PartyChange>,
     /// Items to generate again, such as certificates.
     pub renew: Renewal,
-    /// The settings that the caller has set explicitly. Present only if the spec consists of nothing but these settings and defaults.
+    /// The settings that the caller has set explicitly, such as command-line flags. This is `None` if the spec also has other
+    /// content besides defaults, for example from a chain file.
     pub overlay: Option<Arc<dyn SpecOverlay>>,
 }
 
@@ -114,9 +116,10 @@ impl Default for Options {
     }
 }
 
-/// Individual settings of a chain. If [`Verb::Create`] finds an existing chain, only these settings must match its spec.
+/// The settings that the user has given explicitly, such as command-line flags. If [`Verb::Create`] finds that the chain already
+/// exists, only these settings must match the existing spec.
 pub trait SpecOverlay: Send + Sync {
-    /// Returns whether the settings select a stack.
+    /// Returns whether the user has explicitly chosen a stack plugin.
     fn names_stack(&self) -> bool;
 
     /// Writes the settings into `spec`.
@@ -127,7 +130,7 @@ pub trait SpecOverlay: Send + Sync {
     ) -> Result<(), Box<dyn std::error::Error + Send + Sync>>;
 }
 
-/// A request with its plugins, permissions and entropy: everything that is needed to render its objects.
+/// A request together with everything that is needed to render its objects: the plugins, their permissions and a random seed.
 pub struct ResolvedRequest {
     /// The spec with all defaults.
     pub resolved: Resolved,
@@ -141,19 +144,21 @@ pub struct ResolvedRequest {
     pub(super) hook_timeout: Option<Duration>,
     /// A copy of [`Engine::intent`].
     pub(super) intent: crate::Intent,
-    /// Applies only the kinds that a schedule's Role can write.
+    /// True if a scheduled task runs this request. The request then applies only the Kubernetes kinds that the task's RBAC Role may
+    /// write.
     pub(super) is_scheduled: bool,
-    /// Set only if the request does nothing but stop or start subjects. Holds their IDs. These subjects are rendered as if they were not
-    /// paused.
+    /// The IDs of the nodes to stop or start, if the request does nothing else. While rendering, any pause that the journal records
+    /// for these nodes is ignored.
     pub(super) scaled: Option<BTreeSet<String>>,
-    /// The author of the revision.
+    /// The command and the user that the chain's history shows for the new revision.
     pub(super) command: RevisionCommand,
     pub(super) attempts: Attempts,
 }
 
 /// How [`ResolvedRequest::prepare`] renders the objects. One request may be rendered several times.
 pub(crate) struct PrepareOptions<'a> {
-    /// Keep the rendered files beside the objects, for an output directory.
+    /// If true, the result contains the rendered configuration files in addition to the Kubernetes objects. An output directory
+    /// needs these files.
     pub keep_files: bool,
     /// Items to generate again, such as certificates.
     pub renew: &'a Renewal,
@@ -177,7 +182,8 @@ pub(super) fn resolve(
 }
 
 impl ResolvedRequest {
-    /// Reads the user's grants, and reports the secrets that plugins request without a grant.
+    /// Creates the request, and loads the permissions that the user has granted to plugins. Warns if a plugin asks for another
+    /// plugin's secret without permission.
     pub fn new(
         engine: &Engine,
         resolved: Resolved,
@@ -229,7 +235,8 @@ impl ResolvedRequest {
         })
     }
 
-    /// Warns about plugin files that override built-in plugins. With `keep_copies`, copies each file for later commands.
+    /// Warns if a plugin that was given as a file path overrides a built-in plugin. If `keep_copies` is true, also saves a copy of
+    /// each plugin file, so that later commands can find it.
     pub fn register_plugin_files(&self, keep_copies: bool, progress: &Progress) {
         given_by_path::warn_of_overrides(&self.resolved, progress);
         if keep_copies {
@@ -290,7 +297,8 @@ impl ResolvedRequest {
         Ok(prepared)
     }
 
-    /// Reports the notes and warnings of plugins, and for a new chain their notices.
+    /// Reports the messages and warnings that the plugins returned while rendering. For a new chain, also reports the notice in each
+    /// plugin's descriptor.
     pub(crate) fn report_notes(&self, prepared: &Prepared, progress: &Progress) {
         progress.emit(self.notes_event(prepared, false));
     }

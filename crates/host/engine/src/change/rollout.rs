@@ -36,7 +36,7 @@ impl<'a> Rollout<'a> {
         Self { plan, progress }
     }
 
-    /// Returns the command's transaction. For a new chain, the first write begins that transaction.
+    /// Returns the command's transaction. For a new chain, first creates the chain's state record, which starts the transaction.
     pub async fn transaction(&self, records: &Commit<'_>) -> Result<Transaction> {
         let (store, command) = (&self.plan.chain.store, &self.plan.request.command);
         if records.base.is_none()
@@ -71,7 +71,8 @@ impl<'a> Rollout<'a> {
         };
         Box::pin(self.plan.record_result(result, applied)).await?;
         if let Some(current) = current {
-            // A rollback cannot shrink a volume, so a slow expansion does not fail the revision.
+            // Wait for volumes to expand. This happens after the revision's result is recorded, so a slow expansion does not mark
+            // the revision as failed. A rollback could not shrink the volumes anyway.
             if applied > 0 {
                 Box::pin(crate::status::volumes::wait_for_expansion(
                     &current,
@@ -88,7 +89,8 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
-    /// Records what [`Engine::explain_halt`] needs. `applied` is the last revision that was applied before this command.
+    /// Records signs that the chain may have halted, such as a timeout while waiting for nodes. [`Engine::explain_halt`] reads them
+    /// later. `applied` is the last revision that was applied before this command.
     fn record_signs<T>(&self, engine: &Engine, result: &Result<T>, applied: u32) {
         let (prepared, options) = (&self.plan.prepared, &self.plan.request.options);
         let nodes = self
@@ -99,8 +101,8 @@ impl<'a> Rollout<'a> {
             Err(error) if wrapped(error).is_some_and(is_about_nodes) => {
                 engine.signs.has_timed_out.store(true, Ordering::Relaxed);
             }
-            // Flag a successful change for a later check of whether the chain has halted. Skip that check if the user expects a halt: while
-            // nodes are starting, or if the user has allowed the halt.
+            // The change has succeeded, but nothing has verified that the chain still commits blocks. Request that check for later.
+            // Skip it if a halt is expected: nodes are still starting, or the user has allowed a loss of quorum.
             Ok(_)
                 if applied > 0
                     && prepared.changed
@@ -162,7 +164,8 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
-    /// Runs the steps that follow the stored revision.
+    /// Rolls out a revision that is already stored. Calls the plugin hooks, applies the objects, waits for the nodes, and marks the
+    /// revision as applied.
     async fn apply_revision(
         &mut self,
         engine: &Engine,
@@ -208,7 +211,7 @@ impl<'a> Rollout<'a> {
         self.render_again().await
     }
 
-    /// Renders the objects from the state that hooks have changed, and stores the result.
+    /// Renders the objects again after plugin hooks have changed the chain's state, and stores the result.
     async fn render_again(&mut self) -> Result<()> {
         let Plan { request, chain, .. } = &*self.plan;
         let options = PrepareOptions {
@@ -248,8 +251,9 @@ impl<'a> Rollout<'a> {
         result
     }
 
-    /// Schedules the plugin hook `after-ready` again for subjects that are draining before their removal. An earlier rollout may have kept
-    /// these subjects because it was waiting for other parties.
+    /// Schedules the plugin hook `after-ready` again for nodes that are draining. A draining node is being removed, but keeps
+    /// running until its replacement has taken over. An earlier rollout may have kept such a node because the rollout had to wait
+    /// for other parties.
     ///
     /// Does nothing without the option `wait`. Also does nothing while a node is stopped, because the hook needs all nodes.
     fn recheck_draining(&mut self) {
@@ -272,10 +276,11 @@ impl<'a> Rollout<'a> {
         }
     }
 
-    /// Waits until all workloads are ready, if the request asks for that or if hooks are due afterward.
+    /// Waits until all workloads are ready, and then runs the pending `after-ready` plugin hooks. Does nothing if the option `wait`
+    /// is off and no hook needs to run.
     async fn wait_until_ready(&self) -> Result<()> {
         let (plan, hooks) = (&*self.plan, self.plan.hooks(self.progress));
-        // On a stopped chain, the hooks stay due until `start` calls them.
+        // Do not run the pending hooks on a stopped chain. The `start` command runs them later.
         let has_due_hooks =
             plan.prepared.phase != Phase::Stopped && !hooks.due("after-ready").is_empty();
         if !plan.request.options.wait && (!has_due_hooks || plan.request.options.postpone_hooks) {
@@ -306,7 +311,8 @@ impl<'a> Rollout<'a> {
         result
     }
 
-    /// Removes the subjects that the hook `after-ready` has marked as drained, and prunes their objects.
+    /// Deletes the nodes that have finished draining, and prunes their objects. The plugin hook `after-ready` decides when a node
+    /// has finished draining.
     async fn remove_drained(&mut self) -> Result<()> {
         if !self.plan.prepared.head.subjects.values().any(is_draining) {
             return Ok(());

@@ -28,7 +28,7 @@ impl Plan {
         Box::pin(self.check_planned_restarts(progress)).await?;
         let ledger = Box::pin(self.check_ledger(progress)).await?;
         Box::pin(self.check_changed_options(progress)).await?;
-        // Run the guard last, because it may prompt the user.
+        // Ask the data-loss guard last, because it may prompt the user for confirmation.
         let lost = Box::pin(self.lost_ledgers()).await?;
         let keys = Box::pin(self.last_keys()).await?;
         for step in keys.into_iter().chain(lost).chain(ledger).chain(upgrade) {
@@ -37,8 +37,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Detects whether the plan stops the last pod that still has the key from a lost Secret. If so, returns a step for the data-loss guard
-    /// to approve.
+    /// Checks whether the plan would destroy the last copy of a key. That happens if a key Secret was deleted, and the plan stops
+    /// the last pod that still has the key mounted. Returns the loss as a `Step` that the data-loss guard must approve.
     async fn last_keys(&self) -> Result<Option<Step>> {
         let stopping = &self.prepared.changes.stopping;
         let stops = |node: &str| {
@@ -71,7 +71,7 @@ impl Plan {
         }
     }
 
-    /// Passes a step of this plan to the guard. A dry run asks nothing.
+    /// Asks the data-loss guard to approve an irreversible step of this plan. In a dry run, the user is not prompted.
     pub(super) async fn guard(&self, step: Step, progress: &Progress) -> Result<()> {
         let intent = &self.request.intent;
         if self.request.options.dry_run {
@@ -132,9 +132,10 @@ impl Plan {
             .await
     }
 
-    /// Refuses to start a node while its predecessor, the workload of another tool, still runs. Both would use the same key and volume.
+    /// Refuses to start a node that was taken over from another tool while that tool's workload (the predecessor) is still running.
+    /// Both would use the same key and volume.
     async fn check_predecessors(&self) -> Result<()> {
-        // Stopping nodes is always allowed.
+        // Skip the check if the request only stops nodes, which is always allowed.
         for part in self
             .parts
             .iter()

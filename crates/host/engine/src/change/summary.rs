@@ -8,7 +8,7 @@ use super::{Plan, Updates};
 use crate::Progress;
 use crate::operate::hooks::HookCall;
 
-/// What a plan changes in an existing chain. Subjects are given by their IDs.
+/// What a plan changes in an existing chain. Subjects, such as nodes and organizations, are listed by ID.
 #[derive(Debug, Default)]
 pub struct Summary {
     /// The subjects to add.
@@ -19,7 +19,8 @@ pub struct Summary {
     pub stop: Vec<String>,
     /// The subjects to start.
     pub start: Vec<String>,
-    /// One line for each default that changes, and for each image that an upgrade keeps.
+    /// Messages about default values. There is one line for each default that changes, and one line for each image that stays the
+    /// same although its default has changed.
     pub defaults: Vec<String>,
     /// The number of objects to create.
     pub create: usize,
@@ -29,7 +30,7 @@ pub struct Summary {
     pub keep: usize,
     /// The effect on existing objects. It is unknown for a chain in several clusters.
     pub updates: Option<Updates>,
-    /// The operations to run, each with the name of its hook.
+    /// The plugin operations that will run. Each is paired with the name of the hook that triggers it, such as `after-ready`.
     pub hooks: Vec<(&'static str, HookCall)>,
 }
 

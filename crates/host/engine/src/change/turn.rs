@@ -1,5 +1,5 @@
-//! Orders the nodes that are stopped one at a time. Groups follow the stack's order. Within a group, plugins choose the nodes to stop
-//! last, such as a leader.
+//! Chooses the order in which nodes are stopped one at a time. The stack plugin defines the order of the node groups. Within a
+//! group, plugins choose the nodes to stop last, such as a leader.
 
 use std::collections::BTreeSet;
 
@@ -10,8 +10,8 @@ use super::disruption::workload;
 use crate::{Progress, Result};
 
 impl Plan {
-    /// Waits until the node that was just started again (`returned`) passes its health check. Then chooses the next node to stop from
-    /// `waiting`. Nodes are identified by subject ID.
+    /// Returns the ID of the next node to stop, chosen from the IDs in `waiting`. If `returned` is given, it is the ID of a node
+    /// that has just restarted. The function then first waits until that node passes its health check.
     pub async fn next_to_stop(
         &self,
         waiting: &BTreeSet<String>,

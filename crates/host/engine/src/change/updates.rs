@@ -29,7 +29,8 @@ pub struct Updates {
 }
 
 impl Updates {
-    /// Returns `None` if the live objects were not listed, as for a chain in several clusters.
+    /// Predicts the updates and restarts. Returns `None` if the live objects were not listed, which is the case for a chain in
+    /// several clusters.
     pub(super) fn find(
         prepared: &Prepared,
         parts: &[Part],
@@ -94,7 +95,8 @@ fn replaces_pods(sent: &Value, live: &Value) -> bool {
     if is_stopped(sent) || is_stopped(live) || is_copy_of(sent, live) {
         return false;
     }
-    // Reduce the sent fields and the owned fields to the template, so that only the template is compared.
+    // Compare only the pod templates. To do so, remove everything else from the object to send, and from the `managedFields` of the
+    // live object.
     let template = json!({
         "apiVersion": sent.get("apiVersion"),
         "spec": {"template": sent.pointer("/spec/template")},

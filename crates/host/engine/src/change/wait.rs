@@ -55,7 +55,8 @@ impl Plan {
             .collect()
     }
 
-    /// Waits while the nodes of these workloads catch up, unless the user has set a timeout. Returns whether they have caught up.
+    /// Waits while nodes are catching up with the chain. `is_wanted` selects the nodes by workload. Returns whether the nodes have
+    /// caught up. If the user has set an explicit timeout, returns false without waiting.
     pub(super) async fn follow_catch_up(
         &self,
         is_wanted: &dyn Fn(&ObjectId) -> bool,
@@ -134,7 +135,8 @@ impl Plan {
     ) -> Result<()> {
         let (head, outcome) = (&self.prepared.head, &self.prepared.outcome);
         let subjects = &outcome.subjects;
-        // A draining workload that cannot start must not block the hook that removes it.
+        // Do not wait for workloads that are being removed (draining). If such a workload cannot start, waiting for it would block
+        // the plugin hook that completes its removal.
         let draining: BTreeSet<ObjectId> = subjects
             .iter()
             .filter(|subject| head.subjects.get(&subject.id).is_some_and(is_draining))

@@ -16,7 +16,8 @@ use chain_render::connect::ENV_FILE;
 /// The first line of [`ENV_FILE`]. If a folder has a file with this line, a later run may replace the files in that folder.
 const MARKER: &str = "# Written by kubectl chain connect.\n";
 
-/// The prefix of the second line, which lists the files that may be replaced. Earlier releases did not write that line.
+/// The prefix of the second line of the generated shell script. That line lists the files that a later run may overwrite. Earlier
+/// releases did not write that line.
 const FILES: &str = "# Files:";
 
 /// Returns the variables as commands for a POSIX shell.

@@ -29,7 +29,7 @@ pub struct Forwarder<'a> {
     timeout: Duration,
 }
 
-/// One endpoint.
+/// The forwarding state of one endpoint: its local port, and the nodes that can serve it.
 struct Route<'a> {
     endpoint: Endpoint,
     local_port: u16,
@@ -43,8 +43,8 @@ struct Route<'a> {
 }
 
 impl<'a> Forwarder<'a> {
-    /// Opens a local port for each endpoint that has a node: the preferred port if it is free, or else any port. A connection
-    /// waits up to `timeout` for a ready node.
+    /// Opens a local port for each endpoint that is served by at least one node. Uses the endpoint's preferred port if it is
+    /// available, and a random port otherwise. A connection waits up to `timeout` for a ready node.
     ///
     /// Fails if all nodes are stopped, their pods cannot be listed, or no port can be opened.
     pub async fn open(
@@ -57,7 +57,8 @@ impl<'a> Forwarder<'a> {
         let ids = || endpoints.iter().flat_map(|endpoint| &endpoint.nodes);
         let node = |id: &String| chain.nodes().find(|node| node.id == *id);
         match ids().find(|id| running.contains(*id)).and_then(node) {
-            // Report a missing permission once now, instead of for each connection.
+            // Look up one pod to test that the user may list pods. A missing permission is then reported once, instead of for each
+            // connection.
             Some(node) => {
                 ready_pod(chain.clusters.of(&node.cluster)?, &chain.head.chain, node).await?;
             }
@@ -158,7 +159,8 @@ impl<'a> Forwarder<'a> {
         }
         let relayed = stream.relay(local, &to).await;
         if relayed.is_err() {
-            // Try the next node for later connections. The process of this node has ended, but its readiness probe has not failed yet.
+            // The connection has failed, so try the next node first for later connections. This node's process may have exited,
+            // although its pod is still marked as ready.
             route.preferred.set(index + 1);
         }
         relayed.context(format!("pod {}", to.pod))
@@ -197,7 +199,7 @@ impl<'a> Forwarder<'a> {
             port,
         };
         match ForwardStream::open(&connection.client, &to).await {
-            // The pod was deleted a moment ago.
+            // Treat the node as not ready, because its pod was deleted a moment ago.
             Err(error) if error.kind() == "not-found" => Ok(None),
             opened => Ok(Some((opened.context(format!("node {}", node.name))?, to))),
         }

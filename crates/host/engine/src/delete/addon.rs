@@ -19,7 +19,8 @@ use crate::stored::chain_context::connect_clusters;
 use crate::transaction::{edit_head, exclusive};
 use crate::{Engine, Progress, Result};
 
-/// Describes the purge of the objects that [`Engine::addon_data`] lists, for [`Intent::guard`](crate::Intent::guard).
+/// Builds the confirmation step for purging an add-on's data. Pass the result to [`Intent::guard`](crate::Intent::guard). `objects`
+/// is the result of [`Engine::addon_data`].
 pub fn addon_purge(addon: &str, objects: &[ObjectId]) -> Step {
     let effects = objects.iter().map(|id| format!("deletes {id}"));
     Step {
@@ -107,8 +108,8 @@ impl Engine {
             return Err(chain_render::chain_update::ChainUpdateError::FromGit { chain }.into());
         }
         let revision = store.read_revision(head.revision).await?;
-        // Also check for an unfinished revision. The removal of an add-on marks its subjects before it stores its revision, and may have
-        // been interrupted in between.
+        // Refuse if the removal of the add-on was interrupted. The removal first marks the add-on as removed in the chain's state,
+        // and then stores a new revision. So the latest revision may still contain the add-on.
         if head.is_unfinished() || revision.lock.contains_key(&format!("addon/{addon}")) {
             return Err(DeleteError::Unfinished(chain).into());
         }
@@ -163,7 +164,7 @@ fn holds_data_of(addon: &str, head: &Head, id: &ObjectId, object: &Value) -> boo
                 .get(subject)
                 .is_none_or(SubjectRecord::is_addon);
     }
-    // Earlier releases did not label the PVCs.
+    // Identify the add-on's PVCs by their label. Earlier releases did not set that label, so match an unlabeled PVC by its name.
     let mut subjects = head
         .subjects
         .iter()

@@ -27,7 +27,7 @@ const REMOVE_FOLDERS: &str = r#"find "$0" -mindepth 2 -name .chain-seed -exec gr
 pub struct KeptFolders {
     /// The name of the PVC.
     pub claim: String,
-    /// The paths on the PVC. A folder whose path is unknown is named after its node.
+    /// The paths of the folders on the PVC. If a path is unknown, the entry is a description such as "the folder of node0".
     pub folders: BTreeSet<String>,
     /// The command that deletes these folders, and no others.
     pub removal: Suggestion,
@@ -74,7 +74,8 @@ async fn purge(plan: &Plan, chain: Option<&ChainContext>) -> Step {
         .objects
         .iter()
         .filter(|(id, outcome)| id.kind == "PersistentVolumeClaim" && *outcome == Outcome::Deleted);
-    // Qualify PVCs in other namespaces, because they may have the same name.
+    // Add the namespace to the name of each PVC outside the primary namespace, because PVCs in different namespaces may have the
+    // same name.
     let claims: Vec<String> = claims
         .map(|(id, _)| {
             if id.namespace == plan.home.namespace {

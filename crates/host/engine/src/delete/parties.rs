@@ -1,4 +1,4 @@
-//! Keeps a party from deleting the voters or the keys that other parties need.
+//! Prevents a party from deleting its chain while other parties still need its voting nodes or its keys.
 
 use chain_cluster::ClusterStore;
 use chain_model::state::Store as _;

@@ -52,7 +52,7 @@ impl Targets {
         }
         let namespaces = self.clusters.all().map(|(name, connection)| {
             let wanted = kinds_by_namespace(head, &inventory).into_keys();
-            // Include the namespaces of retired subjects, which still hold keys and volumes.
+            // Also include the namespaces of removed nodes and organizations. These namespaces still hold keys and volumes.
             let locations = wanted.chain(head.subjects.values().map(SubjectRecord::location));
             let here = locations.filter(|location| location.cluster == name);
             let names = here.map(|location| location.namespace.to_owned());

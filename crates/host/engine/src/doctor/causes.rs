@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 
-/// Sorts findings by severity, with causes before their symptoms. Replaces each suggested fix that would fail or do harm while a cause
-/// remains.
+/// Sorts findings by severity, and puts root causes (such as a blocking `NetworkPolicy`) before their symptoms. If the suggested fix
+/// for a symptom would fail or do harm, replaces it with advice to fix the root cause first.
 pub(super) fn put_first(findings: &mut [Finding]) {
     let is_cause = |finding: &Finding| {
         finding.severity == Severity::Error
@@ -24,8 +24,8 @@ pub(super) fn put_first(findings: &mut [Finding]) {
             && matches!(finding.remedy, Remedy::Rollback { .. })
     };
     if let Some(cause) = findings.iter().find(is_undone).cloned() {
-        // Replace the advice for drifted objects with the advice to roll back. These objects differ from the revision only because the
-        // change has not reached them, and they must not be updated.
+        // Suggest a rollback for drifted objects too. These objects differ only because the unfinished revision was not applied to
+        // them. They must not be updated, because that revision should be rolled back.
         for finding in findings
             .iter_mut()
             .filter(|finding| finding.code == Code::Drift)
@@ -43,8 +43,8 @@ pub(super) fn put_first(findings: &mut [Finding]) {
         has(Code::Storage) || has(Code::Placement),
     );
     for finding in findings.iter_mut().filter(|finding| !is_cause(finding)) {
-        // Do not suggest restarts. A new network policy does not close existing connections, so each restart would disconnect one more
-        // node.
+        // Find the suggested fixes that may restart a node. They are harmful if a network policy blocks the nodes. The policy does
+        // not close existing connections, so each restart would disconnect one more node.
         let may_restart = finding.remedy != Remedy::Manual
             || matches!(
                 finding.code,

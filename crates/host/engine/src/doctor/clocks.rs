@@ -20,7 +20,7 @@ const TOLERATED: f64 = 2.0;
 /// The timeout for querying one pod.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The lower and upper bounds, in seconds, of how far a clock is ahead of the local clock.
+/// How many seconds a Kubernetes node's clock is ahead of the local clock. The exact value is unknown, so this is a range.
 #[derive(Debug, Clone, Copy, PartialEq)]
 struct Ahead {
     least: f64,
@@ -67,7 +67,8 @@ pub(super) async fn check(stored: &ChainContext, chains: &[ChainStatus]) -> Vec<
                 .trim()
                 .parse()
                 .ok()?;
-            // The pod reported whole seconds, at some moment between `begun` and `ended`.
+            // Compute the range of possible clock offsets. The pod read its clock at some moment between `begun` and `ended`, and
+            // rounded down to whole seconds.
             let ahead = Ahead {
                 least: told - ended,
                 most: told + 1.0 - begun,

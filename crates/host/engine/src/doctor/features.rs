@@ -1,10 +1,10 @@
-//! Lists the features that a chain loses with its third-party plugins.
+//! Reports the features that are unavailable because a third-party plugin does not support them.
 
 use crate::stored::ChainContext;
 use chain_model::finding::{Code, Finding};
 use chain_operate::inheritance::lost_features;
 
-/// Returns one warning for each plugin with which the chain loses features.
+/// Returns one warning for each plugin that lacks support for some features of the chain's stack.
 pub(super) fn check(chain: &ChainContext) -> impl Iterator<Item = Finding> {
     chain.services.iter().filter_map(|service| {
         let lost = lost_features(&chain.resolved.stack, service, &chain.public);

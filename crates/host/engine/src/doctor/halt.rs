@@ -1,5 +1,5 @@
-//! Explains why a chain is halted after a change, whether or not the change succeeded. In that situation, the change's own hints address
-//! only a symptom, and they may work only on a chain that is not halted.
+//! Explains why a chain is halted after a successful or failed change. The hints that the change itself prints are not enough in
+//! that case. They address only a symptom, and the suggested commands may not work on a halted chain.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,7 +18,7 @@ use crate::{Engine, Progress, Result};
 /// How long to wait for a halted chain to resume after a successful change. The change may have fixed the cause of the halt.
 const RESUME_WITHIN: Duration = Duration::from_secs(15);
 
-/// The longest time by which a diagnosis delays the result of a command.
+/// The timeout for diagnosing a halt. It limits how long the user waits for the result of a command.
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// An operation that fails after this time has probably waited for the chain. An earlier failure is usually a refusal.
@@ -33,8 +33,8 @@ const SYMPTOMS: [Code; 5] = [
     Code::RevisionUnfinished,
 ];
 
-/// Signs of a halted chain that the engine has noticed while applying changes. They are recorded here because a plugin operation replaces
-/// the error of a failed rollout with its own error.
+/// Evidence that the chain may be halted, which the engine collects while it applies changes. The evidence cannot be passed in the
+/// error, because a plugin operation replaces the error of a failed rollout with its own error.
 #[derive(Default)]
 pub(crate) struct Signs {
     /// The primary namespace and the name of the locked chain, and when the engine took the lock.
@@ -54,14 +54,14 @@ pub struct Halt {
     pub chain: String,
     /// The errors, each with its suggested fix. Causes come before their symptoms.
     pub causes: Vec<Finding>,
-    /// Whether to show this explanation instead of the command's own hints. Those hints cannot work if the command timed out while waiting
-    /// for a node.
+    /// True if the caller should hide the hints of the command's own error, and show only this explanation. This is the case if the
+    /// command timed out while waiting for a node, because those hints cannot work on a halted chain.
     pub replaces_hints: bool,
 }
 
 impl Engine {
-    /// Diagnoses the chain that this engine has changed, if the chain may be halted. Call this after the command has ended, and pass the
-    /// command's error. Returns `None` if the chain can commit transactions, or if that is unknown.
+    /// Explains why the chain is halted after a command has changed it. Call this after the command has ended, and pass the
+    /// command's error, if any. Returns `None` if the chain can commit transactions, or if that is unknown.
     #[doc(hidden)]
     pub async fn explain_halt(
         &mut self,
@@ -100,8 +100,8 @@ impl Engine {
         })
     }
 
-    /// If the chain is halted, returns the errors that `doctor` finds. If `is_likely` is false, first runs the quick check of `status`, and
-    /// continues only if that check finds a halt.
+    /// Runs `doctor`, and returns its errors if the chain is halted. `is_likely` is true if there are already signs of a halt.
+    /// Without such signs, runs the faster check of the `status` command first, and skips `doctor` unless that check finds a halt.
     async fn causes_of_halt(
         &mut self,
         home: &Connection,

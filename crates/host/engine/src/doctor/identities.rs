@@ -1,4 +1,5 @@
-//! Detects identities that run twice. Two nodes with the same key sign conflicting messages, and the other nodes then exclude them.
+//! Detects node keys that are in use by two running pods. Two nodes with the same key sign conflicting messages, and the other nodes
+//! then exclude them.
 
 use std::collections::BTreeMap;
 

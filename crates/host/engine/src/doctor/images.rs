@@ -5,7 +5,8 @@ use chain_model::finding::{Code, Finding};
 use chain_process::suggestion::{Suggestion, suggest};
 use chain_render::{advisories, settings};
 
-/// Returns a warning for each vulnerable image, and for each default image that this binary would replace in a new chain.
+/// Returns a warning for each image with known vulnerabilities. Also warns if the chain uses an old default image, and this version
+/// of the program has a newer default.
 pub(super) fn check(chain: &ChainContext) -> Vec<Finding> {
     let (resolved, chain_name) = (&chain.resolved, &chain.head.chain);
     let upgrade = |command: Suggestion| {

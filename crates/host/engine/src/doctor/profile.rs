@@ -1,4 +1,5 @@
-//! Checks a chain against a profile of its stack, and for the schedules that production needs.
+//! Checks a chain against a profile, which is a named set of recommended settings. For the profile `production`, also checks that
+//! backups and certificate renewals are scheduled.
 
 use chain_model::finding::{Code, Finding};
 use chain_process::suggestion::suggest;
@@ -9,10 +10,12 @@ use chain_render::schedules::{PUBLISHED_IMAGE, is_renewal};
 use crate::Result;
 use crate::stored::ChainContext;
 
-/// The name of the only profile that has checks in this program, in addition to the checks that the stack declares.
+/// The name of the profile for production use. Stack plugins define the rules of all profiles. For this profile only, the engine
+/// adds its own checks.
 const PRODUCTION: &str = "production";
 
-/// Returns a warning for each deviation. Fails if the stack's declaration is malformed.
+/// Returns a warning for each setting that deviates from the profile `name`. Fails if the stack plugin's profile definitions are
+/// malformed.
 pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
     let resolved = &chain.resolved;
     let stack = &resolved.stack.plugin.descriptor;
@@ -78,7 +81,8 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
     } else {
         ", image: KUBECTL_CHAIN_IMAGE"
     };
-    // Suggest a different time of day to each party, because both scheduled tasks may stop voters.
+    // Suggest a different hour to each party for its scheduled backup and certificate renewal. Both tasks may stop voters, so two
+    // parties should not run them at the same time.
     let rank = crate::change::party_rank(&chain.head.uid, &chain.public);
     let mut report = |task: &str, key: &str, hour: u64, settings: &str| {
         let hour = (hour + 4 * rank + rank / 6) % 24;

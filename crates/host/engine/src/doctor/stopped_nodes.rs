@@ -68,14 +68,16 @@ pub(super) async fn advise(
             )
     };
     if let Some(finding) = findings.iter_mut().find(restarts) {
-        // The hook `after-ready` may wait for any node, such as a peer that must join a channel.
+        // Check whether the plugin hook `after-ready` is pending. If so, all stopped nodes must start, not only the voters. The hook
+        // may wait for any node, such as a Fabric peer that must join a channel.
         let needs_all = chain
             .head
             .subjects
             .values()
             .any(|record| record.due.contains("after-ready"));
         let nodes = blocking_nodes(chain, needs_all).await?;
-        // `start` needs a workload, which `apply` or `rollback` may have to create first.
+        // Decide whether the user should run `start` before the suggested fix. `start` fails if a node's workload is missing. In
+        // that case, `apply` or `rollback` must create the workload first.
         let lacks_workload = |node: &chain_cluster::status::NodeStatus| {
             node.replicas.is_none() && nodes.contains(&node.name)
         };
@@ -118,10 +120,10 @@ async fn blocking_nodes(chain: &ChainContext, needs_all: bool) -> Result<Vec<Str
     Ok(nodes.map(|node| node.name.clone()).collect())
 }
 
-/// Finds a revision to roll back to if a new image may have broken a node. This applies to a node that was stopped during the last image
-/// change and is now not ready. Returns the revision before that change.
+/// Checks whether an image change may have broken a node. That is suspected if the node was stopped during the last image change,
+/// and is not ready now. Returns the revision before that change, so that the user can roll back to it.
 ///
-/// The rollout could not check the stopped node, so the image change was not marked as failed.
+/// The image change was not marked as failed, because the rollout could not check the stopped node.
 async fn before_unchecked_image(chain: &ChainContext, status: &ChainStatus) -> Result<Option<u32>> {
     let mut later = chain.revision.clone();
     for &number in chain
@@ -150,7 +152,7 @@ async fn before_unchecked_image(chain: &ChainContext, status: &ChainStatus) -> R
     Ok(None)
 }
 
-/// Returns the values of all keys `image` and `images` in a spec.
+/// Returns the values of all fields named `image` or `images`, at any depth in a spec.
 fn images(spec: &Value) -> Vec<&Value> {
     match spec {
         Value::Array(items) => items.iter().flat_map(images).collect(),

@@ -12,7 +12,8 @@ use super::{Settings, own_subjects, ports};
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 
-/// A schema keyword that marks a boolean option of the stack. `expose` publishes the peer-to-peer ports only if the marked option is on.
+/// The schema keyword that marks the stack plugin's boolean option for exposing peer-to-peer ports. The `expose` setting publishes
+/// these ports only if that option is true.
 const KEYWORD: &str = "x-chain-exposes-peers";
 
 /// Whether the spec gives any node an external address.
@@ -104,9 +105,9 @@ fn host_of(address: &str) -> Option<&str> {
     Some(address.rsplit_once(':')?.0.trim_matches(['[', ']']))
 }
 
-/// Returns the address of the load balancer if that address seems to have replaced `host`. A different DNS name may be just an alias of
-/// `host`. So a DNS name counts as a replacement only if it is in the same domain as `host`, as is the case for names from one cloud
-/// provider.
+/// Detects an outdated `host` setting. Returns the load balancer's address if it differs from `host` and is of the same type. Two
+/// DNS names are compared only if they are in the same domain, like two names from one cloud provider. A name in another domain may
+/// be just an alias.
 fn other_address<'a>(host: &str, assigned: &[&'a str]) -> Option<&'a str> {
     let is_comparable = |address: &&str| match (host.parse::<IpAddr>(), address.parse::<IpAddr>()) {
         (Ok(host), Ok(address)) => host.is_ipv4() == address.is_ipv4(),

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::Result;
 
-/// The key of [`NodePorts`] in the chain's state.
+/// The name of the entry that stores [`NodePorts`] in the chain's state.
 const MARK: &str = "chain.dev/exported-ports";
 
 /// Services by their IDs.
@@ -50,7 +50,8 @@ impl NodePorts {
     }
 }
 
-/// Identifies a Service without the primary namespace, which a restore can change.
+/// Returns the map key for a Service, in the form `CLUSTER/NAMESPACE/NAME`. The primary namespace is written as an empty string,
+/// because a restore can move the chain to another namespace.
 fn key(id: &ObjectId, home: &str) -> String {
     let namespace = if id.cluster.is_empty() && id.namespace == home {
         ""

@@ -15,20 +15,21 @@ use crate::Result;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 
-/// The key of the [`Record`] in the chain's state. A backup includes the state, and a rollback does not change it.
+/// The name of the entry that stores the [`Record`] in the chain's state. A backup includes this entry, and a rollback does not
+/// change it.
 const MARK: &str = "chain.dev/export";
 
-/// A key in the chain's state. It is set when the chain is first exported for parties in other clusters. A later export for parties in the
-/// same cluster does not clear it.
+/// The name of a boolean entry in the chain's state. The entry becomes true when the chain is first exported for parties in other
+/// clusters. A later export for parties in the same cluster does not reset it.
 const PUBLISHED: &str = "chain.dev/exported-outside";
 
-/// The parts of a bundle on which other parties depend.
+/// A summary of the last export. It holds the data that other parties depend on, such as node addresses.
 #[derive(PartialEq, Serialize, Deserialize)]
 pub struct Record {
     pub settings: Settings,
     /// The nodes that other parties dial, by name.
     nodes: BTreeMap<String, Node>,
-    /// The digest of the rules that all parties share. Rules without a value are left out.
+    /// The digest of the settings that must be identical for all parties. Settings without a value are left out.
     rules: String,
     /// When an export first had this content, in milliseconds since 1970.
     #[serde(default)]
@@ -39,7 +40,7 @@ pub struct Record {
 struct Node {
     /// The addresses by port name.
     addresses: BTreeMap<String, String>,
-    /// The digest of the node's facts, which include its public keys.
+    /// The digest of the node's public data (facts), which includes its public keys.
     facts: String,
 }
 
@@ -56,7 +57,8 @@ impl Record {
         head.set_mark("chain", MARK, Some(json!(self)));
     }
 
-    /// Sets the time. It changes only with the content, so that a repeated export has the same digest.
+    /// Sets the record's timestamp. Keeps the timestamp of the last export if the content is unchanged, so that a repeated export
+    /// has the same digest.
     pub(super) fn with_time(mut self, head: &Head, now_ms: u64) -> Self {
         let last = Self::of(head);
         self.time_ms = last.as_ref().map_or(0, |last| last.time_ms);
@@ -147,7 +149,8 @@ fn digest(value: &impl Serialize) -> String {
     digest_of(json!(value).to_string().as_bytes())
 }
 
-/// Returns whether other parties may use the chain's external addresses. Earlier releases did not record their exports.
+/// Returns whether other parties may be using the chain's external addresses. Earlier releases did not record exports. So a chain
+/// without an export record counts as published if it has other parties.
 pub fn is_published(head: &Head, public: &PublicData) -> bool {
     let nodes = public.parties.values().flat_map(|party| &party.subjects);
     let mut addresses = nodes.flat_map(|node| &node.endpoints);

@@ -2,8 +2,8 @@
 
 use chain_render::manifest::unchecked_effect;
 
-/// Each entry has a permission's name, whether the permission is dangerous, and what it allows. A name that ends with `:` covers all
-/// permissions with that prefix. [`unchecked_effect`] describes the permissions that are not listed.
+/// The known permissions. Each entry has the permission's name, whether it is dangerous, and what it allows. A name that ends with
+/// `:` covers all permissions with that prefix. [`unchecked_effect`] describes the permissions that are not listed.
 #[rustfmt::skip]
 const EFFECTS: [(&str, bool, &str); 38] = [
     ("capabilities", true, "keeps the default Linux capabilities of its containers"),
@@ -46,8 +46,8 @@ const EFFECTS: [(&str, bool, &str); 38] = [
     ("volume:", true, "mounts volumes of this type, which may contain others' data"),
 ];
 
-/// The suffixes of variables that usually hold an address or a credential. Other variables, such as `GNUMAKEFLAGS`, may control
-/// programs.
+/// Name suffixes of environment variables that usually hold only data, such as an address or a credential. Any other variable counts
+/// as dangerous, because a variable such as `GNUMAKEFLAGS` can make programs run other code.
 const DATA_ENDINGS: [&str; 9] = [
     "ADDRESS", "FROM", "ID", "KEY", "PASSWORD", "PORT", "TOKEN", "URL", "USER",
 ];

@@ -1,4 +1,5 @@
-//! Finds the copies of a ledger that survive a step. Only a node that currently responds counts as a copy.
+//! Finds the copies of a ledger that remain after a destructive step, such as deleting a volume. Only a node that currently responds
+//! counts as a copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,17 +19,18 @@ const ONLY_LEDGER: &str = "the ledger";
 /// The number of blocks that a node may lag behind and still count as up to date.
 const BLOCKS_IN_TRANSIT: u64 = 2;
 
-/// For each ledger that a step removes from a node, the copies that remain. Ledgers and copies have the names that messages use.
+/// Maps each ledger that a step deletes from a node to the other nodes that still have that ledger. Both are stored as display text
+/// for messages.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Copies(BTreeMap<String, Vec<String>>);
 
 impl Copies {
-    /// Describes a loss for which no other copy was seen.
+    /// Returns a value that says that the ledger has no known copy on any other node.
     pub fn none() -> Self {
         Self([(ONLY_LEDGER.to_owned(), Vec::new())].into())
     }
 
-    /// Adds something that has no other copy.
+    /// Records that the step destroys the last copy of some data, such as a key. `what` describes that data.
     pub fn add_last(&mut self, what: String) {
         self.0.insert(what, Vec::new());
     }
@@ -57,18 +59,19 @@ pub(crate) struct Holders {
     pub nodes: Vec<Subject>,
     /// The IDs of this party's nodes that are ready and do not need a repair.
     pub(super) ready: BTreeSet<String>,
-    /// The kinds of nodes that have the hook `observe`.
+    /// The kinds of nodes that can report their block heights, because their plugin has the hook `observe`.
     pub(super) observed: BTreeSet<String>,
     pub(super) answer: Answer,
-    /// The ledgers that are subjects of the chain, such as channels.
+    /// The names of the ledgers that the chain's spec declares, such as Fabric channels.
     pub(super) declared: BTreeSet<String>,
     pub(super) members: Vec<Member>,
-    /// The heights that a copy must have reached.
+    /// The latest block height of each ledger. A node counts as a copy only if it is close to this height.
     pub(super) newest: Heights,
 }
 
 impl Holders {
-    /// Queries the running nodes for their own heights and the other parties' heights. A failing plugin reports no copies.
+    /// Queries the running nodes for their block heights, and for the heights of other parties' nodes. If a plugin fails, the result
+    /// lists no copies.
     pub async fn observe(chain: &ChainContext) -> Result<Self> {
         let network = NetworkHooks::new(chain)?;
         let is_intact = |id: &String| chain.head.lost_volumes(id).is_empty();
@@ -107,10 +110,11 @@ impl Holders {
         })
     }
 
-    /// Like [`Self::observe`], but a copy must have the newest blocks. Use this if the nodes that lose their data have no fork.
+    /// Like [`Self::observe`], but a node counts as a copy only if it has the newest blocks. Use this only if the nodes that will
+    /// lose their data are not on a fork.
     pub async fn up_to_date(chain: &ChainContext) -> Result<Self> {
-        // Take the newest heights from an earlier round of queries. The nodes answer at different times, so heights from the same round
-        // cannot be compared.
+        // Query the heights twice, and take the newest heights from the first round. The nodes answer at different times. Within a
+        // single round, a node that answers early would seem to lag behind.
         let mut newest = Heights::new();
         let earlier = NetworkHooks::new(chain)?
             .heights(Vec::from_iter(chain.ready_nodes().await?))
@@ -164,7 +168,8 @@ impl Holders {
         all
     }
 
-    /// Describes the nodes that have blocks of a ledger, among `nodes` and the other parties' nodes.
+    /// Lists the nodes that have a copy of `ledger`, each as `NAME (height N)`. Considers the given `nodes` and the nodes of other
+    /// parties.
     fn holding(&self, ledger: &str, nodes: &[&Subject]) -> Vec<String> {
         let height = |node: &Subject| Some(self.reported(node)?.ledgers.get(ledger)?.height);
         let own = nodes.iter();

@@ -1,4 +1,5 @@
-//! Finds the nodes whose arguments put the ledger in the container's file system. Such a node loses its ledger when its pod is deleted.
+//! Finds nodes that store their ledger in the container's file system instead of on a volume, because of a command-line argument.
+//! Such a node loses its ledger when its pod is deleted.
 
 use chain_cluster::Clusters;
 use chain_cluster::live::{LiveObjects, is_terminating};
@@ -26,7 +27,8 @@ pub(crate) struct Exposed {
 }
 
 impl Exposed {
-    /// Checks a pod, or the pod template of a workload.
+    /// Returns `Some` if the node stores its ledger outside its volumes. `pod` is the node's pod, or the pod template of its
+    /// workload.
     pub fn of(
         node: &Subject,
         pod: &Value,
@@ -34,7 +36,7 @@ impl Exposed {
         services: &[ResolvedService],
     ) -> Option<Self> {
         let ledger = MisplacedLedger::of(services, pod)?;
-        // A container that has ended has already lost its files.
+        // Ignore the node if its container has exited. The ledger in that container is already lost.
         let mut statuses = list(pod, &["status", "containerStatuses"]).iter();
         let has_ended = statuses.any(|status| {
             text(status, &["name"]) == ledger.container
@@ -49,7 +51,8 @@ impl Exposed {
     }
 }
 
-/// Checks the pods of `nodes`. Sends no request unless a plugin declares an argument for its ledger.
+/// Returns the `nodes` that store their ledger outside their volumes. Reads the pods only if a plugin has a command-line argument
+/// that can move the ledger.
 pub(crate) async fn find(
     clusters: &Clusters,
     head: &Head,
@@ -86,7 +89,7 @@ pub(crate) fn finding(exposed: &[Exposed]) -> Option<Finding> {
     Some(Code::VolumeLost.warning(message, first.steps.clone()))
 }
 
-/// Describes the deletion of the pods of these nodes.
+/// Builds the confirmation step for deleting the pods of these nodes, which also deletes their ledgers.
 pub(crate) fn step(exposed: &[Exposed], copies: Copies) -> Step {
     let finding = finding(exposed);
     let effect = finding

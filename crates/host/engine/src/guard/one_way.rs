@@ -1,5 +1,5 @@
-//! Guards the upgrades of a program that cannot open data from its newer versions. A plugin declares such a program with
-//! `x-chain-one-way`.
+//! Guards version changes of node software that cannot be downgraded. Once a newer version of such software has opened a node's
+//! data, older versions refuse that data. A plugin declares this with the schema keyword `x-chain-one-way`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,13 +27,16 @@ use crate::change::ChangeEvent;
 use crate::stored::ChainContext;
 use crate::{Progress, Result};
 
-/// The keyword at the top level of the `options` schema. Its value has these fields. `argument` is the command-line argument that lets an
-/// older version start. `option` names the plugin option for extra arguments. `versionOption` names the plugin option that states the
-/// image's version. `barriers` lists versions below which a downgrade is impossible, even with the argument.
+/// The schema keyword with which a plugin declares that its node software cannot be downgraded. It appears at the top level of the
+/// `options` schema, and its value is an object with four fields.
+///
+/// `argument` is the command-line argument that lets an older version start anyway. `option` names the plugin option for extra
+/// arguments. `versionOption` names the plugin option that states the image's version. `barriers` lists the versions that changed
+/// the data format. A downgrade below such a version is impossible, even with the argument.
 const KEYWORD: &str = "x-chain-one-way";
 
-/// The upgrade or downgrade that a revision causes. The revision's versions are compared with the versions that have already opened the
-/// nodes' data.
+/// The upgrade or downgrade of node software that a revision would cause. Each node's new version is compared with the last version
+/// that ran on the node's data.
 #[derive(Default)]
 pub(crate) struct Moves {
     pub upgrade: Option<Step>,
@@ -56,13 +59,14 @@ impl Moves {
     }
 }
 
-/// A chain whose revisions are compared.
+/// The data that is needed to compare a chain's software versions across its revisions.
 pub(crate) struct Versions<'a, S> {
     pub resolved: &'a Resolved,
     pub head: &'a Head,
     pub subjects: &'a [Subject],
     pub store: &'a S,
-    /// The chain's clusters, if any. Without clusters, each stored revision counts as rolled out.
+    /// The connections to the chain's clusters. If this is `None`, as for an output folder, each stored revision is assumed to have
+    /// been rolled out.
     pub clusters: Option<&'a Clusters>,
 }
 
@@ -91,14 +95,16 @@ fn image_of(entry: NodeService<'_>) -> Option<&str> {
     entry.get(|entry| entry.image.as_deref())
 }
 
-/// Returns a node's image for comparisons. If the user has stated a version, it replaces the tag.
+/// Returns the image reference to use when comparing a node's versions. If the user has set the version in a plugin option, that
+/// version replaces the image tag.
 fn release_of(entry: NodeService<'_>, service: &ResolvedService) -> Option<String> {
     let stated = entry.get(|entry| entry.options.get(rule(service, "versionOption"))?.as_str());
     let stated = stated.map(|version| format!("{}:{version}", service.plugin.descriptor.container));
     stated.or_else(|| image_of(entry).map(str::to_owned))
 }
 
-/// Checks whether the data format changed between the older and the newer release. If so, returns the plugin's suggested fix.
+/// Checks whether the data format changed between the releases `older` and `newer`. If so, returns the plugin's instructions for
+/// converting the data back.
 fn barrier<'a>(
     service: &'a ResolvedService,
     entry: NodeService<'_>,
@@ -163,7 +169,8 @@ impl<'a> Container<'a> {
     }
 }
 
-/// Compares a prepared change with the stored revisions. Reads only the last revision unless an image changes or a node is added.
+/// Finds the upgrades and downgrades of node software that a planned change causes. Reads the full revision history only if the
+/// spec's `services` or `nodes` have changed.
 pub(crate) async fn of_change<S: Store>(
     resolved: &Resolved,
     prepared: &Prepared,
@@ -198,7 +205,8 @@ pub(crate) async fn of_change<S: Store>(
     .await
 }
 
-/// Returns the advice that replaces [`Remedy::Rollback`] if the failed revision has already upgraded a node.
+/// Checks whether a rollback is impossible, because the failed revision has already upgraded a node. If so, returns the advice to
+/// show instead of [`Remedy::Rollback`].
 pub(crate) async fn instead_of_rollback(chain: &ChainContext) -> Option<String> {
     let versions = Versions {
         resolved: &chain.resolved,
@@ -210,7 +218,7 @@ pub(crate) async fn instead_of_rollback(chain: &ChainContext) -> Option<String> 
     Box::pin(versions.refusal_of_rollback(chain.head.rollback_target()?)).await
 }
 
-/// Replaces a hint if it suggests a rollback.
+/// If `remedy` suggests a rollback, replaces `hint` with `advice`, and marks the problem as needing a manual fix.
 pub(crate) fn replace_rollback(advice: &str, hint: &mut Option<String>, remedy: &mut Remedy) {
     if matches!(remedy, Remedy::Rollback { .. }) {
         (*hint, *remedy) = (Some(advice.to_owned()), Remedy::Manual);
@@ -218,8 +226,8 @@ pub(crate) fn replace_rollback(advice: &str, hint: &mut Option<String>, remedy: 
 }
 
 impl<S: Store> Versions<'_, S> {
-    /// Returns an error message with hints if a rollback to revision `target` would be refused as a downgrade. Returns `None` if the
-    /// cluster cannot be read, because the rollback runs the same check itself.
+    /// Checks whether a rollback to revision `target` would be refused because it downgrades a node. If so, returns the error
+    /// message with hints. Also returns `None` if the cluster cannot be read. That is safe, because the rollback repeats this check.
     pub(crate) async fn refusal_of_rollback(&self, target: u32) -> Option<String> {
         services(self.resolved).next()?;
         let target = self.store.read_revision(target).await.ok()?;
@@ -301,7 +309,8 @@ impl<S: Store> Versions<'_, S> {
         })
     }
 
-    /// Returns whether a node has run the image of a revision. Uses the node's pod if possible, because that is the best evidence.
+    /// Returns whether a node has ever started with `image`, which `revision` specifies. The status of the node's `container` is the
+    /// best evidence. Without that evidence, the answer is true if the revision was applied successfully.
     fn has_run(&self, revision: &Revision, image: &str, container: Option<&Container<'_>>) -> bool {
         let has_worked =
             revision.number <= self.head.applied && !self.head.has_failed(revision.number);
@@ -334,8 +343,9 @@ impl<S: Store> Versions<'_, S> {
         Ok(found)
     }
 
-    /// Returns the hints for a refused downgrade, with the harmless fix first. If the image is set on a single node, the hints say to edit
-    /// the chain file, because flags cannot change that image.
+    /// Returns the hints for a refused downgrade. The first hint is the safe option, which is to keep the newer version. `is_own` is
+    /// true if the spec sets the image on an individual node. The hints then say to edit the chain file, because no flag can change
+    /// such an image.
     fn hints(
         &self,
         service: &ResolvedService,

@@ -1,7 +1,7 @@
 //! Refuses commands that would interfere with an unfinished key rotation or restore.
 //!
-//! A rotation or restore may be waiting for a broken node, or for other parties. So commands that repair a chain stay available. So do
-//! commands that cast a vote or submit a signature on an unrelated matter.
+//! A rotation or restore may be waiting for a broken node, or for other parties. Commands that repair a chain therefore stay
+//! available. Commands that vote on or sign an unrelated proposal also stay available.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,8 @@ use serde_json::Value;
 use crate::operate::Request;
 use crate::stored::ChainContext;
 
-/// The minimum length at which a string in a subject's facts counts as an identifier of the subject, such as an address.
+/// The minimum length of a string that can identify a node, such as an account address. Shorter strings in a node's public data
+/// (facts) are ignored when checking whether an operation refers to that node.
 const MIN_IDENTITY: usize = 32;
 
 /// The work that must finish before a command can run.
@@ -53,8 +54,9 @@ pub enum UnfinishedError {
 
 type Checked = Result<(), UnfinishedError>;
 
-/// Refuses a command while a restore is unfinished. `repair` and `restart` are allowed once nodes are starting, because a node may fail to
-/// start. `join` is allowed while the restore compares heights with other parties, because that may need their new bundles.
+/// Refuses a command while a restore is unfinished, with two exceptions. `repair` and `restart` are allowed once the restore is
+/// starting nodes, because a node may fail to start. `join` is allowed while the restore compares block heights with other parties,
+/// because the restore may need their current addresses.
 pub(crate) fn check_restore(head: &Head, latest: &Revision, home: &str, command: &str) -> Checked {
     let journal = head.journal();
     let heals = matches!(journal.restore, Some(Restore::Starting(_)))
@@ -69,7 +71,8 @@ pub(crate) fn check_restore(head: &Head, latest: &Revision, home: &str, command:
     })
 }
 
-/// Refuses to start nodes that a restore keeps stopped because of other parties.
+/// Refuses to start nodes that an unfinished restore keeps stopped. The restore must first confirm that no other party is ahead of
+/// the backup. Otherwise, these nodes could fork the ledger.
 pub(crate) fn check_start(chain: &ChainContext, nodes: &BTreeSet<String>) -> Checked {
     let held = chain.head.journal().unconfirmed;
     held.intersection(nodes).next().map_or(Ok(()), |id| {
@@ -97,8 +100,9 @@ fn check_rotations(
     })
 }
 
-/// Refuses an operation that conflicts with an unfinished key rotation. An operation conflicts if it refers to the subject of the rotation,
-/// or if it changes the spec. Certificate renewal is allowed, because the rotation cannot finish with expired certificates.
+/// Refuses a plugin operation that conflicts with an unfinished key rotation. An operation conflicts if it changes the spec, or if
+/// it refers to the node or organization whose key is being rotated. Certificate renewal is allowed, because the rotation cannot
+/// finish with expired certificates.
 pub(crate) fn check_operation(chain: &ChainContext, request: &Request<'_>) -> Checked {
     let (_, operation) = request.operation;
     let amends = operation.changes() == Some(Changes::Spec) && operation.name != RENEW_OPERATION;
@@ -115,7 +119,7 @@ pub(crate) fn check_operation(chain: &ChainContext, request: &Request<'_>) -> Ch
     })
 }
 
-/// Returns all strings in a value, without the prefix of hexadecimal numbers.
+/// Returns all strings in a JSON value, at any depth. Removes a leading `0x` from each string.
 fn texts(value: &Value) -> Vec<&str> {
     match value {
         Value::String(text) => vec![text.trim_start_matches("0x")],
@@ -125,7 +129,7 @@ fn texts(value: &Value) -> Vec<&str> {
     }
 }
 
-/// Refuses membership changes while a key is being replaced: no subject may be added, and the key's owner may not be removed. The plugin
+/// Refuses to add nodes or organizations while a key is being rotated. Also refuses to remove the owner of that key. The plugin
 /// hooks for these changes would use the old key.
 pub(crate) fn check_members(before: &Head, after: &Head, home: &str) -> Checked {
     let has = |head: &Head, id: &str| head.subjects.get(id).is_some_and(|record| !record.retired);

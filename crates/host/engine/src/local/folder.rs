@@ -22,7 +22,7 @@ use crate::change::{PrepareOptions, ResolvedRequest};
 use crate::guard::one_way;
 use crate::{Event, Progress, Result};
 
-/// A folder that stores chains instead of a cluster.
+/// An output folder. It stores a chain's state, keys and manifests on disk instead of in a cluster.
 #[derive(Debug, Clone)]
 pub struct Folder {
     /// The path of the folder.
@@ -41,10 +41,11 @@ pub struct Written {
     pub removed: Vec<PathBuf>,
     /// The obsolete files that remain, because the user has modified them.
     pub modified: Vec<PathBuf>,
-    /// The other chain that `gitops/` describes, if any. In that case, `gitops/` is left unchanged.
+    /// Set if the `gitops/` subfolder already belongs to another chain. Holds that chain's name. In that case, `gitops/` is left
+    /// unchanged.
     pub gitops_owner: Option<String>,
-    /// The rendered data, which is kept only to postpone freeing it. Freeing it takes 5% of the run time. A program can save that time by
-    /// exiting without dropping this value.
+    /// Keeps the rendered data alive, only so that it is freed later. Freeing this data takes 5% of the run time. A program can save
+    /// that time by exiting without dropping this value.
     _rendered: (Prepared, Vec<Object>, Vec<OutputFile>),
 }
 
@@ -81,7 +82,8 @@ impl Folder {
         }
     }
 
-    /// Writes the state and the files. After an error, `transaction` may still hold the lock.
+    /// Writes the chain's state and files to the folder. If this function fails, `transaction` may still hold the chain's lock, and
+    /// the caller must release it.
     async fn write_to(
         &self,
         request: &ResolvedRequest,
@@ -91,7 +93,8 @@ impl Folder {
     ) -> Result<Written> {
         let (resolved, output) = (&request.resolved, self.output());
         let chain = &resolved.chain;
-        // Only one user works on a folder, so `create` may change an existing chain, like `apply`.
+        // If the chain already exists in the folder, treat `create` like `apply`. That is safe, because only one user works on a
+        // folder.
         let verb = match (store.load_head().await?, request.options.verb) {
             (Some(_), Verb::Create) => Verb::Apply,
             (_, verb) => verb,
@@ -104,16 +107,17 @@ impl Folder {
         let mut prepared = request.prepare(store, verb, &options).await?;
         request.report_notes(&prepared, progress);
         if !request.options.allow_quorum_loss {
-            // Only warn: the folder may never have been applied, and the voters may have changed in the cluster.
+            // Warn if the change would break quorum, but do not fail. The folder may never have been applied, and the voters in the
+            // cluster may have changed.
             for problem in &broken_quorums(resolved, &prepared, &request.runtime).await? {
                 progress.emit(Event::FolderBreaksQuorum { chain, problem });
             }
         }
-        // A downgrade also causes only a warning, because the folder's newer image may never have run.
+        // Only warn about a downgrade. The folder may never have been applied, so the nodes may never have run the newer image.
         let moves = Box::pin(one_way::of_change(resolved, &prepared, store, None)).await?;
         moves.warn(progress);
         let lock_request = request.entropy.lock_request("create");
-        // Write `.gitignore` before the first key.
+        // Write `.gitignore` before any private key is written, so that Git never sees the keys.
         let gitignore = output.ignore_secrets(&[])?;
         let head = &prepared.head;
         if prepared.writes() || head.applied < head.revision || head.lock.is_some() {
@@ -123,7 +127,8 @@ impl Folder {
                 .commit(store, &records)
                 .await?;
         }
-        // An earlier run may have stopped after it stored the keys. Read them all, so that no file is missing.
+        // Read all stored keys, not only the new keys. An earlier run may have been interrupted after it stored keys, but before it
+        // wrote their files.
         let vaults = all_vaults(store).await?;
         let mut secrets = vaults
             .iter()
@@ -150,7 +155,7 @@ impl Folder {
             transaction.end(store).await?;
         }
         *transaction = None;
-        // The GitOps files contain the final state records, so they come last.
+        // Write the GitOps files last, because they contain a copy of the chain's final state.
         let applied = namespaces.iter().chain(&objects).collect();
         let gitops_owner = self.gitops_owner(chain);
         let gitops = match gitops_owner {
@@ -167,7 +172,8 @@ impl Folder {
         })
     }
 
-    /// Returns the other chain that `gitops/` describes. Argo CD and Flux would prune that chain if its objects were replaced.
+    /// Returns the name of another chain if the `gitops/` subfolder contains that chain's objects. These objects must not be
+    /// overwritten, because Argo CD or Flux would then prune that chain.
     fn gitops_owner(&self, chain: &str) -> Option<String> {
         let mut others = [false, true]
             .into_iter()
@@ -233,8 +239,8 @@ fn namespaces<'a>(resolved: &Resolved, objects: impl Iterator<Item = &'a Object>
     objects
 }
 
-/// Returns one file for each cluster that has namespaces. Its name sorts before the other manifests, because `kubectl apply` must
-/// create the namespaces first.
+/// Returns one file of Namespace objects for each cluster that needs such a file. The file name sorts before the other manifests,
+/// because `kubectl apply` must create the namespaces first.
 fn namespace_files(resolved: &Resolved, namespaces: &[Object]) -> Result<Vec<OutputFile>> {
     let clusters = namespaces.chunk_by(|a, b| a.cluster == b.cluster);
     let file = |objects: &[Object]| {
@@ -282,8 +288,8 @@ fn manifests(
     Ok(files)
 }
 
-/// Reads all keys of the chain, each with the record of its subject and the name of its Secret. Keys are never read back from
-/// a cluster.
+/// Reads all private keys of the chain from the folder's store. Returns each set of keys with its owner's record and the name of its
+/// Secret. Keys are never read back from a cluster.
 async fn all_vaults<S: Store>(store: &S) -> Result<Vec<(SubjectRecord, String, Vault)>> {
     let mut vaults = Vec::new();
     if let Some(stored) = store.load_head().await? {

@@ -14,7 +14,8 @@ use chain_render::output_dir::borrowed;
 use super::Folder;
 use crate::Result;
 
-/// Writes the GitOps folders. The records come from `store`, so that a run without changes writes the same bytes.
+/// Writes the folders that Argo CD and Flux apply. The chain's state and revision are read from `store` instead of from `prepared`.
+/// That way, a run without changes produces identical files.
 pub(super) async fn write<S: Store>(
     folder: &Folder,
     store: &S,

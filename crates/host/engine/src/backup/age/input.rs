@@ -6,7 +6,7 @@ use age::armor::ArmoredReader;
 
 use super::AgeError;
 
-/// The start of a binary file, up to the version.
+/// The first bytes of a binary age file. The format version follows these bytes.
 pub(super) const MAGIC: &[u8] = b"age-encryption.org/";
 /// The first line of an armored file.
 pub(super) const ARMOR: &[u8] = b"-----BEGIN AGE ENCRYPTED FILE-----";
@@ -29,7 +29,7 @@ pub(super) fn open<'a>(file: impl Read + 'a) -> Result<Box<dyn BufRead + 'a>, Ag
     Ok(Box::new(HeaderFirst(Cursor::new(header).chain(binary))))
 }
 
-/// Reads up to the end of the line that holds the header's MAC.
+/// Reads and returns the age header. The header's last line starts with `---` and holds the MAC.
 fn read_header(file: impl BufRead) -> Result<Vec<u8>, AgeError> {
     let mut file = file.take(MAX_HEADER as u64);
     let mut header = Vec::new();

@@ -30,7 +30,8 @@ fn run_age(folder: &Path, arguments: &str) {
     assert!(child.wait().unwrap().success(), "age {arguments}: {shown}");
 }
 
-/// Encrypts here and decrypts with `age`, then the reverse, in binary and in armored form.
+/// Encrypts a file with our code and decrypts it with the program `age`. Then tests the opposite direction. Covers both the binary
+/// and the ASCII-armored format.
 fn exchange(folder: &Path, lock: &Lock, unlock: impl Fn() -> Unlock, flags: [&str; 2]) {
     let [encrypt_flags, decrypt_flags] = flags;
     let content: Vec<u8> = (0..50_000_u32).flat_map(u32::to_le_bytes).collect();

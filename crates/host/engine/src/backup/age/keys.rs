@@ -98,7 +98,8 @@ pub fn parse_recipient(text: &str, prompts: &impl Callbacks) -> Result<Recipient
     }
 }
 
-/// Whether an X25519 public key yields an all-zero shared secret. The crate panics when it encrypts for such a key.
+/// Returns whether an X25519 public key is a low-order point, which yields an all-zero shared secret. The `age` crate panics when it
+/// encrypts for such a key.
 fn is_low_order(recipient: &str) -> bool {
     let point = age_core::primitives::bech32_decode(
         recipient,
@@ -122,8 +123,8 @@ pub fn parse_recipients(text: &str, prompts: &impl Callbacks) -> Result<Vec<Reci
     key_lines(text).map(parse).collect()
 }
 
-/// Parses an identity file: an SSH private key, or one age or plugin identity per line. If the file is encrypted, `prompts`
-/// asks for its passphrase during decryption, and shows `name`.
+/// Parses a file of private keys (an identity file). The file holds either an SSH private key, or one age or plugin identity per
+/// line. If the file is encrypted, `prompts` later asks the user for the passphrase. The prompt refers to the file by `name`.
 pub fn parse_identities(
     content: &[u8],
     name: &str,
@@ -200,10 +201,11 @@ fn parse_ssh_identity(
     }
 }
 
-/// An SSH key that, like the `age` program, prompts for its passphrase only if the file was encrypted for this key. The crate's adapter
-/// would prompt once for every recipient of the file.
+/// An SSH private key that is protected by a passphrase. Like the `age` program, this type asks for the passphrase only if the
+/// backup was encrypted for this key. The `age` crate's own type would ask once for every recipient of the backup.
 struct EncryptedSshKey<F> {
-    /// Returns the key's fingerprint. In an age header, the fingerprint is the first argument of each stanza for this key.
+    /// The key's fingerprint. An age header has one entry (stanza) per recipient, and an entry for this key has the fingerprint as
+    /// its first argument.
     fingerprint: String,
     decrypt: F,
 }

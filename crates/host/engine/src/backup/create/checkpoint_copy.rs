@@ -1,4 +1,5 @@
-//! Copies a running node from checkpoints, which its pod creates during a restart.
+//! Backs up a running node from checkpoints. A checkpoint is a frozen copy of a volume's files, which the node's pod creates during
+//! a restart.
 
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ pub(super) const NO_RULES: &str = "its pod has no checkpoint rules";
 pub(super) enum Attempt {
     /// The node was copied into the archive. Holds the result of the node's restart.
     Copied(Box<Result<()>>),
-    /// Nothing was copied, for this reason.
+    /// Nothing was copied. The string explains why the checkpoints could not be used.
     Unavailable(String),
 }
 
@@ -45,7 +46,8 @@ pub(super) fn report_stop(
     }));
 }
 
-/// Returns the output of a failed script. Any other error is passed through unchanged.
+/// Converts the failure of a checkpoint script into `Attempt::Unavailable`, with the script's output as the reason. Returns any
+/// other error unchanged.
 fn reason(error: CopyError) -> Result<Attempt> {
     match error {
         CopyError::Failed { said, .. } => Ok(Attempt::Unavailable(format!(
@@ -111,12 +113,14 @@ impl Copier<'_> {
                 return reason(error);
             }
         }
-        // All checkpoints of a node must come from the same start of its pod.
+        // Check that the pod was not replaced while the checkpoints were requested. All checkpoints of a node must be created during
+        // the same pod start.
         let pod = volume_pod::node_pod(&node.connection, &node.workload).await?;
         if pod.is_none_or(|pod| meta(&pod, "uid") != pod_uid) {
             return Ok(Attempt::Unavailable("its pod was replaced".to_owned()));
         }
-        // Keep the copy even if the node does not recover, because the user may then need this backup.
+        // Restart the node. If the node does not recover, still try to copy its checkpoints, because the user may then need this
+        // backup.
         let restarted = restart.await;
         for checkpoint in checkpoints {
             let opening = checkpoint.download();

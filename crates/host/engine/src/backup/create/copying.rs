@@ -30,7 +30,7 @@ const RETRY_DELAYS: [u64; 3] = [1, 5, 20];
 pub(super) struct Position {
     /// The number of complete volumes.
     volumes: usize,
-    /// The number of parts of the current, incomplete volume that are in the archive.
+    /// The number of parts that are already in the archive for the volume that is being copied.
     parts: u32,
     /// The CRC-32 of the parts that the archive already has for the current volume.
     checksum: u32,
@@ -49,7 +49,7 @@ pub(super) struct Copier<'a> {
 }
 
 impl Copier<'_> {
-    /// Checks that the server would accept the pod that copies a node.
+    /// Checks that the API server would accept the temporary pod that copies a node's data.
     pub(super) async fn check(&self, node: &Node) -> Result<()> {
         let (own, mounts) = (&node.own, node.own.mounts());
         let pod = own.pod(&self.chain.head.uid, &mounts, self.request.image.as_deref());
@@ -60,7 +60,7 @@ impl Copier<'_> {
         ))
     }
 
-    /// Waits until it is safe to copy a node, and records its heights. The node must not have been stopped for the copy yet.
+    /// Waits until it is safe to copy a node, and records the node's block heights. Call this before you stop the node for the copy.
     pub(super) async fn prepare(&mut self, node: &Node) -> Result<()> {
         self.interrupt.during(self.order.before_copy(node)).await
     }
@@ -95,7 +95,7 @@ impl Copier<'_> {
         .await
     }
 
-    /// Copies the PVCs in `mounts`. If the pod is killed, continues with a new pod.
+    /// Copies the PVCs in `mounts` through a temporary pod. If that pod is killed, the copy continues in a new pod.
     pub(super) async fn copy_claims(
         &self,
         node: &NodeVolumes,
@@ -116,7 +116,7 @@ impl Copier<'_> {
         saving.await
     }
 
-    /// Repeats a copy whose process was killed.
+    /// Runs `copy`, and retries it after a delay if the copying process or its pod was killed.
     pub(super) async fn retry_broken(
         &self,
         node: &NodeVolumes,

@@ -19,7 +19,8 @@ pub(super) enum Method {
     Pause,
     /// The volumes are copied from snapshots while the node keeps running. Holds the snapshot class of each volume.
     Snapshot(Vec<String>),
-    /// From snapshots that are taken while the node is stopped.
+    /// The node is stopped while snapshots are taken. The volumes are then copied from the snapshots. Holds the snapshot class of
+    /// each volume.
     PausedSnapshot(Vec<String>),
 }
 
@@ -36,7 +37,7 @@ impl Node {
     }
 }
 
-/// Returns the nodes whose data is copied.
+/// Returns the nodes to back up, each with the method for copying its volumes.
 pub(super) async fn find(
     chain: &ChainContext,
     request: &Request,
@@ -64,7 +65,8 @@ pub(super) async fn find(
         return Err(Refusal::LedgerNotSaved(Box::new(finding)).into());
     }
     for mut own in found {
-        // Do not restart the pod, because it may hold the last copy of a key.
+        // Skip a running node whose key Secret is missing. The backup could restart the node's pod, and that pod may hold the last
+        // copy of the key.
         if !stopped.contains(&own.id) && volumes::needs_unsaved_keys(&chain.head, &own.workload) {
             continue;
         }
@@ -75,8 +77,9 @@ pub(super) async fn find(
             .collect();
         own.volumes
             .sort_by_key(|volume| ordered.iter().position(|claim| *claim == volume.claim));
-        // Decide whether the node can keep running. A node with several volumes should stop, because its snapshots are not taken at the
-        // same moment. The exception is a node that is deployed from Git, because no command can stop it.
+        // Decide whether the node can keep running during its snapshots. Snapshots of several volumes are not taken at the same
+        // moment, so a node with several volumes should stop. The exception is a node that is deployed from Git, because no command
+        // can stop such a node.
         let keeps_running =
             own.volumes.len() == 1 || (is_from_git && ordered.len() == own.volumes.len());
         let method = match wanted {

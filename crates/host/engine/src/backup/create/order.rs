@@ -34,16 +34,16 @@ pub(super) struct CopyOrder<'a> {
     timeout: Duration,
     /// Whether the timeout also applies while a node imports blocks.
     pub is_timeout_hard: bool,
-    /// Kinds of nodes in the order that the plugins declare.
+    /// The kinds of nodes, such as `peer` and `orderer`, in the order in which the plugins want them to be copied.
     kinds: Vec<String>,
     /// The voting nodes, and the nodes whose data will be used to restore a voting node.
     voters: BTreeSet<String>,
-    /// The network when the backup began.
+    /// The state of the network (its voters and quorums) at the start of the backup.
     pub view: NetworkView,
-    /// The nodes that are not copied.
+    /// The nodes that the backup skips, because they can be restored from another node's copy.
     pub replicas: Vec<Replica>,
-    /// The block heights that a node must reach to have all blocks of the copies made so far. These heights are an upper estimate. They are
-    /// never lower than the heights at the start of the backup.
+    /// The minimum block heights for the next voter to be copied. A node at these heights has every block of the earlier copies. The
+    /// values may be higher than necessary, and are never lower than the heights at the start of the backup.
     floor: Heights,
     /// The heights of each node when the backup began.
     initial: BTreeMap<String, Heights>,
@@ -120,8 +120,8 @@ impl<'a> CopyOrder<'a> {
         })
     }
 
-    /// Returns the ID and the initial heights of the node that is being copied. Returns `None` if no other node could be copied in its
-    /// place.
+    /// Returns the ID of the node that is being copied, and its block heights at the start of the backup. Returns `None` unless one
+    /// of the skipped nodes could be copied instead of this node.
     pub(super) fn replaceable_source(&self, sources: &Sources) -> Option<(String, Heights)> {
         let id = self.previous.as_ref()?;
         self.replicas
@@ -130,7 +130,7 @@ impl<'a> CopyOrder<'a> {
         Some((id.clone(), self.initial.get(id)?.clone()))
     }
 
-    /// The running nodes in groups that are copied one after the other.
+    /// Groups the running nodes by node kind and by whether they vote. Returns the groups in the order in which they must be copied.
     pub(super) fn groups<'n>(&self, nodes: &'n [Node]) -> Vec<Vec<&'n Node>> {
         let mut groups: BTreeMap<_, Vec<&Node>> = BTreeMap::new();
         for node in nodes.iter().filter(|node| node.method != Method::Stopped) {
@@ -143,26 +143,29 @@ impl<'a> CopyOrder<'a> {
         groups.into_values().collect()
     }
 
-    /// Queries a node's heights. Retries if the node has responded before, so that a lost request does not break the copy order.
+    /// Queries a node's block heights. If the node responded at the start of the backup, a failed query is retried. Otherwise, one
+    /// lost request could break the copy order.
     async fn heights_of(&self, id: &str) -> Result<Option<Heights>> {
         for _ in 0..ATTEMPTS {
             let heights = self.hooks.heights(vec![id.to_owned()]).await?.remove(id);
             if heights.is_some() || !self.initial.contains_key(id) {
                 return Ok(heights);
             }
-            // If the API server is unreachable, this request blocks until the outage ends.
+            // Read the chain's state only to wait out an outage. If the API server is unreachable, this request blocks until the
+            // server is back.
             self.chain.store.load_head().await?;
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(None)
     }
 
-    /// Records the heights of the node that is copied next. If the node votes, or if its copy restores other nodes, first waits until it
-    /// has the blocks of all earlier copies. Fails if that wait times out.
+    /// Prepares the copy of a node, and records the node's block heights. Two kinds of nodes must first catch up with all earlier
+    /// copies: voters, and nodes whose copy will restore other nodes. Fails if such a node does not catch up in time.
     pub(super) async fn before_copy(&mut self, node: &Node) -> Result<()> {
         let id = &node.own.id;
         if let Some(previous) = self.previous.replace(id.clone()) {
-            // The previous node is running again, so it has at least the blocks of its copy.
+            // Raise the required heights (`floor`) to the current heights of the previously copied node. That node is running again,
+            // so it has at least the blocks of its copy.
             if let Some(heights) = self.heights_of(&previous).await? {
                 raise(&mut self.floor, &heights);
             }

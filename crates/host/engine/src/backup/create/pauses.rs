@@ -21,7 +21,8 @@ use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use chain_verdict::Change;
 use tokio::time::Instant;
 
-/// The maximum number of times that a pause is undone. A pause is undone if a voter of another party goes down at the same time.
+/// How many times the backup may start a paused node again and retry its copy later. The backup does this if a voter of another
+/// party goes down during the pause.
 const MAX_YIELDS: u32 = 2;
 
 /// Pauses and resumes nodes of one chain.
@@ -48,7 +49,7 @@ impl Pauses<'_> {
         Ok(())
     }
 
-    /// Copies a group of nodes in turn. The nodes that keep running come first.
+    /// Copies a group of nodes, one at a time. Nodes that can be copied without stopping are copied first.
     async fn copy_group(&self, group: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
         let mut stopping = Vec::new();
         for &node in group {
@@ -67,8 +68,8 @@ impl Pauses<'_> {
         Box::pin(self.copy_each(&stopping, copier)).await
     }
 
-    /// Copies the nodes one at a time, with the first method that works for each node. The preferred method pauses the node to take
-    /// snapshots. The second method restarts the node to create checkpoints. The last method pauses the node for the whole copy.
+    /// Copies the nodes one at a time. For each node, tries three methods in order. The first method pauses the node to take volume
+    /// snapshots. The second method restarts the node to create checkpoints. The third method pauses the node for the whole copy.
     async fn copy_each(&self, nodes: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
         if nodes.is_empty() {
             return Ok(());
@@ -143,8 +144,8 @@ impl Pauses<'_> {
         }
     }
 
-    /// Copies nodes while all of them are paused. A restore relies on the last copy to have every block, so the last node
-    /// stops after the others.
+    /// Pauses all nodes, and copies them together. The last node in `nodes` is stopped after the others, because a restore expects
+    /// its copy to contain every block.
     async fn copy_all(&self, nodes: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
         let Some((last, others)) = nodes.split_last() else {
             return Ok(());
@@ -157,7 +158,8 @@ impl Pauses<'_> {
         Ok(())
     }
 
-    /// Refuses the backup before its first pause if the quorum check would refuse a later pause.
+    /// Checks in advance that each of the `nodes` can be paused without losing quorum. This lets the backup fail before it has
+    /// stopped any node.
     pub(super) async fn check_quorum(&self, nodes: &[&Node], view: &NetworkView) -> Result<()> {
         if self.request.allow_quorum_loss {
             return Ok(());
@@ -178,7 +180,8 @@ impl Pauses<'_> {
                 let (chain, node) = (self.chain.head.chain.clone(), node.own.name.clone());
                 return Err(BackupError::WouldHalt { chain, node }.into());
             }
-            // A scheduled backup waits for the voters of other parties, so assume that they return.
+            // For a scheduled backup, count the voters of other parties as running. A scheduled backup waits for these voters before
+            // each pause.
             if self.engine.is_scheduled {
                 change.returning.clone_from(&others);
             }
@@ -269,8 +272,8 @@ impl Pauses<'_> {
         }
         let (members, start) = (batches.concat(), Instant::now());
         let nodes: BTreeSet<String> = members.iter().map(|node| node.own.id.clone()).collect();
-        // A scheduled backup waits until the pause is allowed. So does a backup that has already copied a node. Any other backup reports a
-        // refused pause to the user immediately.
+        // Decide whether to wait if the quorum does not allow the pause yet. A backup waits if it is scheduled, or if it has already
+        // copied a node. Any other backup fails immediately.
         let waits = self.engine.is_scheduled || self.copied.get() > 0;
         let mut yields = 0;
         loop {
@@ -339,7 +342,7 @@ impl Pauses<'_> {
             nodes.extend(with_descendants(chain, &node.own.id)?);
         }
         nodes.retain(|id| paused.contains_key(id));
-        // The list is empty if the quorum check refused the pause. In that case, there is nothing to resume.
+        // Resume the nodes that were really paused. `nodes` is empty if the quorum check refused the pause.
         if !nodes.is_empty() {
             Box::pin(engine.resume(chain, &nodes, self.request.timeout, self.progress)).await?;
         }
@@ -348,7 +351,7 @@ impl Pauses<'_> {
             .all(|node| paused.get(&node.own.id) == Some(&true)))
     }
 
-    /// Fails if another tool, which ignores the lock, has started the node during the copy.
+    /// Fails if the node was started during the copy. Another tool can do that, because other tools ignore the chain's lock.
     async fn check_still_paused(&self, node: &Node) -> Result<()> {
         for subject in self
             .chain

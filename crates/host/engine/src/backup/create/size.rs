@@ -1,4 +1,4 @@
-//! Estimates the size of a backup, which selects the size of its parts in S3.
+//! Estimates the size of a backup. The estimate determines the part size of the S3 multipart upload.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,8 @@ use super::Request;
 use super::nodes::Node;
 use crate::Result;
 
-/// Returns the number of bytes that are in use on the volumes. A volume counts as full if `df` cannot measure it. A backup to a local file
-/// does not need this estimate.
+/// Returns the number of bytes that are in use on the volumes. A volume counts as full if `df` cannot measure it. Returns 0 for a
+/// backup to a local file, because only S3 needs the estimate.
 pub(super) async fn expected(nodes: &[Node], request: &Request) -> Result<u64> {
     if !request.output.starts_with("s3://") {
         return Ok(0);

@@ -18,7 +18,7 @@ use crate::{Error, Result, journal};
 const SYNC_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl Copier<'_> {
-    /// Takes the snapshots of a node in the order of its volumes. `classes` has one entry for each volume.
+    /// Takes a snapshot of each volume of a node, in the order of `node.volumes`. `classes` has the snapshot class for each volume.
     pub(super) async fn take_snapshots(
         &self,
         node: &NodeVolumes,
@@ -48,8 +48,8 @@ impl Copier<'_> {
         self.interrupt.during(Box::pin(taking)).await
     }
 
-    /// Waits for the future `taking` to create snapshots, copies the snapshots, and then deletes them. Returns false if the node must be
-    /// stopped and copied instead.
+    /// Copies a node from volume snapshots, and then deletes the snapshots. `taking` is the future that creates the snapshots.
+    /// Returns false if the snapshots have failed, and the caller must stop the node and copy its volumes directly.
     pub(super) async fn copy_snapshots(
         &self,
         node: &NodeVolumes,

@@ -1,4 +1,5 @@
-//! Decides which nodes a minimal backup may rely on.
+//! Decides which nodes can serve as sources in a minimal backup. A minimal backup copies only one node (the source) from each group
+//! of nodes that store the same ledgers.
 
 use chain_plugin_sdk::backup::{INCOMPLETE_DATA, Replicas};
 use chain_plugin_sdk::health::PERMANENT;
@@ -15,10 +16,11 @@ use crate::{Error, Progress, Result, with_causes};
 /// may restart a node, and the cause of the failure may affect all nodes.
 const MAX_FAILED: usize = 2;
 
-/// Checks the network's health to find out which nodes can be restored from each other. Reports health errors as warnings.
+/// Runs the network's health check, and returns the groups of nodes that can be restored from each other's data. Health errors are
+/// reported as warnings.
 ///
-/// After a fork, any node may have wrong data. The same is true after a permanent error that names no node. In both cases, the result has
-/// no groups of interchangeable nodes. A halted chain does not imply wrong data.
+/// Returns no groups if any node might have wrong data. That is the case after a fork, or after a permanent error that names no
+/// node. A halt alone does not mean that data is wrong.
 pub(super) async fn check(
     chain: &ChainContext,
     groups: &[Replicas],
@@ -46,7 +48,7 @@ pub(super) async fn check(
     Ok(sources)
 }
 
-/// Returns whether copying from another source node may avoid an error.
+/// Returns whether the backup should try again after `error`, by copying a different node instead of the failed node.
 pub(super) fn may_retry(sources: &Sources, error: &Error) -> bool {
     let is_of_node = match error {
         Error::Backup(BackupError::NoTar { .. }) => false,

@@ -10,7 +10,8 @@ use object_store::{BackoffConfig, Certificate, ClientOptions, RetryConfig};
 
 use super::S3Error;
 
-/// The client's own retries. They are brief, because they also delay the error for a wrong endpoint.
+/// The settings for the S3 client's built-in retries. The retry period is short, because retries also delay the error message for a
+/// wrong endpoint.
 const RETRIES: RetryConfig = RetryConfig {
     backoff: BackoffConfig {
         init_backoff: Duration::from_millis(250),
@@ -21,7 +22,7 @@ const RETRIES: RetryConfig = RetryConfig {
     retry_timeout: Duration::from_secs(20),
 };
 
-/// An object or a folder, and the settings that reach its bucket.
+/// The location of an S3 object or folder, together with the client settings for its bucket.
 pub(in crate::backup) struct Location {
     pub(super) settings: AmazonS3Builder,
     pub(super) key: Path,
@@ -49,7 +50,8 @@ impl Location {
     ) -> Result<Self, S3Error> {
         let (bucket, key) = split_s3_url(url).ok_or(S3Error::Url)?;
         let key = Path::parse(key).map_err(|_| S3Error::Url)?;
-        // The HTTP client needs a process-wide crypto provider. An error means that one is already installed.
+        // Install the process-wide crypto provider that the HTTP client needs. Ignore the error, which only means that a provider is
+        // already installed.
         let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
         let settings = configure(variables)?.with_bucket_name(bucket);
         Ok(Self { settings, key })

@@ -17,7 +17,7 @@ const STALL: u16 = 1;
 
 type Requests = Arc<Mutex<Vec<String>>>;
 
-/// Returns a location without the client's own retries.
+/// Returns an S3 location for tests, with the S3 client's built-in retries disabled.
 fn locate(endpoint: &str, ca_bundle: &str) -> Result<Location, S3Error> {
     let variables = [
         ("AWS_ENDPOINT_URL", endpoint),
@@ -61,7 +61,8 @@ fn respond(mut stream: impl Write, request: &str, status: u16) {
     stream.flush().unwrap();
 }
 
-/// Starts a server. `fault` returns the status of a request that must fail.
+/// Starts a mock S3 server. The callback `fault` receives each request. It returns an HTTP status to make the request fail, or
+/// `None` to let it succeed.
 fn serve(mut fault: impl FnMut(&str) -> Option<u16> + Send + 'static) -> (Location, Requests) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
@@ -151,7 +152,7 @@ fn an_interrupt_ends_a_stalled_upload_and_deletes_its_parts() {
         upload(location, &interrupt).unwrap_err().to_string(),
         "interrupted"
     );
-    // Both the probe and the upload are aborted.
+    // Expect two aborted uploads: the initial test upload (the probe) and the real upload.
     assert_eq!(count(&requests, &["DELETE /bucket/key?uploadId=1"]), 2);
 }
 

@@ -44,7 +44,7 @@ pub(super) struct QuorumMessages<'a> {
     pub is_stopped: bool,
 }
 
-/// Returns how to remove the vote of a node, if the consensus has a way.
+/// Returns advice on how to remove a node from the set of voters. Returns `None` if the consensus plugin offers no way to do that.
 pub(super) fn removal_advice(
     chain: &str,
     quorum: &Group,
@@ -86,7 +86,8 @@ impl QuorumMessages<'_> {
         if let Some(shortage) = self.view.judge_group(quorum, &smaller).refusal() {
             return Some(self.too_few(quorum, &shortage, change));
         }
-        // The user may add any of the nodes first, so assume the node with the highest voting weight.
+        // Count how many new voters can be added at once without losing quorum. Assume the worst case, in which the user adds the
+        // nodes with the highest voting weight first.
         added.sort_by_key(|id| std::cmp::Reverse(quorum.weight([id])));
         let allowed = added.into_iter().take_while(|id| {
             smaller.joining.insert((*id).clone());

@@ -31,7 +31,8 @@ const MAX_TURNS: u64 = 6;
 /// The pause between two checks of an absent voter.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Returns the position of the chain with this UID among all parties. Parties with the same bundles agree on the order.
+/// Returns this party's rank when all parties are sorted by chain UID. `uid` is this party's UID. All parties compute the same
+/// order, as long as they have imported each other's bundles.
 pub(crate) fn party_rank(uid: &str, public: &PublicData) -> u64 {
     public
         .parties
@@ -40,13 +41,13 @@ pub(crate) fn party_rank(uid: &str, public: &PublicData) -> u64 {
         .count() as u64
 }
 
-/// Returns the time until the next turn of the party with this rank starts.
+/// Returns how long a party must wait for its next time slot for stopping a voter. `rank` is the party's position among all parties.
 fn until_turn(rank: u64, parties: u64, turn_ms: u64, now_ms: u64) -> Duration {
     let cycle = (parties.min(MAX_TURNS) * turn_ms).max(1);
     Duration::from_millis((rank % MAX_TURNS * turn_ms + cycle - now_ms % cycle) % cycle)
 }
 
-/// Returns the change that restarts `nodes` at the same time, assuming that the members in `returning` take part.
+/// Describes a simultaneous restart of `nodes`, for the quorum check. The nodes in `returning` count as running.
 fn restart(view: &NetworkView, nodes: &Nodes, returning: &Nodes) -> Change {
     Change {
         returning: returning | &view.unobservable(),
@@ -71,7 +72,7 @@ fn depends_on_parties(view: &NetworkView, nodes: &Nodes) -> bool {
 }
 
 impl Plan {
-    /// Returns whether the network has other parties. Asks no node.
+    /// Returns whether other parties share the network. This function does not query any node.
     pub(crate) async fn is_shared(&self, progress: &Progress) -> Result<bool> {
         Ok(self
             .view(&NodeChanges::default(), &Nodes::new(), progress)
@@ -93,7 +94,8 @@ impl Plan {
         }
     }
 
-    /// Checks the restarts that the plan predicts. The rollout checks each restart again.
+    /// Checks that the chain keeps its quorum during the restarts that the plan will cause. The rollout repeats the check before
+    /// each restart.
     pub(in crate::change) async fn check_planned_restarts(
         &self,
         progress: &Progress,
@@ -107,10 +109,10 @@ impl Plan {
             .await
     }
 
-    /// Refuses a rolling restart of the selected workloads if too many voters are already absent.
+    /// Refuses a rolling restart of the selected workloads if too many voters are already unavailable.
     ///
-    /// Counts only the absent voters that cannot be detected from pod status. The rollout handles the rest: it waits for pods that are
-    /// down, and restarts broken nodes first.
+    /// Counts only the voters whose failure is not visible in their pod status. The rollout itself handles the other failures: it
+    /// waits for pods that are down, and restarts broken nodes first.
     pub(in crate::change) async fn check_restarts(
         &self,
         restarts: impl Fn(&ObjectId) -> bool,
@@ -170,8 +172,9 @@ impl Plan {
         Ok(())
     }
 
-    /// Computes the restart limits for a disruption group. Returns how many of its voters may be down at once, and which of its members are
-    /// broken. `members` are the workloads of the group, and `down` are the workloads that are down now.
+    /// Computes how many voters of a disruption group may be down at once. Also returns the broken workloads, whose pods are ready
+    /// but whose nodes do not take part in the network. `members` are the workloads of the group, and `down` are the workloads that
+    /// are down now.
     pub(in crate::change) async fn quorum_limits(
         &self,
         members: &BTreeSet<ObjectId>,
@@ -185,7 +188,8 @@ impl Plan {
         if !places.values().any(|place| members.contains(place)) {
             return Ok(Default::default());
         }
-        // The rollout itself counts the pods that are down, and waits for them.
+        // Count a node as up unless it is stopped or needs repair. Pod readiness is ignored here, because the rollout itself waits
+        // for pods that are down.
         let is_up =
             |id: &str| !self.prepared.changes.stopped.contains(id) && !self.needs_repair(id);
         let asked = places
@@ -205,7 +209,8 @@ impl Plan {
             let working = working.filter_map(|id| Some((id, places.get(id)?)));
             let mut limit = DownLimit {
                 members: BTreeSet::new(),
-                // If the chain pauses whenever any voter is down, restart the voters one at a time.
+                // Allow at least one voter to be down. Even if the chain cannot tolerate any missing voter, the voters must be able
+                // to restart one at a time.
                 most: view
                     .read(|all| {
                         spare_voters(&View {
@@ -280,7 +285,8 @@ impl Plan {
         }
     }
 
-    /// Waits until `nodes` may go down, allowing up to `timeout` for absent voters. The caller must then stop the nodes immediately.
+    /// Waits until `nodes` can be stopped without losing quorum. Waits up to `timeout` for unavailable voters to return. If other
+    /// parties could stop a voter too, also waits for this party's time slot. The caller must then stop the nodes immediately.
     pub(in crate::change) async fn wait_for_turn(
         &self,
         nodes: &Nodes,
