@@ -20,7 +20,8 @@ pub struct Built {
     pub digest: String,
 }
 
-/// Compiles the crates among `sources`. Each step of the returned iterator writes one plugin to `out`, crates first.
+/// Builds a plugin from each path in `sources`. Compiles all Rust crates immediately. The returned iterator then writes one plugin file to
+/// the folder `out` per item, starting with the crates.
 pub fn build(
     sources: Vec<PathBuf>,
     out: &Path,
@@ -54,7 +55,7 @@ pub fn build(
     Ok(from_crates.chain(from_components).chain(from_folders))
 }
 
-/// Opens a session without subjects, which compiles all templates of the plugin.
+/// Checks the plugin's templates for syntax errors. It does so by opening a session for an empty chain, which compiles all templates.
 fn check_syntax(plugin: &Arc<Plugin>, runtime: &Runtime) -> Result<()> {
     let topology = Topology {
         chain: String::new(),
@@ -68,7 +69,7 @@ fn check_syntax(plugin: &Arc<Plugin>, runtime: &Runtime) -> Result<()> {
     Ok(())
 }
 
-/// Writes a plugin, unless the host would refuse to load it.
+/// Writes a plugin file. Fails without writing if the host could not load the plugin.
 fn write(path: PathBuf, bytes: &[u8]) -> Result<Built> {
     let plugin = Plugin::from_component(&path.display().to_string(), bytes.to_vec())?;
     if plugin.descriptor.name.is_empty() {

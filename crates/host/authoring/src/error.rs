@@ -1,4 +1,4 @@
-//! The error of scaffolding, building and golden tests.
+//! The error type for generating a plugin project, building a plugin, and running golden tests.
 
 use std::path::{Path, PathBuf};
 

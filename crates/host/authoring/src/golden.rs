@@ -10,18 +10,18 @@ use crate::error::{Error, Result, cannot};
 use crate::plugin_output;
 use crate::sample_chain::{SEED, SampleChain};
 
-/// The chain file of a case.
+/// The name of the chain file in a test case's folder.
 pub(crate) const CHAIN: &str = "chain.yaml";
-/// Flags of `create`, in addition to the chain file or instead of it.
+/// The name of the file that holds a test case's flags for the `create` command. A test case needs this file, a chain file, or both.
 pub(crate) const FLAGS: &str = "flags";
-/// The golden file of a case.
+/// The name of the golden file, which holds a test case's expected output.
 const RENDERED: &str = "rendered.yaml";
 
 /// One test case.
 pub struct Case<'a> {
-    /// The chain, with the plugin in its role.
+    /// The chain spec of this test case. The spec uses the plugin under test.
     pub spec: LoadedSpec,
-    /// The words of the `flags` file, if it exists. The caller applies them to `spec`.
+    /// The command-line arguments from the test case's `flags` file, if that file exists. The caller applies them to `spec`.
     pub flags: Option<Vec<String>>,
     folder: &'a Path,
     plugin: &'a SharedPlugin,
@@ -75,7 +75,8 @@ impl<'a> Case<'a> {
         })
     }
 
-    /// Renders the chain and compares the output. With `bless`, replaces a golden file that differs.
+    /// Renders the chain, and compares the plugin's output with the golden file. If `bless` is true, overwrites the golden file instead of
+    /// reporting a difference.
     pub async fn run(self, runtime: &Runtime, bless: bool) -> Result<Outcome> {
         let chain = SampleChain::make(self.spec, self.catalog, SEED, runtime)?;
         chain.check_objects(runtime).await?;

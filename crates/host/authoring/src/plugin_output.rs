@@ -1,8 +1,7 @@
-//! Summarizes one plugin's output for a chain as a readable document. `plugin test` compares it with the document from an earlier
-//! build.
+//! Converts one plugin's output for a chain into a readable document. `plugin test` compares this document with the golden file.
 //!
-//! The output of other plugins is omitted, so their new releases do not affect the document. Secrets appear as digests. They belong to
-//! no real chain, but must not look like leaked keys.
+//! The document omits the output of other plugins, so that updates to these plugins do not break the test. Secrets are shown as digests.
+//! They are only test data, but must not look like leaked keys.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +40,8 @@ pub fn of_plugin(outcome: &Outcome, plugin: &str) -> Value {
     json!(all)
 }
 
-/// Adds a value for a subject, unless the value is empty. The values from several instances of a plugin are collected in a list.
+/// Adds the field `name` to a subject's section of the document, unless the value is empty. If several instances of the plugin set the same
+/// field, collects their values in a list.
 fn put(all: &mut BTreeMap<String, Map<String, Value>>, subject: &str, name: &str, value: Value) {
     let is_empty = match &value {
         Value::Null => true,
@@ -62,7 +62,7 @@ fn put(all: &mut BTreeMap<String, Map<String, Value>>, subject: &str, name: &str
     }
 }
 
-/// Adds the facts, configured files and kept items of a service.
+/// Adds a service's stored data to the document: its facts, the files from `configure`, and its keys and certificates (kept items).
 fn add_data(all: &mut BTreeMap<String, Map<String, Value>>, outcome: &Outcome, key: &str) {
     for (subject, services) in &outcome.public.facts {
         if let Some(facts) = services.get(key) {
@@ -108,7 +108,7 @@ fn about(subject: &Subject) -> Value {
     value
 }
 
-/// Returns a subject's rendered output as pairs of document key and value.
+/// Converts the output of one `render` call into named sections of the document, such as `pod`, `files` and `mounts`.
 fn rendered(rendered: &Rendered) -> [(&'static str, Value); 6] {
     let fragment = |body: &str| serde_json::from_str(body).unwrap_or_else(|_| json!(body));
     let (mut pod, mut objects) = (Vec::new(), Vec::new());

@@ -1,6 +1,7 @@
-//! What a plugin must provide for a role, in addition to its facts.
+//! Lists what a plugin must provide to fill a role, such as ports, files and shared keys.
 //!
-//! A stack declares only the facts. The other requirements are derived from a sample chain with the role's default plugin.
+//! A stack declares only the facts that a role must publish. This module finds the other requirements by rendering a sample chain with the
+//! role's default plugin.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +17,7 @@ use crate::sample_chain::{SEED, SampleChain};
 /// Requirements, each with its type (such as `file`) and a description.
 pub type Requirements = BTreeSet<(&'static str, String)>;
 
-/// Returns the requirements of some roles of a release, in the order of `roles`. Runs the plugins of the stack.
+/// Returns the requirements for each role in `roles`, in the same order. Renders sample chains to find the requirements.
 pub fn of_roles(
     stack: &Descriptor,
     release: &str,
@@ -64,7 +65,7 @@ pub fn of_roles(
     roles.iter().map(of_role).collect()
 }
 
-/// The secrets that plugins of the release request from the role.
+/// Returns the secrets that a plugin for this role must share, because other plugins of the same release ask to read them.
 fn shared_keys(role: RoleOfStack<'_>, catalog: &Catalog) -> Requirements {
     let mut keys = Requirements::new();
     for taker in catalog.all().map(|plugin| &plugin.descriptor) {

@@ -1,8 +1,8 @@
-//! Computes the initial outputs of a new role plugin, so that it works in a chain immediately. These are the facts that the stack
-//! requires, and the items and files that other plugins use.
+//! Computes example output for a newly generated plugin, so that the plugin works in a chain without edits. The output consists of the
+//! facts that the stack requires, and the keys and files that other plugins use.
 //!
-//! The values come from the reference plugin, which already fills the role, running in a sample chain. If there is no such plugin or
-//! the chain cannot be rendered, they come from the stack's schemas.
+//! The values are copied from an existing plugin for the same role (the reference plugin), which runs in a sample chain. If there is no
+//! such plugin or the sample chain fails, the values are generated from the stack's schemas.
 
 mod schema;
 mod used_by_others;
@@ -24,11 +24,11 @@ use chain_runtime::{Catalog, Runtime, SharedPlugin, fits_release, is_made_for};
 pub use schema::example;
 pub(crate) use used_by_others::used;
 
-/// The name of a public item that serves as a marker. A subject gets the marker if it would otherwise store only secrets. A later run sees
-/// the marker and knows that the secrets were already generated.
+/// The name of a non-secret marker item. The generated plugin stores the marker for a subject that would otherwise have only secret items.
+/// On later runs, the marker tells the plugin that the secrets were already generated.
 pub const MADE: &str = "made";
 
-/// A role in the stack release that a new plugin targets.
+/// The role that a new plugin will fill, together with the role's stack and release.
 #[derive(Debug, Clone, Copy)]
 pub struct RoleOfStack<'a> {
     /// The stack's descriptor.
@@ -72,12 +72,13 @@ impl<'a> RoleOfStack<'a> {
         plugins
     }
 
-    /// Returns the reference plugin, which usually fills the role.
+    /// Returns the existing plugin that serves as the model for this role (the reference plugin). This is usually the role's default
+    /// plugin.
     pub(crate) fn usual_plugin(&self, catalog: &Catalog) -> Option<SharedPlugin> {
         self.plugins(catalog).into_iter().next()
     }
 
-    /// Renders a sample chain with `plugin` in the role.
+    /// Renders a sample chain that uses `plugin` for this role.
     pub(crate) fn sample(
         &self,
         plugin: &SharedPlugin,
@@ -102,7 +103,8 @@ impl<'a> RoleOfStack<'a> {
 pub struct SubjectExample {
     /// The subject's facts.
     pub facts: Map<String, Value>,
-    /// The items that other plugins use. A public item has its text. A secret has `None`, because each chain must generate its own.
+    /// The stored items, such as keys and certificates, that other plugins use, by name. The value is the text of a public item. For a
+    /// secret item, the value is `None`, because each chain must generate its own secret.
     pub keep: BTreeMap<String, Option<String>>,
     /// The rendered files that other plugins use.
     pub files: BTreeMap<String, String>,
@@ -115,23 +117,24 @@ pub struct RoleExample {
     descriptor: Descriptor,
     /// Facts that are the same for all subjects of a kind, by phase and kind.
     pub facts: BTreeMap<Phase, BTreeMap<String, Value>>,
-    /// The example values of each subject of the sample chain. Includes values that differ between subjects, and values that other plugins
-    /// use. If this map is not empty, it also holds all facts from the `provision` phase.
+    /// The example output for individual subjects of the sample chain, by subject ID. It holds the values that differ between subjects or
+    /// that other plugins use. If this map is not empty, it also holds all facts from the `provision` phase.
     pub subjects: BTreeMap<String, SubjectExample>,
     /// The subject kinds whose pods run the plugin's container.
     pub pods: BTreeSet<String>,
     /// An example subject ID for each kind.
     pub ids: BTreeMap<String, String>,
-    /// The reference plugin from which the values were taken.
+    /// The name of the existing plugin from which the example values were copied.
     pub usual_plugin: Option<String>,
-    /// Whether the reference plugin has a container.
+    /// Whether the existing plugin that serves as the model has a container.
     pub has_container: bool,
     /// The persistent volumes that the container mounts, each with its path.
     pub(crate) mounts: Vec<(String, String)>,
 }
 
 impl RoleExample {
-    /// Computes the example for a role. Also returns the error if the sample chain cannot be rendered.
+    /// Computes the example values for a new plugin. If the sample chain cannot be rendered, derives the values from the stack's schemas,
+    /// and also returns the error.
     pub fn begin(
         of: RoleOfStack<'_>,
         catalog: &Catalog,
@@ -216,7 +219,7 @@ impl RoleExample {
         of_phase.insert(kind.to_owned(), facts);
     }
 
-    /// Moves all facts of `provision` into `subjects`, unless `subjects` is empty.
+    /// If any example values are stored per subject, stores the `provision` facts per subject too, instead of once per subject kind.
     fn gather_by_subject(&mut self, sample: &SampleChain) {
         if self.subjects.is_empty() {
             return;
@@ -248,7 +251,7 @@ impl RoleExample {
             .collect()
     }
 
-    /// Returns the kinds for which `provision` produces facts or kept items.
+    /// Returns the subject kinds for which the new plugin's `provision` function publishes facts or stores items such as keys.
     fn provisioned_kinds(&self, sample: Option<&SampleChain>) -> BTreeSet<String> {
         let gives =
             |example: &SubjectExample| !example.facts.is_empty() || !example.keep.is_empty();
@@ -305,7 +308,8 @@ impl RoleExample {
         }
     }
 
-    /// Declares the kept items of all subjects. Each secret is shared with the same roles as in the reference plugin.
+    /// Builds the `kept` list of the new plugin's descriptor, which declares the stored keys and certificates. The existing plugin `usual`
+    /// determines which roles may read each secret.
     fn kept(&self, usual: Option<&Descriptor>, sample: Option<&SampleChain>) -> Vec<KeptSpec> {
         let items = self.subjects.values().flat_map(|example| &example.keep);
         let secrets: BTreeMap<&String, bool> =
@@ -344,10 +348,10 @@ impl RoleExample {
     }
 }
 
-/// Returns the phase in which a role produces facts about a subject kind.
+/// Returns the phase (`provision` or `configure`) in which the new plugin should publish its facts about a subject kind.
 ///
-/// If the role has a reference plugin (`usual`), returns that plugin's phase, or `None` if the plugin produces no such facts. Without a
-/// reference plugin, returns the phase that other plugins name in their `needs`.
+/// If the role has an existing plugin (`usual`), returns the phase that this plugin uses, or `None` if it publishes no such facts. If the
+/// role has no plugin yet, returns the phase that other plugins expect in their `needs`.
 fn phase_of(
     of: RoleOfStack<'_>,
     kind: &str,
@@ -396,8 +400,8 @@ fn facts_in(
         .collect()
 }
 
-/// Returns the subject kinds whose pods run the new plugin's container. Prefers the kinds that the reference plugin renders. Falls back to
-/// the kinds that the new plugin provisions.
+/// Returns the subject kinds whose pods run the new plugin's container. Uses the same kinds as the role's existing plugin (`usual`), if
+/// possible. The fallback is `provision`: the kinds for which the new plugin generates facts or keys.
 fn kinds_with_pod(
     usual: Option<&Descriptor>,
     sample: Option<&SampleChain>,

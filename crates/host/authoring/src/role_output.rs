@@ -96,7 +96,7 @@ impl<'a> RoleOutput<'a> {
     }
 }
 
-/// Returns the kind in a subject's ID.
+/// Returns the kind part of a subject ID, such as `node` for `node/node0`.
 pub(crate) fn kind_of(subject: &str) -> &str {
     subject.split_once('/').map_or(subject, |(kind, _)| kind)
 }

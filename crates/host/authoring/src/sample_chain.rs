@@ -37,18 +37,18 @@ pub enum SampleChainError {
     /// A role plugin failed.
     #[error(transparent)]
     Pipeline(#[from] PipelineError),
-    /// The rendered parts do not merge into objects that a host accepts.
+    /// The plugins' output could not be merged into valid, permitted Kubernetes objects.
     #[error(transparent)]
     Objects(#[from] ChainUpdateError),
 }
 
 impl SampleChain {
-    /// Returns the chain file for a release with all defaults, and with `plugin` in its role.
+    /// Generates a chain file that uses `plugin`, the given release, and default settings.
     pub fn file(plugin: &SharedPlugin, catalog: &Catalog, release: Option<&str>) -> LoadedSpec {
         small_chain(&in_sight(plugin, catalog), release)
     }
 
-    /// Assigns `plugin` to its role, unless the file already names a plugin for that role.
+    /// Makes the chain file (`loaded`) use `plugin`, unless the file already selects a plugin for the same role.
     pub fn fill_in(plugin: &SharedPlugin, catalog: &Catalog, loaded: &mut LoadedSpec) {
         fill_in_plugin(&in_sight(plugin, catalog), &mut loaded.file.spec);
     }
@@ -73,7 +73,8 @@ impl SampleChain {
         Ok(Self { resolved, outcome })
     }
 
-    /// Merges the rendered parts into objects and checks them against the allow-list. Fails if `create` would refuse the chain.
+    /// Merges the plugins' output into Kubernetes objects, and checks that the objects use only permitted kinds and fields. Fails if
+    /// `create` would refuse the chain.
     pub async fn check_objects(&self, runtime: &Runtime) -> Result<(), SampleChainError> {
         let resolved = &self.resolved;
         let run_inputs = run_inputs(resolved, SEED, CREATED_MS, 1, CallOrder::BySubject);

@@ -1,4 +1,4 @@
-//! Generates the project of a new plugin. The project builds, passes its tests and renders a chain without changes.
+//! Generates the project files for a new plugin. Without any edits, the generated project builds, passes its tests and renders a chain.
 
 mod derived;
 mod javascript;
@@ -54,11 +54,12 @@ pub enum Language<'a> {
     Template,
 }
 
-/// A project in memory.
+/// A generated plugin project that has not been written to disk yet.
 pub struct Generated {
     /// The files of the project.
     pub files: Files,
-    /// Set if the sample chain failed. The example values then come from the stack's schemas alone.
+    /// The error from rendering the sample chain, if that failed. In that case, the project's example values were generated from the
+    /// stack's schemas instead of copied from an existing plugin.
     pub sample_error: Option<SampleChainError>,
 }
 
@@ -124,8 +125,10 @@ pub fn generate(request: &Request<'_>, catalog: &Catalog, runtime: &Runtime) -> 
     })
 }
 
-/// Returns the base stack, if a new plugin should target the base stack instead of `role.stack`. That is the case if the role's reference
-/// plugin comes from the base stack and fails with the defaults of `role.stack`. A plugin for the base stack works in both stacks.
+/// Handles a stack that extends another stack (its base). Returns the base stack if the new plugin should be generated for the base
+/// instead. A plugin for the base works in both stacks.
+///
+/// This applies when the role's existing plugin belongs to the base, and fails to render a default chain of the extending stack.
 fn required_stack(
     role: RoleOfStack<'_>,
     catalog: &Catalog,

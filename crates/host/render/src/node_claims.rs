@@ -1,7 +1,8 @@
-//! The key `nodeClaims`: an existing PVC as the volume of one node.
+//! Implements the spec key `nodeClaims`, which lets a node use an existing PVC as its volume.
 //!
-//! Unlike `storage.claim`, the node uses the root of the PVC, and backups and repairs treat the PVC as the node's own. The volume
-//! gets no marker, so another chain can use it after a takeover was abandoned.
+//! Unlike with `storage.claim`, the node uses the root of the PVC. Backups and repairs treat the PVC as the node's own. The host does not
+//! mark the volume as belonging to this chain. If the user abandons a migration to this chain, another chain can therefore still use the
+//! PVC.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ use crate::resolve::Resolved;
 
 const KIND: &str = "PersistentVolumeClaim";
 
-/// Returns the existing PVC of a node.
+/// Returns the name of the PVC that `nodeClaims` assigns to a node, if any.
 pub fn of<'a>(spec: &'a ChainSpec, node: &Subject) -> Option<&'a String> {
     let is_node = !node.foreign && chain_runtime::addon::addon_of(node).is_none();
     let claim = spec.shared.settings.node_claims.get(&node.name);
@@ -38,7 +39,8 @@ pub(crate) fn add_to_layout(layout: &mut ChainLayout, spec: &ChainSpec) {
     }
 }
 
-/// Refuses a PVC that cannot be dedicated to one node. Returns a warning for each entry that matches no node.
+/// Validates `nodeClaims`. Fails if a PVC has an invalid name, or if more than one node would use the PVC. Returns a warning if an entry
+/// names a node that does not exist.
 pub(crate) fn check(
     resolved: &Resolved,
     subjects: &[Subject],

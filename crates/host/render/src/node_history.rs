@@ -1,5 +1,6 @@
-//! Reads each node's history from the stored revisions. A node's volume outlives revisions, so the last revision alone does not show
-//! which plugins and versions have opened the data.
+//! Reads each node's past settings from the stored revisions of the chain.
+//!
+//! A node keeps its volume across revisions. Older revisions are therefore needed to find every plugin and version that has used the data.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +10,13 @@ use chain_runtime::contract::Subject;
 
 use crate::resolve::{ResolvedService, service_key};
 
-/// The nodes of one revision.
+/// The settings of all nodes in one stored revision of the chain.
 #[derive(Debug)]
 pub struct NodeSpecs {
     /// The revision.
     pub revision: Revision,
     stopped: Option<Stopped>,
-    /// The services of the chain, by key.
+    /// The chain-wide settings of each service, by service key (`ROLE` or `ROLE/INSTANCE`).
     services: BTreeMap<String, Service>,
     entries: Vec<NodeEntry>,
     indexes: BTreeMap<String, usize>,
@@ -29,7 +30,7 @@ pub struct NodeService<'a> {
 }
 
 impl NodeSpecs {
-    /// Indexes a revision. A spec that cannot be read has no services.
+    /// Parses a revision's spec, and indexes its nodes and services. If the spec cannot be parsed, the result has no services.
     pub fn new(revision: Revision) -> Self {
         let spec = ChainSpec::from_json(revision.spec.clone()).unwrap_or_default();
         let entries = spec.node_entries();
@@ -55,7 +56,7 @@ impl NodeSpecs {
         }
     }
 
-    /// Reads the revisions up to `current`, the newest first.
+    /// Reads all stored revisions up to revision number `current`. Returns the newest revision first.
     pub async fn read_all<S: Store>(store: &S, current: u32) -> Result<Vec<Self>, StoreError> {
         let mut all = Vec::new();
         for &number in store.list_revisions().await?.range(..=current).rev() {
@@ -64,8 +65,9 @@ impl NodeSpecs {
         Ok(all)
     }
 
-    /// Returns a service of a node, if the revision has that node. Looks up the node by name. If the revision's entry has no name, uses the
-    /// node's current position in the list (`index`).
+    /// Returns the settings of one service of a node, or `None` if the revision lacks the node or the service.
+    ///
+    /// Looks up the node by name first. If the revision does not list that name, uses the unnamed node entry at position `index`.
     pub fn service(
         &self,
         node: &Subject,
@@ -83,7 +85,7 @@ impl NodeSpecs {
         })
     }
 
-    /// Returns whether the revision keeps a node stopped.
+    /// Returns whether the revision's `stopped` setting covers this node.
     pub fn stops(&self, node: &Subject) -> bool {
         match &self.stopped {
             Some(Stopped::All(all)) => *all,
@@ -105,7 +107,7 @@ impl<'a> NodeService<'a> {
             .or_else(|| setting(self.shared).filter(|_| inherits))
     }
 
-    /// Returns whether two revisions give the node the same service.
+    /// Returns whether the service has the same settings in both revisions. Compares the chain-wide settings and the node's overrides.
     #[doc(hidden)]
     pub fn is_same(self, other: NodeService<'_>) -> bool {
         self.shared == other.shared && self.own == other.own

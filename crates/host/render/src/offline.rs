@@ -11,8 +11,8 @@ use chain_model::state::PublicData;
 use chain_runtime::Runtime;
 use chain_runtime::contract::operate::Report;
 
-/// Runs an operation that its descriptor marks as `offline`, without a stored chain. Fails if the plugin returns an error or requests a
-/// step.
+/// Runs a plugin operation that is declared as `offline`, which means that it needs no cluster and no stored chain. Fails if the plugin
+/// returns an error, or asks the host to run a step such as an HTTP request.
 pub async fn run_offline(
     call: OperationCall<'_>,
     resolved: &Resolved,

@@ -58,8 +58,8 @@ pub fn is_secret(schema: &Value) -> bool {
         .unwrap_or(false)
 }
 
-/// The schema keyword that holds a hint for name conflicts. The host shows the hint if another chain already has objects with the same
-/// names. Stacks need this hint if their object names do not start with the chain's name.
+/// The schema keyword for a stack's advice on name conflicts. The host shows the advice if another chain already has Kubernetes objects
+/// with the same names. A stack needs this keyword if its object names do not start with the chain's name.
 pub const NAME_TAKEN: &str = "x-chain-name-taken";
 
 /// The schema keyword that holds an option's default from earlier releases. An existing chain that uses the old default keeps it.
@@ -75,7 +75,8 @@ pub fn aliases(property: &Value) -> impl Iterator<Item = &str> {
         .filter_map(Value::as_str)
 }
 
-/// Gives options their current names. A value under the current name wins.
+/// Replaces former option names (aliases) with the current names. If an option is set under both names, keeps the value of the current
+/// name.
 pub(crate) fn rename(schema: &Value, options: &mut Map<String, Value>) {
     for (name, property) in properties(schema) {
         let suffixes: &[&str] = if is_secret(property) {
@@ -87,8 +88,8 @@ pub(crate) fn rename(schema: &Value, options: &mut Map<String, Value>) {
             aliases(property).flat_map(|alias| suffixes.iter().map(move |suffix| (alias, suffix)))
         {
             let former = format!("{alias}{suffix}");
-            // Skip a former name if the schema still has an option with that name. Otherwise, a value that a plugin chose for one option
-            // could move to another option and be read as a path.
+            // Move the value to the current name, unless the former name is itself still an option. Without this exception, a value that a
+            // plugin chose for one option could move to another option and be read as a path.
             if chain_model::object::get(schema, &["properties", &former]).is_none()
                 && let Some(value) = options.remove(&former)
             {
@@ -103,7 +104,7 @@ pub(crate) fn is_fixed(property: &Value) -> bool {
     property.get("x-chain-fixed") == Some(&Value::Bool(true))
 }
 
-/// Returns the kind of the user's object that an option names.
+/// If an option holds the name of an existing Secret or `ConfigMap`, returns that Kubernetes kind.
 pub(crate) fn existing_kind(schema: &Value, option: &str) -> Option<&'static str> {
     match chain_model::object::text(schema, &["properties", option, "format"]) {
         "existing-secret" => Some("Secret"),
@@ -112,14 +113,14 @@ pub(crate) fn existing_kind(schema: &Value, option: &str) -> Option<&'static str
     }
 }
 
-/// Like [`existing_kind`], but also for an option that names the Secret of an Ingress.
+/// Like [`existing_kind`], but also returns `Secret` for an option with `format: secret-ref`, such as the TLS Secret of an Ingress.
 pub(crate) fn referenced_kind(schema: &Value, option: &str) -> Option<&'static str> {
     let is_secret =
         chain_model::object::text(schema, &["properties", option, "format"]) == "secret-ref";
     existing_kind(schema, option).or(is_secret.then_some("Secret"))
 }
 
-/// Returns the stack's hint under [`NAME_TAKEN`], or "" if it has no such hint.
+/// Returns the stack's advice on name conflicts (the keyword [`NAME_TAKEN`]), or "" if the schema has none.
 pub fn name_taken(schema: &Value) -> &str {
     properties(schema)
         .find_map(|(_, property)| property.get(NAME_TAKEN)?.as_str())
@@ -135,7 +136,8 @@ pub fn properties(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
         .flatten()
 }
 
-/// Validates `given`, which must come from the user, against `schema`. Relative paths are resolved against `folder`.
+/// Validates option values (`given`) against `schema`. The values must come from the user, because this function reads the files that they
+/// name. Relative paths are resolved against `folder`.
 pub fn check(
     schema: &Value,
     given: &Map<String, Value>,
@@ -148,8 +150,8 @@ pub fn check(
     check_in(schema, given, &source)
 }
 
-/// Removes file paths from a node's stored options. The first release stored such paths for immutable file options. Without the path, the
-/// node uses the chain-wide value.
+/// Removes file paths from a node's stored options, so that the node uses the chain-wide value instead. The first release of this program
+/// stored the path, not the content, of a node's immutable file options.
 pub(crate) fn remove_stored_paths(
     schema: &Value,
     of_node: &mut Map<String, Value>,
@@ -215,7 +217,7 @@ pub(crate) fn check_in(
     if faults.is_empty() && !schema.is_null() {
         faults.extend(violations(schema, &options.to_value(true, true)));
     }
-    // Strip private fields from the messages, because a message may quote an invalid value.
+    // Remove private fields, such as private keys, from the error messages. A message may quote the invalid value.
     for OptionFault { message, .. } in &mut faults {
         if let Some(stripped) = private_fields::strip_all(schema, message) {
             *message = stripped;
@@ -228,8 +230,10 @@ pub(crate) fn check_in(
     }
 }
 
-/// A fast path for [`check`] that skips the slow schema compilation. Returns `None` unless `given` contains only default values and the
-/// schema has no rules that span several options. The defaults are assumed to be valid, which `plugin check` verifies.
+/// A fast path for [`check`] that skips the slow schema compilation.
+///
+/// Returns `None` if any option differs from its default, or if the schema has rules that span several options. Assumes that the defaults
+/// are valid, because `plugin check` verifies them.
 pub fn unchanged_defaults(schema: &Value, given: &Map<String, Value>) -> Option<Options> {
     let is_simple = |key: &String| matches!(&**key, "type" | "additionalProperties" | "properties");
     let has_file_default =
@@ -258,7 +262,7 @@ fn defaults(schema: &Value) -> impl Iterator<Item = (String, Value)> {
     })
 }
 
-/// Returns an error message if the default of a file option exceeds the size limit for files from the user.
+/// Returns an error message if the default content of a file option is too large. Defaults have the same size limit as the user's files.
 pub(crate) fn oversized_default(property: &Value) -> Option<String> {
     let defaults = ["default", PREVIOUS_DEFAULT].into_iter();
     let sizes = defaults.filter_map(|key| Some(property.get(key)?.as_str()?.len()));
@@ -267,8 +271,10 @@ pub(crate) fn oversized_default(property: &Value) -> Option<String> {
     checked.err().map(|error| error.to_string())
 }
 
-/// Encodes an option value that a plugin has chosen, so that no later command can mistake the value for a path. For a file option, a string
-/// is treated as the file's content. For a folder option, a string is invalid, and the result is `None`.
+/// Makes a plugin-supplied option value safe to store, so that no later command reads the value as a local path.
+///
+/// For a file option, adds a line break if needed, which marks the string as file content. For a folder option, returns `None` if the value
+/// is a non-empty string or a list.
 pub(crate) fn without_path(property: &Value, value: &Value) -> Option<Value> {
     match value {
         Value::String(text) if text.is_empty() => Some(value.clone()),
@@ -301,15 +307,16 @@ pub fn is_folder(property: &Value) -> bool {
     property.get("format").and_then(Value::as_str) == Some("folder")
 }
 
-/// The keyword of a folder option that lists glob patterns for files with keys.
+/// The schema keyword that marks a folder option as containing private keys. Its value lists glob patterns for the files to read.
 pub const KEY_FILES: &str = "x-chain-keys";
 
-/// Whether a property names a folder with keys. Its files are a secret: only `provision` receives them, and they are not stored.
+/// Returns whether an option names a folder that contains private keys. The host treats the files as secret: it passes them only to the
+/// plugin's `provision` function, and does not store them.
 pub fn is_key_folder(property: &Value) -> bool {
     is_folder(property) && property.get(KEY_FILES).is_some()
 }
 
-/// Reads a folder with keys into a JSON object of file contents by path.
+/// Reads a folder that contains private keys. Returns a JSON object that maps each file's path to its content.
 fn read_key_folder(
     name: &str,
     value: &Value,
@@ -363,16 +370,17 @@ fn parse_option(
             let path = value
                 .as_str()
                 .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a path")))?;
-            // A stored or printed spec holds the file's text instead of its path. Only the text can contain a line break.
+            // If the value contains a line break, it is already the file's content, so do not open a file. A stored or printed spec holds
+            // the content instead of the path.
             if path.contains('\n') {
-                // Subtract the line break that may have been appended to the text.
+                // Check the size of the content. Subtract one byte, because the host may have appended a line break.
                 file::check_size(path.len() - 1, bulk::MAX_BYTES)
                     .map_err(|cause| fault(&pointer, format!("option `{name}`: {cause}")))?;
                 return Ok(ParsedOption::Public(value.clone()));
             }
             let input = user_input(loaded, name, path);
-            // Do not read the option's default as a path, unless the user has passed it as a path. Earlier releases stored the default
-            // unchanged, without the line break that marks file content.
+            // If the value equals the option's default and the user did not type it, treat the value as file content, not as a path.
+            // Earlier releases stored the default without the line break that marks file content.
             if (input.is_err() || path.is_empty()) && property.get("default") == Some(value) {
                 return Ok(ParsedOption::Public(
                     without_path(property, value).unwrap_or_default(),
@@ -454,10 +462,10 @@ pub fn validator(schema: &Value) -> Result<Validator, ValidationError<'static>> 
         .build(schema)
 }
 
-/// Compiles the meta-schema on a background thread, so that this overlaps with parsing the command line, which takes about as long. If
-/// no thread can be spawned, the first call to [`validator`] does the work.
+/// Starts compiling the JSON Schema meta-schema on a background thread. The main thread parses the command line in the meantime, which
+/// takes about as long. If no thread can be spawned, the first call to [`validator`] compiles the meta-schema.
 pub fn prepare_validators() {
-    // An empty schema would be accepted without compiling the meta-schema.
+    // Use a non-empty schema. For an empty schema, the library would skip compiling the meta-schema.
     let schema = serde_json::json!({"type": "object"});
     let _ = std::thread::Builder::new().spawn(move || validator(&schema).is_ok());
 }

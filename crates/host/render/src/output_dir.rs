@@ -1,4 +1,4 @@
-//! Decides which files an output folder has. `chain_model::output_folder` writes them.
+//! Decides which files to write to an output folder. The module `chain_model::output_folder` does the writing.
 //!
 //! | Path | Content |
 //! | --- | --- |
@@ -22,7 +22,7 @@ pub(crate) use self::confine::is_own_folder;
 pub use self::subjects::files_of_subjects;
 pub use self::subjects::rendered_files;
 
-/// An output folder, and the folder for its secrets.
+/// The folder that receives a chain's generated files. Secret files may go to a separate folder.
 #[derive(Debug)]
 pub struct OutputDir(OutputFolder);
 
@@ -48,17 +48,18 @@ pub struct OutputFile {
     pub path: String,
     /// The content, or `None` for a link or an empty folder.
     pub bytes: Option<Vec<u8>>,
-    /// Whether the file gets mode 0600. With `--no-secrets`, it goes to the folder for secrets.
+    /// Whether the file is secret. A secret file gets mode 0600. With `--no-secrets`, the file is written to the separate folder for
+    /// secrets.
     pub secret: bool,
-    /// The target, if the file is a link. Without support for links, the target is copied.
+    /// The link's target, if this entry is a link. If the file system does not support links, a copy of the target is written instead.
     pub link: Option<Link>,
 }
 
-/// A link, with the path of its target below the same output folder.
+/// A link to another file in the same output folder. Each variant holds the target's path, relative to that folder.
 pub enum Link {
     /// A symbolic link.
     Symbolic(String),
-    /// A hard link, which also works if its folder is moved or mounted alone.
+    /// A hard link. Unlike a symbolic link, it still works if the user moves or mounts only the folder that contains the link.
     Hard(String),
 }
 
@@ -77,7 +78,8 @@ pub fn borrowed(files: &[OutputFile]) -> Vec<File<'_>> {
     files.collect()
 }
 
-/// Returns the name of the folder that has only the manifests of a cluster.
+/// Returns the name of the subfolder for a cluster's manifests: `manifests` for the primary cluster, and `manifests.CLUSTER` for other
+/// clusters.
 pub fn manifests_of(cluster: &str) -> String {
     if cluster.is_empty() {
         "manifests".to_owned()
@@ -103,8 +105,7 @@ impl OutputDir {
         self.0.chains()
     }
 
-    /// Records that `files` belong to a chain. Refuses to take over an existing file with different content, unless an earlier run wrote
-    /// that file.
+    /// Records that this chain owns `files`. Fails if one of the files already exists with different content, and no earlier run wrote it.
     #[deprecated = "use `chain_engine::local::Folder::write`"]
     pub fn claim(&self, chain: &str, files: &[OutputFile]) -> Result<(), OutputError> {
         Ok(self.0.claim(chain, &borrowed(files))?)
@@ -123,7 +124,8 @@ impl OutputDir {
     }
 }
 
-/// Returns the rendered files, configured files and kept items of each subject. `vaults` must be all key Secrets of the chain.
+/// Returns the files for the folder of each subject, such as a node: its configuration files, keys and certificates. `vaults` must contain
+/// all Secrets that store the chain's keys.
 pub fn subject_files<'a>(
     prepared: &Prepared,
     rendered: &[(String, Vec<chain_runtime::contract::File>)],

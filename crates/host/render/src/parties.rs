@@ -1,4 +1,5 @@
-//! Adds other parties' subjects to a chain, and checks that a bundle belongs to the same chain.
+//! Adds and removes parties. A party is an independent operator that runs some nodes of the same blockchain. Each party describes its nodes
+//! in a file, called a bundle. This module also checks that a bundle belongs to the same blockchain.
 
 pub(crate) mod guard;
 pub mod rules;
@@ -67,7 +68,7 @@ pub enum PartyError {
     },
 }
 
-/// A party that joins or leaves the chain.
+/// A request to add another party to the chain, or to remove a party.
 #[derive(Debug, Clone)]
 pub enum PartyChange {
     /// The party joins with this bundle.
@@ -131,7 +132,7 @@ fn port_of(address: &str) -> u16 {
         .unwrap_or_default()
 }
 
-/// Adds the facts about other parties' subjects to the run state.
+/// Loads the facts (public data, such as public keys) of other parties' nodes into `run_state`, so that plugins can read them.
 pub fn restore_party_facts(
     run_state: &RunState,
     parties: &BTreeMap<String, Party>,
@@ -144,8 +145,8 @@ pub fn restore_party_facts(
     Ok(())
 }
 
-/// Adds a bundle's party to the chain. A chain that is being created adopts the party's configured results, such as the genesis block.
-/// Fails if the bundle belongs to another chain or stack, or was exported from this chain.
+/// Adds the party that sent `bundle` to the chain. If the local chain is still being created, also copies the party's `configure` output,
+/// such as the genesis block. Fails if the bundle belongs to another chain or stack, or was exported from this chain.
 pub fn join(
     public: &mut PublicData,
     head: &mut Head,
@@ -223,8 +224,8 @@ pub fn leave(public: &mut PublicData, party: &str, unfinished: bool) -> Result<(
     Ok(())
 }
 
-/// Adds the record of the subject `chain` to the state. `born_ms` is the time at which the first party created the chain. This party's own
-/// subjects get later creation times.
+/// Adds the record for the chain as a whole (the subject `chain`) to the stored state. `born_ms` is the time at which the first party
+/// created the chain. The local nodes get their own, later creation times.
 fn add_chain_record(head: &mut Head, born_ms: u64, namespace: &str) {
     if born_ms == 0 {
         return;

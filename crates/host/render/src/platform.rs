@@ -1,4 +1,4 @@
-//! Applies `spec.platform`, `spec.routes` and the architectures of images to a chain.
+//! Applies platform-specific settings to a chain: `spec.platform`, `spec.routes`, and the CPU architectures that the images support.
 
 use chain_model::object::get;
 use chain_model::spec::{Platform, RouteType};
@@ -19,8 +19,8 @@ pub fn recorded(revision: &Revision, cluster: &str) -> Option<Platform> {
     Platform::deserialize(host_value(settings, "platform")?).ok()
 }
 
-/// Fills in each platform that the spec omits with the platform from the last revision. Returns an updated copy of `resolved`, or `None` if
-/// there is nothing to fill in.
+/// Where the spec does not set a cluster's platform, copies the platform from the last revision. Returns an updated copy of `resolved`, or
+/// `None` if there is nothing to copy.
 pub(crate) fn with_recorded(resolved: &Resolved, last: Option<&Revision>) -> Option<Resolved> {
     let last = last?;
     let mut platforms = resolved.spec.platforms();
@@ -32,7 +32,7 @@ pub(crate) fn with_recorded(resolved: &Resolved, last: Option<&Revision>) -> Opt
     Some(resolved)
 }
 
-/// Adds the settings to the input of the manifest layer.
+/// Copies the route settings, the platform and the supported CPU architectures into `layout`, from which the manifests are built.
 pub(crate) fn add_to_layout(layout: &mut ChainLayout, resolved: &Resolved, public: &PublicData) {
     layout.routes = resolved.spec.routes.clone();
     for (cluster, platform) in resolved.spec.platforms() {
@@ -50,7 +50,8 @@ pub(crate) fn add_to_layout(layout: &mut ChainLayout, resolved: &Resolved, publi
     }
 }
 
-/// Returns a warning, with the stack's name, if `spec.routes` asks for routes and the chain has none.
+/// Returns a warning if `spec.routes` selects a route type other than Ingress, but the chain renders no route object. The warning is paired
+/// with the name of the stack plugin.
 pub(crate) fn unused_routes(
     resolved: &Resolved,
     objects: &[Finished],

@@ -1,7 +1,8 @@
-//! Profiles: named lists of rules that a stack declares on its option `profile`.
+//! Implements profiles. A profile is a named set of recommended settings (rules). A stack declares its profiles in the schema of its option
+//! `profile`.
 //!
-//! [`fill`] writes a profile's values into a spec before it is resolved. The values are then stored like any other setting, so
-//! reading, restoring and rolling back a chain do not depend on the rules. [`check`] compares a stored spec with the same rules.
+//! [`fill`] writes a profile's values into a spec before the spec is resolved. The values are then stored like any other setting. Reading,
+//! restoring and rolling back a chain therefore do not depend on the rules. [`check`] compares a stored spec with the same rules.
 
 mod deviations;
 pub(crate) mod spec_tree;
@@ -34,13 +35,14 @@ pub const KEYWORD: &str = "x-chain-profiles";
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Rule {
-    /// A segment `*` matches each entry of a list.
+    /// The JSON pointer of the setting. A `*` segment matches every entry of a list.
     path: String,
     value: Value,
     reason: String,
     #[serde(default)]
     compare: Comparison,
-    /// The rule applies only if each path has one of the listed values. Null matches a missing value.
+    /// The conditions for this rule, as a map from a setting's path to its allowed values. The rule applies only if all conditions hold.
+    /// Null matches an unset setting.
     #[serde(default)]
     when: BTreeMap<String, Vec<Value>>,
     /// Settings that conflict with the rule's value. If the user has set any of them, the host checks the rule but does not apply its
@@ -49,19 +51,19 @@ pub struct Rule {
     conflicts: Vec<String>,
     #[serde(default)]
     check_only: bool,
-    /// Only a new chain gets the value, and the value is not checked.
+    /// If true, the rule's value is applied only when a chain is created. Existing chains are not checked against the rule.
     #[serde(default)]
     create_only: bool,
-    /// The check counts the subjects of this kind instead of reading `path`.
+    /// A subject kind, such as `node`. If set, the rule is compared with the number of such subjects instead of the value at `path`.
     count: Option<String>,
     #[serde(default)]
     per_parent: bool,
-    /// Advice on how to meet the rule, for a value that `apply` cannot change.
+    /// Advice for the user on how to satisfy the rule manually. Set for settings that `apply` cannot change.
     hint: Option<String>,
 }
 
 impl Rule {
-    /// Returns whether the rule sets the type of the external Services, which determines their addresses.
+    /// Returns whether the rule sets `expose.type`. Changing the Service type changes the nodes' external addresses.
     pub fn changes_addresses(&self) -> bool {
         self.path == "/expose/type"
     }
@@ -77,7 +79,8 @@ enum Comparison {
 }
 
 impl Comparison {
-    /// Compares maps key by key, and lists by their length.
+    /// Returns whether `actual` satisfies the comparison with `expected`. Maps are compared key by key. For "at least" and "at most", a
+    /// list counts as its length.
     fn accepts(self, actual: &Value, expected: &Value) -> bool {
         if let Value::Object(fields) = expected {
             return fields
@@ -126,12 +129,12 @@ pub fn release(stack: &Descriptor, profile: &str) -> Option<String> {
     Some(unquoted(&rule.value))
 }
 
-/// Applies the spec's profile: sets each value of the profile that the user has omitted.
+/// Applies the profile that the spec selects. Sets only the values that the user has not set.
 ///
-/// For an existing chain, `last` is the current revision. Such a chain keeps its release, its node count and its immutable options. It also
-/// keeps any size that is larger than the profile's size.
+/// For an existing chain, `last` is the current revision. The profile does not change that chain's release, node count or immutable
+/// options. The profile also does not reduce a size that is already above its minimum.
 ///
-/// Fails if the profile is malformed. An unknown stack, plugin or profile is reported when the spec is resolved.
+/// Fails if the profile is malformed. An unknown stack, plugin or profile is reported later, when the spec is resolved.
 pub fn fill(
     loaded: &mut LoadedSpec,
     catalog: &mut Catalog,
@@ -164,7 +167,8 @@ pub fn fill(
         };
     }
     let mut tree = SpecTree::of_request(&spec, &stack, catalog);
-    // A stored spec lists every default. Replace those defaults only if the user passes `--profile`.
+    // A spec that was loaded from the cluster contains explicit values for all defaults. Let the profile overwrite these defaults only if
+    // the user passed `--profile` to this command.
     let has_flag = |path: &str| loaded.flags.contains_key(&format!("/spec{path}"));
     let stored = last.filter(|_| loaded.path.is_none() && has_flag("/options/profile"));
     let mut chosen = Vec::new();
@@ -198,7 +202,7 @@ pub(crate) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> Option<Shared
     }
 }
 
-/// Returns the key in a chain file for a JSON pointer below `spec`.
+/// Converts a JSON pointer to the dotted name that users see. For example, `/storage/size` becomes `spec.storage.size`.
 pub(crate) fn key(path: &str) -> String {
     format!("spec{}", path.replace('/', "."))
 }
@@ -217,7 +221,8 @@ fn is_stored_default(tree: &SpecTree, path: &str, last: &Revision) -> bool {
     })
 }
 
-/// Returns the value for a setting that the user has left out, or `None` to keep its default.
+/// Returns the value that a profile rule assigns to a setting that the user has not set. Returns `None` if the setting should keep its
+/// default.
 fn value_for(rule: &Rule, path: &str, tree: &SpecTree, last: Option<&Revision>) -> Option<Value> {
     let previous = last.and_then(|last| last.spec.pointer(path));
     let is_enough = |value: &Value| {

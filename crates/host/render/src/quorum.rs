@@ -1,8 +1,8 @@
-//! Determines which nodes vote, and how many must run for the chain to make progress. The plugins' `quorum` hooks provide this
-//! information, from the running nodes or from the stored records.
+//! Determines which nodes vote, and how many must run for the chain to make progress. Each plugin's `quorum` hook provides this
+//! information.
 //!
-//! The running nodes are the better source, because the voters can change while a chain runs. The host knows no consensus algorithm: it
-//! passes the numbers of the plugins to [`chain_verdict`].
+//! A hook either queries the running nodes or reads the stored records. The running nodes are more reliable, because the voters can change
+//! while a chain runs. The host implements no consensus algorithm. It only passes the hooks' numbers to [`chain_verdict`].
 
 mod changes;
 mod recorded;
@@ -52,8 +52,8 @@ pub struct PluginQuorums {
     pub notes: Vec<(String, Diagnostic)>,
 }
 
-/// Calls all `quorum` hooks. They may query the nodes in `ready`, and use the stored records if `ready` is empty. Fails if a plugin
-/// fails or returns an invalid result.
+/// Calls the `quorum` hook of every plugin, and merges the results. `ready` lists the nodes that the hooks may query. If the list is empty,
+/// the hooks use the stored records. Fails if a plugin fails or returns an invalid result.
 pub async fn ask<A: StepExecutor>(
     services: &[ResolvedService],
     scope: &OperationScope<'_>,
@@ -79,8 +79,8 @@ pub async fn ask<A: StepExecutor>(
     Ok(all)
 }
 
-/// Calls the `quorum` hooks with only the stored records, to render the pod disruption budgets. Fails if a plugin fails or returns an
-/// invalid result.
+/// Returns the voters of each consensus group, which are needed to render the pod disruption budgets. The plugins' `quorum` hooks compute
+/// the voters from the stored records, without contacting any node. Fails if a plugin fails or returns an invalid result.
 pub async fn recorded_quorums(
     resolved: &Resolved,
     outcome: &mut Outcome,
@@ -90,7 +90,8 @@ pub async fn recorded_quorums(
     if hooks(&outcome.services, QUORUM).next().is_none() {
         return Ok(Vec::new());
     }
-    // The hook needs only the facts, and copying all public data would take longer than the hook itself.
+    // Move the facts out of `outcome` temporarily, instead of cloning all public data. The hook needs only the facts, and the clone would
+    // take longer than the hook itself.
     let public = PublicData {
         facts: std::mem::take(&mut outcome.public.facts),
         ..PublicData::default()

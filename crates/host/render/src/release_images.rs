@@ -1,7 +1,8 @@
-//! Main images whose default depends on the stack's release.
+//! Selects the default image of a plugin's main container, when that default depends on the stack's release.
 //!
-//! A plugin declares the default for a release as the image `CONTAINER-RELEASE`. The host makes it the default of the main image, so
-//! the key `image` always shows what runs. Specs of 0.3.0 and earlier have both keys, and are converted when they are read.
+//! The plugin declares one image per release, named `CONTAINER-RELEASE`. The host uses the matching image as the default for the spec key
+//! `image`, so that this key always shows the running image. Specs from 0.3.0 and earlier have both `image` and `images.CONTAINER-RELEASE`.
+//! The host converts such specs when it reads them.
 
 use chain_model::object::text;
 use chain_model::spec::{Service, image};
@@ -20,7 +21,7 @@ use crate::settings::{default_of, place, was_default};
 /// The keyword at the top level of `options` that enables release-specific images.
 const KEYWORD: &str = "x-chain-release-images";
 
-/// Returns the declared image that replaces the default of the main image in a release.
+/// Returns the plugin's default main image for a specific release, if the plugin declares one. That image is named `CONTAINER-RELEASE`.
 pub(crate) fn variant<'a>(plugin: &'a Descriptor, release: &str) -> Option<&'a Image> {
     plugin.options.get(KEYWORD)?;
     let name = format!("{}-{release}", plugin.container);
@@ -33,16 +34,17 @@ pub(crate) fn default<'a>(plugin: &'a Descriptor, image: &'a Image, release: &st
     &variant.unwrap_or(image).default
 }
 
-/// Returns whether `image` is the former default of the main image. Older specs list that default, although their nodes run the
-/// release-specific image. Ignores the prefix of a registry mirror.
+/// Returns whether `image` is the plugin's old, release-independent default for the main image. Older specs list that image, although their
+/// nodes run the release-specific image. The comparison ignores the prefix of a registry mirror.
 fn is_former_default(plugin: &Descriptor, image: &str) -> bool {
     let former = text(&plugin.options, &[KEYWORD, "formerDefault"]);
     !former.is_empty() && image.ends_with(former)
 }
 
-/// Merges the spec key `images.CONTAINER-RELEASE` into the key `image`. Always removes the first key. Moves its value to `image`, unless
-/// the user has chosen a main image. `is_flag` is true if a command-line flag has just set the main image. Returns whether the value was
-/// moved.
+/// Converts the old spec key `images.CONTAINER-RELEASE` to the key `image`. Always removes the old key. Moves the old key's value to
+/// `image`, unless the user has chosen a main image. Returns whether the value was moved.
+///
+/// `is_flag` is true if the user set the main image with a flag of the current command.
 pub(crate) fn merge_keys(
     entry: &mut Service,
     plugin: &Descriptor,
@@ -106,7 +108,7 @@ pub fn migrate(revision: &mut Revision, find: impl Fn(&str) -> Option<SharedPlug
     }
 }
 
-/// Like [`migrate`], with the plugins of a request.
+/// Like [`migrate`], but looks up the plugins in `resolved`, and returns the converted revision.
 pub fn migrated(mut revision: Revision, resolved: &Resolved) -> Revision {
     migrate(&mut revision, |name| {
         let mut plugins = resolved.services.iter().map(|service| &service.plugin);
@@ -190,7 +192,8 @@ pub(crate) fn follow_release(resolved: &Resolved, last: &Revision) -> Option<Res
     Some(upgraded)
 }
 
-/// Refuses a main image whose version is older than the chain's release line. Allows the image if the chain already runs it.
+/// Fails if a main image belongs to an older release than the chain's release, based on the major and minor version. Allows such an image
+/// if the chain already runs it.
 pub(crate) fn check(resolved: &Resolved, last: Option<&Revision>) -> Result<(), ChainUpdateError> {
     let release = &resolved.release;
     let shared = resolved.services.iter().map(|service| (service, true));
@@ -205,7 +208,7 @@ pub(crate) fn check(resolved: &Resolved, last: Option<&Revision>) -> Result<(), 
         let versions = image::versions(image, text(&default, &[]));
         let is_older =
             versions.is_some_and(|(own, default)| own.iter().take(2).lt(default.iter().take(2)));
-        // A new chain is exempt, because it may take over nodes that run an older release line.
+        // Treat a new chain as already running the image. The new chain may be taking over existing nodes that run an older release.
         let is_running = || {
             last.is_none_or(|last| {
                 objects_with(&last.spec, "image")

@@ -33,8 +33,8 @@ pub use chain_operate::service::{ResolvedService, service_key, split_key};
 pub use paths::SpecFolders;
 pub use selected::SELECTS;
 
-/// A keyword in a stack's schema. It maps the spec key of a subject kind to a role. The pods of that role get the environment variables
-/// from the entries under that spec key.
+/// The schema keyword that lets entries in the spec supply environment variables to pods. Its value maps the spec key of a list of entries
+/// to a role. The pods of that role receive the variables from these entries.
 const VARIABLES_FOR: &str = "x-chain-variables-for";
 
 /// The keys under `spec` that are fields of [`ChainSpec`]. See [`host_keys`].
@@ -59,7 +59,8 @@ pub const HOST_KEYS: [&str; 18] = [
     "patches",
 ];
 
-/// Returns the keys under `spec` that the host defines. The result may contain duplicates. All other keys belong to the stack's kinds.
+/// Returns the keys under `spec` that the host defines. The result may contain duplicates. Any other key under `spec` is defined by the
+/// stack plugin, for one of its subject kinds.
 pub fn host_keys() -> impl Iterator<Item = &'static str> {
     HOST_KEYS
         .into_iter()
@@ -72,7 +73,7 @@ pub const DEFAULT_NAME: &str = "test-chain";
 /// The role name of the stack plugin itself.
 pub const STACK_ROLE: &str = "stack";
 
-/// The user's file, with the flags merged into it, and the chain's namespace.
+/// The inputs for resolving a spec: the user's chain file merged with the command-line flags, and the chain's namespace.
 #[derive(Debug)]
 pub struct Inputs {
     /// The parsed spec and its source text.
@@ -90,7 +91,7 @@ pub struct Resolved {
     pub namespace: String,
     /// The stack's release.
     pub release: String,
-    /// The stack plugin, as a service of the role `stack`.
+    /// The stack plugin with its options and images. It is represented as a service with the role `stack`.
     pub stack: ResolvedService,
     /// The other services, in the order of the stack's roles, and then the add-ons.
     pub services: Vec<ResolvedService>,
@@ -98,7 +99,7 @@ pub struct Resolved {
     pub overrides: BTreeMap<(usize, String), ResolvedService>,
     /// The user's spec with stack, release and plugins filled in, and without secrets.
     pub spec: ChainSpec,
-    /// The folders that `spec` refers to.
+    /// The local folders that `spec` refers to, such as source code folders.
     pub folders: SpecFolders,
     /// Maps each non-ASCII name that the user wrote to its ASCII form in `spec`.
     pub written: BTreeMap<String, String>,
@@ -106,15 +107,17 @@ pub struct Resolved {
     pub labels: BTreeMap<String, String>,
     /// Annotations for every object.
     pub annotations: BTreeMap<String, String>,
-    /// The plugin of each service, with version and digest.
+    /// The name, version and digest of each service's plugin, by service key.
     pub lock: BTreeMap<String, PluginPin>,
     /// The names of the stack options that the user set. All other options have their defaults.
     pub given: BTreeSet<String>,
-    /// The values that the host chose because the user did not set them. See [`super::exclusive`].
+    /// The values that the host picked automatically because the user did not set them, such as an unused node port. See
+    /// [`super::exclusive`].
     pub chosen: ChosenValues,
-    /// The original file, so that a stack's errors can refer to its lines.
+    /// The path and text of the user's chain file. Error messages use them to point to a line.
     pub source: Source,
-    /// The values of `--accept-plugin`, and the builds that the spec pins. Only [`outside`] interprets them.
+    /// The plugins that the user has approved, either with `--accept-plugin` or by pinning a build in the spec. Only the module [`outside`]
+    /// interprets these strings.
     pub accepted_plugins: BTreeSet<String>,
 }
 
@@ -124,8 +127,8 @@ impl Resolved {
         std::iter::once(&self.stack).chain(&self.services)
     }
 
-    /// Returns the existing objects that the user assigns to plugins, as plugin, kind and name. An object named by a plugin's default
-    /// is not included.
+    /// Returns the existing Secrets and `ConfigMap` objects that the user lets plugins use, as (plugin, Kubernetes kind, object name).
+    /// Skips options that have a default, because a plugin must not choose such an object itself.
     pub fn existing_objects(&self) -> BTreeSet<(String, &'static str, String)> {
         let objects = self
             .all()
@@ -152,7 +155,7 @@ impl Resolved {
                     .flat_map(chain_model::spec::env::references)
                     .map(|(kind, name)| (service.plugin.name().to_owned(), kind, name.to_owned()))
             });
-        // Exclude key Secrets, which only the host mounts.
+        // Exclude the Secrets that store the chain's private keys. Only the host may mount these Secrets.
         objects
             .chain(of_variables)
             .filter(|(_, _, name)| !crate::shape::is_vault_name(name))
@@ -176,7 +179,7 @@ impl Resolved {
             .map(|(_, entries)| entries)
     }
 
-    /// Returns the plugin builds in the spec for which this command uses a placeholder instead of the real plugin.
+    /// Returns the entries of `spec.plugins` whose plugin is not loaded. This command uses a placeholder for each such plugin.
     pub fn placeholders(&self) -> impl Iterator<Item = &chain_model::spec::OutsidePlugin> {
         self.spec.plugins.iter().filter(|build| {
             self.all().any(|service| {
@@ -226,7 +229,7 @@ pub enum ResolveError {
     Plugin(#[from] PluginError),
 }
 
-/// Resolves roles, validates options, and fills in defaults.
+/// Resolves the user's spec: selects the plugin for each role, validates the options, and fills in defaults.
 pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, ResolveError> {
     let Inputs {
         mut loaded,
@@ -323,7 +326,7 @@ fn find_stack(loaded: &LoadedSpec, catalog: &mut Catalog) -> Result<SharedPlugin
     Ok(match &spec.stack {
         Some(name) if is_file_name(name) => catalog.find_for(spec, name)?,
         Some(name) => outside::stack(name, &spec.plugins, catalog).map_err(|error| {
-            // The message already ends with its hint.
+            // Pass no separate hint, because the error message already ends with one.
             loaded.refuse("/spec/stack", compose!("{error}"), None)
         })?,
         None => {
@@ -379,7 +382,8 @@ fn pins<'a>(services: impl Iterator<Item = &'a ResolvedService>) -> BTreeMap<Str
     pins.collect()
 }
 
-/// The hint for an unknown release, which is often the version of a program that the stack runs.
+/// Builds the hint for an unknown `--release` value. Users often pass the version of the node software by mistake, so the hint also
+/// explains how to select an image.
 pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> String {
     let known: Vec<&str> = stack.releases.keys().map(String::as_str).collect();
     let images = catalog
@@ -403,8 +407,8 @@ pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> Str
     compose!("known releases: {}{example}", known.join(", "))
 }
 
-/// Resolves name clashes between the host's spec keys and the stack's kinds: if the stack declares a key, the stack gets that key. Does
-/// nothing for an unknown stack, which is reported when the spec is resolved.
+/// Resolves name clashes under `spec`. If both the host and the stack plugin define a key, the stack plugin gets the key's value. Does
+/// nothing if the stack is unknown. That error is reported later, when the spec is resolved.
 pub fn yield_keys(spec: &mut ChainSpec, catalog: &mut Catalog) {
     let stack = spec.stack.as_ref().map(|name| {
         if is_file_name(name) {

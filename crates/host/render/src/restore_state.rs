@@ -1,4 +1,5 @@
-//! Fills the state of a run from the records of a chain, and from the key Secrets that an interrupted run left.
+//! Loads a chain's stored data into memory before the plugins run. This includes any keys that an interrupted run has already written to
+//! Secrets.
 
 use super::run::Known;
 use super::run_state::{Item, RunState};
@@ -6,8 +7,8 @@ use chain_model::state::ItemAddress;
 
 pub use chain_operate::restore_state::*;
 
-/// Loads the revision's public items and configured files into the run state, along with the items in key Secrets from an interrupted
-/// run.
+/// Loads the stored public data into `run_state`, such as certificates and the genesis file. Also loads the items that an interrupted run
+/// has already written to key Secrets.
 pub fn restore(run_state: &RunState, known: &Known) {
     restore_public_data(run_state, &known.public);
     for vault in &known.vaults {

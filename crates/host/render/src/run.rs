@@ -42,9 +42,10 @@ pub use inputs::{CallOrder, Renewal, RunInputs};
 pub struct Known {
     /// The state record, if the chain exists or is being created.
     pub head: Option<Head>,
-    /// The facts, configured results and public items of the current revision.
+    /// The non-secret data of the current revision: the plugins' facts, the output of `configure`, and public items such as certificates.
     pub public: PublicData,
-    /// The key Secrets that an interrupted run wrote. Their items are reused instead of being generated again.
+    /// The Secrets with generated keys that an interrupted run has already written. This run reuses the keys instead of generating new
+    /// ones.
     pub vaults: Vec<Vault>,
     /// Reads secrets on demand for the plugins that may access them.
     pub secrets: Option<Arc<dyn SecretReader>>,
@@ -53,15 +54,15 @@ pub struct Known {
 /// The output of one plugin for one subject.
 #[derive(Debug)]
 pub struct RenderedPart {
-    /// The index of the service. The stack has index 0.
+    /// The index of the plugin's service in `Outcome::services`. The stack has index 0.
     pub service: usize,
     /// The subject's ID.
     pub subject: String,
-    /// The rendered files, bindings and fragments.
+    /// The plugin's output: files, mounts (bindings), and partial Kubernetes objects (fragments).
     pub rendered: Rendered,
 }
 
-/// The result of a run, before it is assembled into objects.
+/// The combined output of all plugins, before it is assembled into Kubernetes objects.
 #[derive(Debug)]
 pub struct Outcome {
     /// All subjects of the chain.
@@ -70,21 +71,21 @@ pub struct Outcome {
     pub services: Vec<ResolvedService>,
     /// The new key Secrets. They must be written before any object that refers to them.
     pub vaults: Vec<Vault>,
-    /// The key Secrets that an interrupted run wrote and that the state record does not list yet.
+    /// The Secrets with generated keys that an interrupted run left behind. The chain's state record does not list these Secrets yet.
     pub found: Vec<Vault>,
-    /// The facts, configured results and public items.
+    /// The non-secret data to store: the plugins' facts, the output of `configure`, and public items such as certificates.
     pub public: PublicData,
-    /// All kept items. Only public items include their bytes.
+    /// All stored keys, certificates and passwords (kept items). The content is included only for items that are not secret.
     pub items: HashMap<ItemAddress, Item>,
     /// The contents of the files that `configure` returned.
     pub configured: HashMap<ItemAddress, Vec<u8>>,
-    /// The rendered parts, in container order.
+    /// The output of each `render` call, sorted by service and then by subject. This order determines the order of the containers in a pod.
     pub parts: Vec<RenderedPart>,
     /// The rendered files by subject, if the caller requested them in addition to the objects.
     pub files: Vec<(String, Vec<chain_runtime::contract::File>)>,
     /// Warnings and informational notes, each with the plugin's name.
     pub notes: Vec<(String, Diagnostic)>,
-    /// The chain's fingerprint.
+    /// A value that identifies the blockchain, as returned by `configure`. All parties of a chain must have the same fingerprint.
     pub fingerprint: Option<String>,
     /// The connection settings that add-ons received in `render`, by the add-on's name.
     pub connect: BTreeMap<String, Value>,
@@ -99,7 +100,7 @@ pub enum PipelineError {
     /// The dependencies between plugins cannot be satisfied.
     #[error(transparent)]
     Graph(#[from] GraphError),
-    /// Two facts contradict each other.
+    /// Plugins published conflicting values for the same fact.
     #[error(transparent)]
     Facts(#[from] FactConflict),
     /// An add-on cannot get the connection settings.
@@ -125,7 +126,7 @@ pub fn run(
     )
 }
 
-/// Like [`run()`], but charges the output of the plugins to a budget that later stages share.
+/// Like [`run()`], but counts the size of the plugins' output against `budget`. The caller reuses the same budget for later steps.
 pub(crate) fn run_within(
     resolved: &Resolved,
     subjects: Vec<Subject>,
@@ -252,7 +253,8 @@ struct Run<'a> {
     new_items: Mutex<NewItems>,
     configured: Mutex<BTreeMap<String, BTreeMap<String, ConfiguredResult>>>,
     notes: Mutex<Vec<(String, Diagnostic)>>,
-    /// The idle sessions, by service and plugin digest. Later phases reuse them, because opening a session costs more than most calls.
+    /// The open plugin sessions that are not in use, by service key and plugin digest. Later phases reuse these sessions, because opening a
+    /// session takes longer than most plugin calls.
     sessions: Mutex<HashMap<(String, String), Vec<Session>>>,
     /// The connection settings that add-ons receive in `render`, by the add-on's name.
     connect: BTreeMap<String, Value>,
@@ -301,8 +303,8 @@ impl Run<'_> {
         public
     }
 
-    /// Gets the connection settings for add-ons. Also closes the add-ons' plugin sessions, because those sessions were opened with a
-    /// topology that lacks the settings.
+    /// Computes the settings that add-ons need to connect to the chain. Also closes the add-ons' open plugin sessions. A session receives
+    /// the settings only when it is opened, so the add-ons need new sessions.
     fn prepare_addons(&mut self, public: &PublicData) -> Result<(), AddonConnectError> {
         let sessions = self.sessions.get_mut();
         let sessions = sessions.unwrap_or_else(PoisonError::into_inner);

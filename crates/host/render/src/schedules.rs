@@ -32,15 +32,17 @@ pub fn image(schedule: &Schedule, images: &Images) -> String {
     })
 }
 
-/// Whether a renewal schedule runs this operation.
+/// Returns whether this is the plugin operation that a `renew` schedule runs to renew certificates.
 pub fn is_renewal(operation: &Operation) -> bool {
     operation.name == RENEW_OPERATION
         && crate::operate::about(operation) == "chain"
         && get(&operation.args, &["properties", RENEW_ARGUMENT]).is_some()
 }
 
-/// Returns the objects of all schedules. If the chain is stopped, its schedules are suspended. A restored copy may have replaced the
-/// stopped chain, and the old schedule's retention policy would delete the backups of that copy.
+/// Returns the Kubernetes objects for all schedules.
+///
+/// If the chain is stopped, suspends its schedules. The user may have restored the chain elsewhere from a backup. If the old schedule kept
+/// running, its retention policy would delete the backups of the restored chain.
 pub(crate) fn objects(spec: &ChainSpec, layout: &ChainLayout, is_stopped: bool) -> Vec<Object> {
     let home = &layout.home_namespace;
     let own = layout.subjects.iter().filter(|subject| !subject.foreign);
@@ -92,7 +94,7 @@ pub(crate) fn objects(spec: &ChainSpec, layout: &ChainLayout, is_stopped: bool) 
     objects.into_iter().map(in_primary).collect()
 }
 
-/// The permissions of a run. Rules cannot name objects, because each revision creates objects with new names.
+/// Returns the RBAC rules for a schedule's pod. The rules cannot use `resourceNames`, because each revision creates objects with new names.
 fn rules(schedule: &Schedule) -> Vec<Value> {
     let mut rules = vec![
         ("", "configmaps", "get list create update patch delete"),
@@ -185,7 +187,8 @@ fn pod(key: &str, schedule: &Schedule, spec: &ChainSpec, layout: &ChainLayout) -
         "containers": [container],
         "volumes": volumes,
     });
-    // Drop the pod anti-affinity. A rule that keeps nodes apart could leave no Kubernetes node for this pod.
+    // Use the chain's placement, but without pod anti-affinity. A rule that spreads the blockchain nodes could exclude every Kubernetes
+    // node for this pod.
     let mut placement = spec.placement.clone();
     if let Some(affinity) = placement.affinity.as_object_mut() {
         affinity.remove("podAntiAffinity");

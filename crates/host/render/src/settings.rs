@@ -1,7 +1,8 @@
-//! Distinguishes the defaults in a stored spec from the values that the user has set.
+//! Tracks which values in a stored spec are defaults, and which values the user has set.
 //!
-//! A stored spec includes every default. Its revision records which values are defaults, so that an accepted upgrade can take the new
-//! defaults, and a new binary can keep the old images.
+//! A stored spec contains explicit values for all defaults, so each revision records where each value came from. When the user accepts a
+//! plugin upgrade, the host uses this record to apply the new defaults. Without that approval, a newer release of this program keeps the
+//! old images.
 
 pub(crate) mod entries;
 mod reset;
@@ -26,7 +27,7 @@ use crate::resolve::{Resolved, ResolvedService, STACK_ROLE};
 pub use entries::unset;
 pub use reset::reset_replaced;
 
-/// Returns the path of an image in a service's entry.
+/// Returns the path of an image setting within a service's spec entry: `image` for the main container, and `images/NAME` for others.
 pub(crate) fn image_path(plugin: &Descriptor, name: &str) -> String {
     if name == plugin.container {
         "image".to_owned()
@@ -39,7 +40,7 @@ fn is_image(path: &str) -> bool {
     !path.starts_with("options/")
 }
 
-/// Returns the built-in plugin that chooses the default of the image at `path`.
+/// Returns the built-in plugin that defines the default for the image setting at `path`. This may be the base of a derived plugin.
 fn built_in_owner<'a>(plugin: &'a Plugin, path: &str) -> Option<&'a Plugin> {
     let descriptor = &plugin.descriptor;
     let name = path.strip_prefix("images/");
@@ -47,12 +48,12 @@ fn built_in_owner<'a>(plugin: &'a Plugin, path: &str) -> Option<&'a Plugin> {
     plugin.built_in_for_image(name)
 }
 
-/// Returns the name of a setting in a revision.
+/// Returns the key under which a revision records a setting, in the format `SERVICE:PLUGIN/PATH`.
 pub(crate) fn place(key: &str, plugin: &str, path: &str) -> String {
     format!("{key}:{plugin}/{path}")
 }
 
-/// Returns the default of a setting.
+/// Returns a plugin's default for an option or image. `path` is `options/NAME`, `image` or `images/NAME`.
 pub(crate) fn default_of(
     plugin: &Descriptor,
     path: &str,
@@ -99,9 +100,9 @@ pub(crate) fn was_default(
                 text(&last.spec, &["release"]),
             )
             .unwrap_or_default();
-            // For a built-in plugin, guess that an older version of the default image was also a default. The built-in plugins of older
-            // hosts are unavailable, so their defaults cannot be looked up. Do not guess for a plugin that has just replaced another
-            // plugin, because it has no earlier default.
+            // For a built-in plugin, assume that an older version of the default image was also a default. The real defaults cannot be
+            // looked up, because this binary does not contain the plugins of earlier releases. Do not assume this if the service has just
+            // switched to this plugin, because the plugin has no earlier default in this chain.
             let is_known = last
                 .settings
                 .as_ref()
@@ -156,7 +157,7 @@ impl Field<'_> {
         )
     }
 
-    /// Returns the value in the last revision, if that revision has the same plugin.
+    /// Returns this setting's value in the last revision. Returns `None` if the service used a different plugin in that revision.
     fn previous<'r>(&self, last: &'r Revision) -> Option<&'r Value> {
         let Some(settings) = &last.settings else {
             recorded_digest(last, self.service)?;
@@ -173,8 +174,8 @@ impl Field<'_> {
     }
 }
 
-/// Returns the images and options that have a default. For a node with its own plugin, also includes the images that the node leaves at
-/// their defaults.
+/// Returns every image and option of the chain for which the plugin defines a default. If a node uses its own plugin, also includes that
+/// plugin's images, unless the node sets them explicitly.
 fn fields(resolved: &Resolved) -> Vec<Field<'_>> {
     let prefix = resolved.spec.images.prefix.as_deref().unwrap_or_default();
     let (mut seen, mut fields) = (BTreeSet::new(), Vec::new());
@@ -227,7 +228,7 @@ pub(crate) fn is_upgraded(last: &Revision, service: &ResolvedService) -> bool {
         && recorded_digest(last, service).is_some_and(|digest| digest != service.plugin.digest)
 }
 
-/// Returns the settings for a new revision.
+/// Classifies each image and option as either a default or the user's choice. The new revision stores the result.
 pub(crate) fn record(resolved: &Resolved, last: Option<&Revision>) -> BTreeMap<String, Setting> {
     let fields = fields(resolved);
     // Detect a chain file that was exported with `get -o yaml`. Such a file lists every value, so its unchanged values do not count as the
@@ -261,8 +262,10 @@ pub(crate) fn record(resolved: &Resolved, last: Option<&Revision>) -> BTreeMap<S
     settings.chain(declared_formats(resolved)).collect()
 }
 
-/// Removes default values from a stored spec, for each plugin that the user has accepted (`accepted`). For a built-in plugin, removes only
-/// its default images. This includes images that another plugin inherits from the built-in plugin.
+/// Removes default values from a stored spec, so that the plugins' new defaults apply. Affects only the plugins that the user has accepted
+/// with `--accept-plugin`.
+///
+/// For a built-in plugin, removes only default images. This includes images that another plugin inherits from the built-in plugin.
 pub fn remove_defaults(
     spec: &mut ChainSpec,
     last: &Revision,
@@ -294,8 +297,10 @@ pub fn remove_defaults(
     });
 }
 
-/// Keeps the old defaults that must not change automatically. These are the immutable options of an upgraded plugin, and the images of a
-/// built-in plugin that the user has not accepted. Returns an updated copy of `resolved`, or `None` if there is no such default.
+/// Restores old default values that must not change automatically. This applies to two kinds of settings. The immutable options of an
+/// upgraded plugin always keep their values. The images of a built-in plugin keep their values until the user passes `--accept-plugin`.
+///
+/// Returns an updated copy of `resolved`, or `None` if nothing needs to be restored.
 pub(crate) fn keep_defaults(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
     let mut kept: Option<Resolved> = None;
     for service in resolved
@@ -382,8 +387,8 @@ fn set_image(resolved: &mut Resolved, field: &Field<'_>, image: &str) {
     });
 }
 
-/// Returns one line for each setting that changes to a new default. Also returns one line for each image that an upgrade leaves unchanged,
-/// because the user has set that image.
+/// Describes changed defaults for the user. Returns one line for each setting that switches to a new default. After a plugin upgrade, also
+/// returns one line for each user-set image, which keeps its value.
 pub(crate) fn describe_changes(resolved: &Resolved, last: &Revision) -> Vec<String> {
     let show = |value: &Value| format!("{:.200}", value.to_string().trim_matches('"'));
     let lines = fields(resolved).into_iter().filter_map(|field| {
@@ -420,8 +425,8 @@ pub(crate) fn describe_changes(resolved: &Resolved, last: &Revision) -> Vec<Stri
     lines.collect()
 }
 
-/// Finds the chain's default images that a built-in plugin has since replaced with a new default. Returns each as (plugin, old image, new
-/// image).
+/// Finds outdated default images. An image is outdated if the chain still uses a built-in plugin's old default, and the plugin now has a
+/// different default. Returns tuples of (plugin, old image, new image).
 pub fn newer_images(resolved: &Resolved, last: &Revision) -> BTreeSet<(String, String, String)> {
     let last = &release_images::migrated(last.clone(), resolved);
     let outdated = fields(resolved).into_iter().filter_map(|field| {

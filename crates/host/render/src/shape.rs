@@ -20,8 +20,8 @@ use chain_model::spec::{self, Placement};
 use chain_model::state::{ItemAddress, Vault};
 use chain_runtime::contract::Subject;
 
-/// Returns the name of the key Secret for one version of a subject's kept items. The name is deterministic, so that the next run finds
-/// a Secret from an interrupted run.
+/// Returns the name of a Secret that stores a subject's generated keys and certificates. Each `version` is a separate Secret. The name is
+/// deterministic, so that a run can find the Secret that an interrupted run has written.
 pub fn vault_name(chain: &str, subject: &str, version: u32) -> String {
     let clean = |c: char| {
         if c.is_ascii_alphanumeric() {
@@ -46,7 +46,8 @@ pub(crate) fn is_vault_name(name: &str) -> bool {
         && matches!(words.as_slice(), [.., hash, version] if hash.len() == 6 && hex::decode(hash).is_ok() && version.parse::<u32>().is_ok())
 }
 
-/// The remaining inputs that the objects depend on: the chain's UID, the user's grants, the stopped nodes and the voters.
+/// The inputs for building Kubernetes objects that come from neither the spec nor the rendered output. These are the chain's UID, the
+/// granted permissions, the stopped nodes and the voters.
 #[derive(Debug, Default)]
 pub struct Identity {
     /// The chain's UID.
@@ -55,13 +56,15 @@ pub struct Identity {
     pub stopped: BTreeSet<String>,
     /// The granted permissions, by plugin.
     pub granted: BTreeMap<String, BTreeSet<String>>,
-    /// The secret sharing that both plugins and the user have approved, as (creating role, receiving role, item).
+    /// The secrets that one plugin may read from another. Both plugins and the user have approved each entry. An entry is (role that
+    /// creates the secret, role that reads it, name of the secret).
     pub consents: BTreeSet<(String, String, String)>,
     /// The voters of each consensus group. Pod disruption budgets keep enough of them running.
     pub quorums: Vec<Group>,
 }
 
-/// Splits an outcome into the chain's layout and the rendered parts. The locations of secrets come from `outcome.public.sealed`.
+/// Converts the plugins' output into the two inputs for building manifests: the chain-wide settings (`ChainLayout`) and the rendered parts.
+/// `outcome.public.sealed` says which Secret stores each private key.
 pub fn shape(
     resolved: &Resolved,
     outcome: &mut Outcome,
@@ -288,7 +291,7 @@ fn expose(spec: &spec::ChainSpec, node: &str) -> Expose {
     }
 }
 
-/// Returns the user's shared PVC that holds a subject's folder, if the subject has no dedicated PVCs.
+/// Returns the name of the shared PVC (`storage.claim`) in which a subject stores its data. Returns `None` if the subject has its own PVCs.
 pub fn shared_claim(
     spec: &spec::ChainSpec,
     subject: &Subject,
@@ -312,8 +315,8 @@ pub fn shared_claim(
     storage(&layers.into_iter().flatten().collect::<Vec<_>>()).claim
 }
 
-/// The pods of an add-on inherit the chain's placement, storage and source ranges, but not the size of the nodes' volumes or their
-/// Service type.
+/// Sets the storage, placement and Service settings of an add-on. The add-on inherits the chain's placement, storage settings and allowed
+/// source IP ranges. It does not inherit the nodes' volume size or Service type.
 fn apply_addon_settings(
     settings: &mut SubjectSettings,
     chain: &spec::ChainSpec,
@@ -335,8 +338,8 @@ fn apply_addon_settings(
         .clone_from(&addon.expose.annotations);
 }
 
-/// Merges the placement settings of the chain, the kind and the node. Later values override earlier values, and node selectors are
-/// combined.
+/// Merges layers of placement settings, typically chain-wide, per kind and per node. Later layers override earlier layers, except that node
+/// selectors are combined.
 pub(crate) fn placement(said: &[&Placement]) -> Value {
     let mut out = Map::new();
     let mut selector = BTreeMap::new();
@@ -396,7 +399,8 @@ fn named_secrets(resolved: &Resolved, outcome: &Outcome) -> BTreeSet<(String, St
         .collect()
 }
 
-/// Merges the storage settings of the chain, the kind and the node. Later values override earlier values, and annotations are combined.
+/// Merges layers of storage settings, typically chain-wide, per kind and per node. Later layers override earlier layers, except that
+/// annotations are combined.
 fn storage(said: &[&spec::Storage]) -> Storage {
     let mut out = Storage::default();
     for one in said {

@@ -76,8 +76,10 @@ pub fn find<'a>(name: &str, subjects: &'a [Subject]) -> Result<&'a str, StopErro
     }
 }
 
-/// Returns the subjects that are stopped after this run. If the spec does not set `stopped`, uses the value from the last revision and
-/// drops any removed nodes. When a deleted chain is created again, all its nodes start.
+/// Returns the value of `stopped` that applies after this run.
+///
+/// If the spec does not set `stopped`, reuses the value from the last revision, without nodes that were removed. If a deleted chain is
+/// being created again, ignores the last revision, so that all nodes start.
 pub fn effective_stopped(
     resolved: &Resolved,
     before: Option<&Head>,
@@ -124,7 +126,7 @@ pub fn stopped(said: &Stopped, subjects: &[Subject]) -> Result<BTreeSet<String>,
     for name in names {
         all.insert(find(name, subjects)?.to_owned());
     }
-    // Repeat until nothing changes, because a parent may be listed after its children.
+    // Add the descendants of the stopped subjects. Each iteration adds one level of children, until no new child is found.
     loop {
         let below: Vec<_> = subjects
             .iter()

@@ -1,6 +1,6 @@
-//! Stores the builds of third-party plugins with their chain.
+//! Stores the binaries (builds) of third-party plugins together with the chain.
 //!
-//! A build is an archive like a packed folder, so it is collected, backed up and written to Git in the same way.
+//! The host stores a build in the same way as an uploaded folder. Garbage collection, backups and Git output therefore cover builds too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,8 +11,9 @@ use chain_runtime::recorded::{MAX_STORED_BYTES, stored_address};
 use crate::resolve::outside;
 use crate::{Outcome, Resolved};
 
-/// Records the third-party plugin builds in the chain's public data. Returns the builds that still need to be stored, because `stored`
-/// lacks them. If `may_add` is false, records only the builds that are already stored.
+/// Adds the third-party plugin builds to the list of archives that the chain uses. `stored` holds the digests of the archives that are
+/// already stored. Returns the bytes of the other builds, which the caller must store. If `may_add` is false, skips builds that are not
+/// stored yet.
 pub(crate) fn add(
     resolved: &Resolved,
     stored: &BTreeSet<String>,

@@ -1,6 +1,7 @@
-//! Finds the effects of a third-party plugin that the user was not shown when accepting it.
+//! Finds actions of a third-party plugin that the user has not approved, such as running an undeclared image or creating an Ingress.
 //!
-//! Earlier releases needed no permission for these effects, so a missing grant is a warning before the first write.
+//! Earlier releases required no permission for these actions. A missing permission is therefore only a warning, which is shown before
+//! anything is written.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,7 @@ use crate::manifest::{ChainLayout, Problem, allow_list, pod_templates};
 use crate::run::{RenderedPart, node_of};
 use crate::{Outcome, Resolved, ResolvedService};
 
-/// The code of the warnings. Their `path` is the missing permission.
+/// The diagnostic code for a warning about a missing permission. The diagnostic's `path` holds the name of the permission.
 pub const CODE: &str = "not-granted";
 
 /// Substrings of label and annotation keys. A label or annotation with such a key gives a pod an identity outside the cluster, such as a
@@ -30,7 +31,8 @@ const IDENTITY_KEYS: [&str; 7] = [
     "vault.hashicorp.com/",
 ];
 
-/// Returns the warning about an `effect` that needs `permission`.
+/// Builds the warning that a plugin does something without the required permission. `effect` describes the action, such as "creates an
+/// Ingress for example.com".
 pub fn warning(plugin: &Plugin, permission: String, effect: &str) -> (String, Diagnostic) {
     let source = if is_file_name(&plugin.origin) {
         &plugin.origin
@@ -48,8 +50,8 @@ pub fn warning(plugin: &Plugin, permission: String, effect: &str) -> (String, Di
     (plugin.name().to_owned(), note)
 }
 
-/// Finds effects in the output of third-party plugins that need a permission. Returns a warning for each effect, unless the user has
-/// granted the permission or asked for the effect. Each warning comes with the plugin's name.
+/// Checks the output of third-party plugins for actions that need a permission, such as creating an Ingress. Returns a warning for each
+/// action, unless the user has granted the permission or requested the action in the spec. Each warning is paired with the plugin's name.
 pub fn warnings(
     resolved: &Resolved,
     outcome: &Outcome,
@@ -68,7 +70,7 @@ pub fn warnings(
         };
         let name = service.plugin.name();
         for fragment in &part.rendered.fragments {
-            // Invalid JSON is reported when the fragments are merged.
+            // Treat invalid JSON as empty here. A later step reports the error when it merges the plugins' output.
             let body: Value = serde_json::from_str(&fragment.body).unwrap_or_default();
             let mut effects = Effects {
                 expected: &expected,
@@ -93,8 +95,8 @@ pub fn warnings(
     found.into_values().collect()
 }
 
-/// Warns if a derived plugin declares an additional image that no container uses. The image's name is probably misspelled, so the pods run
-/// the base plugin's image instead.
+/// Warns if a plugin extends a base plugin and declares a new image that no container uses. The author probably meant to override an image
+/// of the base plugin, but misspelled its name.
 pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Diagnostic)> {
     let mut notes = Vec::new();
     for service in resolved.all().chain(resolved.overrides.values()) {
@@ -159,10 +161,10 @@ pub fn unused_volumes(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Di
     notes.collect()
 }
 
-/// Checks the output of third-party plugins that only individual nodes use, and returns the problems.
+/// Checks permissions when a node overrides a role's plugin with a third-party plugin. Returns the violations in that plugin's output.
 ///
-/// A later step merges this output under the name of the role's chain-wide plugin. Without this check, a node's plugin could use the
-/// permissions of the chain-wide plugin.
+/// The later, general check attributes this output to the role's chain-wide plugin. Without this extra check, the node's plugin could use
+/// the permissions of the chain-wide plugin.
 pub(crate) fn problems_of_node_plugins(
     resolved: &Resolved,
     outcome: &Outcome,
@@ -210,7 +212,7 @@ pub(crate) fn problems_of_node_plugins(
     problems
 }
 
-/// Returns the service that has rendered a part. A node may have its own plugin.
+/// Returns the service whose plugin rendered `part`. If the node overrides the chain-wide service, returns the node's version.
 fn renderer<'a>(
     resolved: &'a Resolved,
     outcome: &'a Outcome,
@@ -229,8 +231,8 @@ fn renderer<'a>(
         .or(Some(service))
 }
 
-/// Returns the strings that the user already knows about: the images that plugins declare, and the strings that the user has set in options
-/// or in the entries of the stack's kinds.
+/// Returns the strings that may appear in a plugin's output without a warning, because the user has seen or written them. These are the
+/// images that plugins declare, and the values that the user has set in options or in stack-specific spec entries.
 fn expected_texts(resolved: &Resolved) -> BTreeSet<&str> {
     let mut texts = BTreeSet::new();
     let mut pending: Vec<&Value> = resolved.spec.kinds.values().collect();
@@ -255,7 +257,7 @@ fn expected_texts(resolved: &Resolved) -> BTreeSet<&str> {
     texts
 }
 
-/// The effects of one fragment, each with its permission.
+/// Collects the actions in one rendered object or pod that need a permission. `found` holds pairs of (permission, description).
 struct Effects<'a> {
     expected: &'a BTreeSet<&'a str>,
     found: Vec<(String, String)>,
@@ -331,7 +333,8 @@ impl Effects<'_> {
                     }
                 }
             }
-            // Each cloud uses a different annotation for workload identity, so no annotation can be assumed harmless.
+            // Check all annotations of a ServiceAccount, except the host's own. Each cloud provider uses a different annotation for
+            // workload identity, so any annotation could grant a cloud role.
             ("ServiceAccount", _) => {
                 self.add_identities(object, "annotations", |key| ![KEEP, IMAGES].contains(&key));
             }

@@ -1,7 +1,8 @@
-//! Finds settings that a third-party stack does not use, without any help from its author.
+//! Detects settings that a third-party stack plugin ignores. The plugin does not need to declare anything for this.
 //!
-//! A stack learns about clusters and node options only in `expand`. If the subjects stay the same when such a setting is
-//! removed, and also when it is changed, the setting has no effect. `expose` must also have no effect on the Services.
+//! A stack receives the clusters and the node options only in its `expand` function. This module calls `expand` again, with the setting
+//! removed and with the setting changed. If the returned subjects stay the same, the setting has no effect. For `expose`, the module also
+//! checks that the rendered Services do not reflect the setting.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,13 +18,13 @@ use crate::expand::spec_for_stack;
 use crate::manifest::{Finished, labels};
 use crate::resolve::Resolved;
 
-/// The number of distinct node options that are checked. Each costs up to four calls of `expand`.
+/// The maximum number of different node options to check. Checking one option takes up to four calls to the plugin's `expand` function.
 const MAX_OPTIONS: usize = 32;
-/// The number of characters of an option's name that a warning shows.
+/// The maximum length of an option name in a warning. Longer names are truncated.
 const MAX_NAME: usize = 64;
 
-/// Returns a warning, with the stack's name, for each setting without effect. Built-in stacks report such settings
-/// themselves.
+/// Returns a warning for each setting that the stack plugin ignores. Each warning is paired with the plugin's name. Skips built-in stacks,
+/// because they report such settings themselves.
 pub(crate) fn warnings(
     resolved: &Resolved,
     head: &Head,
@@ -62,7 +63,7 @@ pub(crate) fn warnings(
             .flatten(),
     );
     settings.extend(node_settings(&spec));
-    // Skip the keys that the descriptor lists as unused, because the command line reports them.
+    // Skip the spec keys that the plugin itself declares as `unused`, because the CLI already warns about them.
     let declared = &plugin.descriptor.unused;
     settings.retain(|setting| !declared.iter().any(|key| setting.is_under(key)));
     if settings.is_empty() {
@@ -88,14 +89,15 @@ pub(crate) fn warnings(
         .collect()
 }
 
-/// A setting that the user made.
+/// A setting in the user's spec that may have no effect.
 struct Setting {
     /// The JSON pointer below `spec`.
     pointer: String,
-    /// The name in the warning.
+    /// The setting's name as shown in the warning.
     name: String,
     hint: &'static str,
-    /// Copies of the spec to compare with: one without the setting, and others with different values for it.
+    /// Modified copies of the spec. One copy omits the setting, and the others change its value. The setting is unused if all copies give
+    /// the same result as the original spec.
     variants: Vec<ExpandSpec>,
 }
 

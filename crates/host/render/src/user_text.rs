@@ -1,7 +1,7 @@
-//! Escapes the user's text in the `command`, `args` and `env` of containers.
+//! Escapes user-supplied text in the `command`, `args` and `env` fields of containers.
 //!
-//! Kubernetes replaces `$(NAME)` there by a variable, and `$$` by `$`. Plugins rely on that, so only words that come from the
-//! user's options are escaped. Patches are applied later, and stay raw Kubernetes.
+//! In these fields, Kubernetes replaces `$(NAME)` with the value of a variable, and `$$` with `$`. Plugins rely on this expansion, so only
+//! words from the user's options are escaped. The user's patches are applied later and are not escaped.
 
 use std::collections::BTreeSet;
 
@@ -10,14 +10,16 @@ use serde_json::Value;
 use super::resolve::{Resolved, ResolvedService};
 use chain_runtime::contract::Rendered;
 
-/// Characters at which a plugin may split a value, or which it may quote.
+/// The characters that separate words in an option value. Words are matched individually, because a plugin may split the value at these
+/// characters or escape them.
 const SEPARATORS: [char; 8] = [' ', '\t', '\r', '\n', ',', '"', '\'', '\\'];
 
 /// The words in the user's options for one plugin that need escaping, because Kubernetes would expand `$(NAME)` or `$$` in them.
 pub(super) struct UserWords<'a>(BTreeSet<&'a str>);
 
 impl<'a> UserWords<'a> {
-    /// Collects the words from the options of `service`, and from the values of the stack, which every plugin can read.
+    /// Collects the words to escape in the output of one service. Searches the service's options. Also searches the stack's settings,
+    /// because every plugin can read them.
     pub(super) fn of(resolved: &'a Resolved, service: &ResolvedService) -> Self {
         let keys = [service.key(), resolved.stack.key()];
         let services = resolved.all().chain(resolved.overrides.values());
@@ -37,10 +39,10 @@ impl<'a> UserWords<'a> {
         Self(words.collect())
     }
 
-    /// Escapes these words in all containers that the plugin rendered.
+    /// Escapes the user's words in all containers that the plugin rendered.
     pub(super) fn escape(&self, rendered: &mut Rendered) {
         for fragment in &mut rendered.fragments {
-            // A body that is not JSON is reported when the objects are assembled.
+            // Skip a fragment that is not valid JSON. A later step reports the error when it assembles the objects.
             if self.0.iter().any(|word| fragment.body.contains(word))
                 && let Ok(mut body) = serde_json::from_str::<Value>(&fragment.body)
             {
@@ -95,7 +97,7 @@ impl<'a> UserWords<'a> {
     }
 }
 
-/// The options that differ from their defaults. A default is the plugin's own text.
+/// Returns the option values that differ from their defaults. Defaults are not escaped, because the plugin's author wrote them.
 fn changed_options(service: &ResolvedService) -> impl Iterator<Item = &Value> {
     let properties = service.plugin.descriptor.options.get("properties");
     let options = service.options.public.iter();

@@ -1,4 +1,4 @@
-//! Checks an add-on's descriptor, and chooses the chain to rehearse it with.
+//! Checks an add-on's descriptor. Also chooses the stack and release for the add-on's trial run (the rehearsal).
 
 use chain_model::spec::{Addon, ChainSpec};
 use chain_plugin_sdk::descriptor::Descriptor;
@@ -12,7 +12,7 @@ pub(super) fn is_for_any_stack(plugin: &Descriptor) -> bool {
     is_addon(plugin) && plugin.stack == ANY_STACK
 }
 
-/// Picks the stack for the rehearsal of an add-on that supports every stack. If the author passed a stack file, picks that stack.
+/// Picks the stack on which to test an add-on that supports every stack. If the author passed a stack plugin as a file, picks that stack.
 /// Otherwise, picks the default stack.
 pub(super) fn sample_stack(subject: &CheckedPlugin<'_>) -> Option<SharedPlugin> {
     let stacks = || subject.catalog.stacks();
@@ -20,12 +20,14 @@ pub(super) fn sample_stack(subject: &CheckedPlugin<'_>) -> Option<SharedPlugin> 
     given.chain(stacks()).next().cloned()
 }
 
-/// Returns true if two conditions hold: `plugin` is an add-on that lists no releases, and `release` is the stack's default release.
+/// Returns whether to test an add-on with `release`, although the add-on does not list that release. An add-on that lists no releases is
+/// tested with the stack's default release.
 pub(super) fn is_rehearsed_with(plugin: &Descriptor, stack: &Descriptor, release: &str) -> bool {
     is_addon(plugin) && plugin.series.is_empty() && release == stack.default_release
 }
 
-/// Returns the kinds that an add-on may use in addition to its stack's kinds.
+/// Returns the additional subject kinds that an add-on's descriptor may refer to. These are the add-on's own kinds. If the add-on supports
+/// every stack, they also include the kinds of all known stacks.
 pub(super) fn kinds(subject: &CheckedPlugin<'_>) -> Vec<String> {
     let plugin = subject.descriptor();
     if !is_addon(plugin) {
@@ -38,7 +40,7 @@ pub(super) fn kinds(subject: &CheckedPlugin<'_>) -> Vec<String> {
     own.chain(of_stacks.map(|kind| kind.name.clone())).collect()
 }
 
-/// Adds the add-on to a spec that does not list it.
+/// Adds the checked add-on to `spec.addons`, unless it is already listed. Also selects a stack if the spec has none.
 pub(super) fn fill_in(subject: &CheckedPlugin<'_>, spec: &mut ChainSpec) {
     let plugin = subject.descriptor();
     if spec.stack.is_none() {
@@ -55,7 +57,7 @@ pub(super) fn fill_in(subject: &CheckedPlugin<'_>, spec: &mut ChainSpec) {
     }
 }
 
-/// Reports what an add-on must not declare.
+/// Checks the rules that are specific to add-ons. Reports descriptor fields that an add-on must not use, and an unknown stack.
 pub(super) fn check(subject: &CheckedPlugin<'_>, check: &mut Check) {
     let plugin = subject.descriptor();
     for (path, message) in violations(plugin) {

@@ -174,7 +174,8 @@ fn narrows(before: Option<&Value>, now: Option<&Value>) -> bool {
     }
 }
 
-/// Warns if the new version requests more permissions, more secrets or a larger budget. Users must then approve the plugin again.
+/// Warns if the new version requests more permissions, more secrets, or higher memory or time limits. Users must then approve the plugin
+/// again.
 fn new_requests(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     let hint = Some("users must approve the plugin again: explain why in its changelog");
     for permission in new

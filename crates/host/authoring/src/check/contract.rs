@@ -1,4 +1,5 @@
-//! Checks the component against the contract: its imports, its exports, and that `describe` matches the embedded descriptor.
+//! Checks that the WebAssembly component follows the plugin contract. This covers its imports and exports, and that `describe` returns the
+//! embedded descriptor.
 
 use std::sync::Arc;
 
@@ -15,8 +16,8 @@ const IMPORTS: [&str; 2] = ["host", "types"];
 /// The interfaces that a plugin may export. The first is required.
 const EXPORTS: [&str; 4] = ["plugin", "stack", "convert", "operate"];
 
-/// Returns the contract interface that an import or export name refers to. Accepts this host's contract version, and earlier versions
-/// with the same major number.
+/// Extracts the interface name from an import or export name, such as `host` from `chain:plugin/host@VERSION`. Returns `None` unless the
+/// version is this host's contract version, or an earlier version with the same major number.
 pub fn interface(name: &str) -> Option<&str> {
     let (interface, version) = name.strip_prefix("chain:plugin/")?.split_once('@')?;
     let numbers: Vec<u16> = version

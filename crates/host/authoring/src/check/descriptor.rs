@@ -1,4 +1,5 @@
-//! Checks the descriptor: phases, kept items, containers and volumes, permissions.
+//! Checks a plugin's descriptor: its phases, its stored keys and certificates (kept items), its containers and volumes, and its
+//! permissions.
 
 use chain_plugin_sdk::descriptor::Phase;
 
@@ -50,7 +51,8 @@ const PARAMETRIZED: [&str; 10] = [
     "image",
 ];
 
-/// Checks the phases, their subject kinds, and the facts that they need.
+/// Checks the descriptor fields `on` and `needs`. `on` lists the subject kinds for which the plugin is called in each phase. `needs` lists
+/// the facts that the plugin reads from other plugins.
 pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("phases");
     let descriptor = subject.descriptor();
@@ -188,7 +190,8 @@ fn check_need(
     }
 }
 
-/// Checks the plugin's kept items, and the secrets that it requests from other plugins.
+/// Checks the descriptor fields `kept` and `takes`. `kept` lists the items that the plugin stores, such as keys. `takes` lists the secrets
+/// that the plugin reads from other plugins.
 pub fn kept(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("kept items");
     let descriptor = subject.descriptor();
@@ -396,7 +399,7 @@ fn is_pinned(image: &str) -> bool {
         .is_some_and(|(_, tag)| !tag.is_empty() && tag != "latest")
 }
 
-/// Checks the permissions and budgets that users must approve.
+/// Checks the permissions and the memory and time limits (budgets) that the plugin requests. Users must approve these requests.
 pub fn permissions(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("permissions");
     let descriptor = subject.descriptor();
@@ -414,7 +417,8 @@ pub fn permissions(subject: &CheckedPlugin<'_>) -> Check {
     }
     for (phase, budget) in &descriptor.budget {
         let path = format!("/budget/{}", phase_name(*phase));
-        // The host would silently cap the budget, and the plugin could then fail at run time.
+        // Report a memory or time limit above the host's maximum. The host would silently lower the limit, and the plugin could then fail
+        // at run time.
         let most = MAX_MEMORY >> 20;
         if budget.memory_mib as usize > most {
             let message = format!("{} MiB exceeds the limit of {most} MiB", budget.memory_mib);

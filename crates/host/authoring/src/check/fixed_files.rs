@@ -17,7 +17,8 @@ use super::rehearsal::{CREATED_MS, resolved, run_inputs};
 use super::{Check, CheckedPlugin};
 use crate::sample_chain::SEED;
 
-/// Maps a file's name and subject to the file's content and a flag. The flag is true if the host stores the file.
+/// Maps (file name, subject ID) to (content, flag). The flag is true if the file comes from `configure`, which means that the host stores
+/// the file and never regenerates it.
 type Files = BTreeMap<(String, String), (Vec<u8>, bool)>;
 
 /// The keys that the earlier version has generated.
@@ -59,7 +60,8 @@ pub fn check(new: &CheckedPlugin<'_>, before: &SharedPlugin, runtime: &Runtime, 
         None => releases.iter().map(|(name, _)| Some(*name)).collect(),
     };
     for release in releases {
-        // Skip a dropped release, and a version that cannot render the chain. Other checks report both.
+        // Skip this release if the new version no longer supports it, or if a version cannot render the chain. Other checks report these
+        // problems.
         let (Ok(first), Ok(second)) = (resolved(&old, release), resolved(new, release)) else {
             continue;
         };

@@ -77,8 +77,8 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
     check
 }
 
-/// Returns the built-in plugin that has the same name as the checked plugin. Returns `None` in two harmless cases: both are the same
-/// component, or the author is checking the plugin as the next version of the built-in plugin.
+/// Returns the built-in plugin that has the same name as the checked plugin, if any. Ignores two harmless cases. The checked plugin may be
+/// identical to the built-in plugin. Or the author may be comparing a new version with the built-in plugin.
 fn built_in_namesake(subject: &CheckedPlugin<'_>) -> Option<SharedPlugin> {
     let is_namesake = |other: &SharedPlugin| {
         other.is_built_in()
@@ -88,7 +88,8 @@ fn built_in_namesake(subject: &CheckedPlugin<'_>) -> Option<SharedPlugin> {
     if subject.plugin.is_built_in() || subject.against.is_some_and(is_namesake) {
         return None;
     }
-    // In the check's catalog, the checked plugin has replaced the built-in plugin, so load a fresh catalog.
+    // Load a fresh catalog of built-in plugins. In the existing catalog, the checked plugin has replaced any built-in plugin with the same
+    // name.
     let built_in = Catalog::built_in().ok()?;
     let mut all = built_in.all();
     all.find(|other| is_namesake(other)).cloned()

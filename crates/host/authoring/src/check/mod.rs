@@ -1,8 +1,8 @@
 //! Implements `kubectl chain plugin check`, which validates a plugin before it is used in a chain.
 //!
-//! Each check is independent and reports all of its findings, so one run shows the author everything to fix. Some findings are errors
-//! that the host would report anyway, but the check adds their location in the descriptor. Other findings, such as a session that keeps
-//! state between calls, appear only when the plugin runs several times in different orders.
+//! Each check is independent and reports all of its findings, so one run shows the author everything to fix. The host would also report
+//! some of these errors, but without their location in the descriptor. Other errors appear only when the plugin is called several times in
+//! different orders. An example is output that depends on an earlier call.
 
 mod addon;
 mod against;
@@ -128,7 +128,7 @@ pub struct CheckedPlugin<'a> {
     pub catalog: &'a Catalog,
     /// An earlier version of the plugin to compare with.
     pub against: Option<&'a SharedPlugin>,
-    /// The chain file for the rehearsal. Defaults to a chain of three nodes.
+    /// The chain file on which to test the plugin. If `None`, the check uses a default chain with three nodes.
     pub chain: Option<&'a RawFile>,
 }
 
@@ -191,7 +191,7 @@ impl CheckedPlugin<'_> {
     }
 }
 
-/// Runs all checks, in the order in which an author would fix their findings.
+/// Runs all checks. The most basic checks come first, so the author can fix the findings from top to bottom.
 pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Vec<Check> {
     let contract = contract::check(subject, runtime);
     let runs = contract.passed();

@@ -1,4 +1,5 @@
-//! Checks that operations, hooks and formats refer to things that exist, and that the component exports their interfaces.
+//! Checks the operations, hooks and file formats that a plugin declares. Every name that they refer to must exist. The component must also
+//! export the interfaces that they need.
 
 use chain_plugin_sdk::descriptor::{Operation, Phase};
 

@@ -133,7 +133,8 @@ fn check_keys(check: &mut Check, descriptor: &Descriptor) {
     }
 }
 
-/// Checks that a schema compiles, with linear regular expressions and without references to other documents.
+/// Checks that a JSON schema compiles. Its regular expressions must not use lookaround or backreferences, and it must not refer to external
+/// documents.
 pub fn check_schema(check: &mut Check, path: &str, schema: &Value) {
     if schema.is_null() {
         return;
@@ -280,7 +281,7 @@ pub fn flags(subject: &CheckedPlugin<'_>) -> Check {
         }
         if let Some(other) = seen.insert(&flag.name, &flag.path) {
             // Allow a duplicate flag in two cases. First, the same role may appear in several releases. Second, a role and a subject kind
-            // may share a flag that accepts a value for either of them.
+            // may share one flag. The flag's value then determines which of the two is meant.
             let part = |path: &str| path.split('/').nth(1).map(ToOwned::to_owned);
             let parts = [part(other), part(&flag.path)].map(Option::unwrap_or_default);
             let fine = parts.iter().all(|part| part == "releases")

@@ -1,9 +1,10 @@
-//! Rehearses a plugin by creating a small chain in memory several times: in the normal order with shared sessions, with one session per
-//! call, and in shuffled orders. All runs must produce the same bytes, because a host may reorder calls and share sessions.
+//! Tests a plugin with a trial run (a rehearsal), which creates a small chain in memory.
 //!
-//! A run with different entropy must then produce different secrets, and a second run on the stored records must change nothing.
-//! Finally, the check validates the output against the Kubernetes schemas, searches readable places for secrets, and reports unused
-//! permissions.
+//! The chain is created several times: in the normal call order, with one session per call, and in shuffled orders. All runs must produce
+//! the same bytes, because a host may reorder calls and reuse sessions.
+//!
+//! A run with a different random seed must produce different secrets. Applying the stored chain again must change nothing. The check also
+//! validates the output against the Kubernetes schemas, searches the public output for secrets, and reports unused permissions.
 
 mod connect;
 mod features;
@@ -33,17 +34,17 @@ use chain_render::run::{CallOrder, Known, Renewal, RunInputs, run};
 use chain_render::{Inputs, Resolved, resolve};
 use chain_runtime::Runtime;
 
-/// The creation time of the rehearsed chain, in Unix milliseconds. The value is arbitrary but fixed.
+/// The creation time of the test chain, in Unix milliseconds. The value is arbitrary but fixed.
 pub(crate) const CREATED_MS: u64 = 1_700_000_000_000;
-/// The number of nodes if the author passes no file and the stack has no default.
+/// The number of nodes in the test chain. Used if the author passes no chain file and the stack has no default node count.
 const NODES: u64 = 3;
-/// The namespace of the rehearsed chain.
+/// The namespace of the in-memory test chain.
 pub(crate) const NAMESPACE: &str = "rehearsal";
 
-/// Why a rehearsal could not be completed.
+/// An error that stopped the plugin's trial run (the rehearsal).
 type RehearsalError = Box<dyn std::error::Error>;
 
-/// Rehearses the plugin with every release that it supports.
+/// Tests the plugin by creating an in-memory chain for each stack release that the plugin supports.
 pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     let name = "rehearsal";
     let Some(stack) = subject.stack() else {
@@ -64,7 +65,8 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     }
     let mut check = Check::new(name);
     let mut seen = Vec::new();
-    // `None` if the rehearsal of any release did not finish.
+    // Collect the permissions that the plugin uses in any release. The value becomes `None` if the test of a release does not finish,
+    // because the set would then be incomplete.
     let mut used_permissions = Some(BTreeSet::new());
     for release in releases {
         match rehearse(subject, runtime, release, &mut check).await {
@@ -100,7 +102,8 @@ fn message_and_hint(fault: &(dyn std::error::Error + 'static)) -> (String, Optio
     (message.to_string().replace('\n', "; "), hint)
 }
 
-/// Returns the chain file that the author passed, or else a small chain with the plugin in its role.
+/// Returns the chain file on which to test the plugin. Uses the author's file if one was passed. Otherwise, generates a small chain that
+/// uses the plugin.
 fn chain_file(
     subject: &CheckedPlugin<'_>,
     release: Option<&str>,
@@ -113,7 +116,7 @@ fn chain_file(
     Ok(small_chain(subject, release))
 }
 
-/// Returns the file of a small chain for a release, with default settings and the plugin in its role.
+/// Generates the chain file for a small test chain. The chain uses the checked plugin, the given release, and default settings.
 pub(crate) fn small_chain(subject: &CheckedPlugin<'_>, release: Option<&str>) -> LoadedSpec {
     let stack = subject.stack();
     let count = stack.and_then(|stack| chain_runtime::default_nodes(&stack.descriptor));
@@ -192,7 +195,8 @@ pub(crate) fn all_permissions(resolved: &Resolved) -> BTreeMap<String, BTreeSet<
         .collect()
 }
 
-/// Returns the inputs of one run. The inputs approve every request of a plugin to read another plugin's secret.
+/// Builds the inputs for one test run of the plugins. If a plugin asks to read another plugin's secret, the request is approved
+/// automatically.
 pub(crate) fn run_inputs(
     resolved: &Resolved,
     seed: u8,
@@ -217,7 +221,7 @@ pub(crate) fn run_inputs(
     }
 }
 
-/// The result of a rehearsal with one release.
+/// The result of testing the plugin with one stack release.
 struct Rehearsed {
     /// A summary for the check's details.
     summary: String,
@@ -225,7 +229,7 @@ struct Rehearsed {
     used_permissions: Option<BTreeSet<String>>,
 }
 
-/// Rehearses with one release.
+/// Creates the test chain for one stack release, and runs all checks on its output.
 async fn rehearse(
     subject: &CheckedPlugin<'_>,
     runtime: &Runtime,
@@ -335,7 +339,7 @@ fn report(subject: &CheckedPlugin<'_>, check: &mut Check, plugin: &str, message:
     report_with_hint(subject, check, plugin, message, hint);
 }
 
-/// Adds a finding: an error if it concerns the checked plugin, or else a warning.
+/// Adds a finding about `plugin`. The finding is an error if `plugin` is the plugin under test, and a warning for any other plugin.
 fn report_with_hint(
     subject: &CheckedPlugin<'_>,
     check: &mut Check,
@@ -356,7 +360,7 @@ fn report_with_hint(
     }
 }
 
-/// Returns the name of the plugin behind the service `key`.
+/// Returns the name of the plugin that implements the service with this key.
 fn plugin_of(resolved: &Resolved, key: &str) -> String {
     let (role, _) = split_key(key);
     resolved

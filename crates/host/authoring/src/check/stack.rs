@@ -1,4 +1,5 @@
-//! Checks the releases, roles, kinds and groups of a stack, and how a service fits into its stack.
+//! Checks the stack-related parts of a descriptor. For a stack plugin, checks its releases, roles, subject kinds and rollout groups. For
+//! any other plugin, checks that the plugin is compatible with its stack.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Role};
 
@@ -74,7 +75,8 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
         others.filter(|other| other.stack == descriptor.stack && other.name != descriptor.name)
     {
         for (index, port) in descriptor.ports.iter().enumerate() {
-            // Two plugins of the same role are never used together.
+            // Report a duplicate port name only if the other plugin has a different role. Two plugins for the same role are never used
+            // together.
             if other.role != descriptor.role
                 && other
                     .ports

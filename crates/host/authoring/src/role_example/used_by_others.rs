@@ -8,7 +8,8 @@ use crate::sample_chain::SampleChain;
 use chain_render::run_state::covers;
 use chain_runtime::contract::Content;
 
-/// Finds the items and files of `role` that other plugins use in the sample chain, and copies them into `subjects`.
+/// Finds the keys, certificates and files that `role` provides to other plugins in the sample chain. Copies them into the example values
+/// (`subjects`).
 pub(super) fn add_what_others_use(
     subjects: &mut BTreeMap<String, SubjectExample>,
     sample: &SampleChain,
@@ -48,7 +49,8 @@ pub(super) fn add_what_others_use(
     }
 }
 
-/// Finds the items and files of `role` that other roles refer to. Returns their names, grouped by subject.
+/// Finds the keys, certificates and files that `role` provides to other roles in the sample chain. Returns their names, grouped by subject
+/// ID.
 pub(crate) fn used<'a>(
     sample: &'a SampleChain,
     role: &str,

@@ -1,4 +1,4 @@
-//! Generates the source of a plugin that has a built-in plugin as its base.
+//! Generates the source code of a plugin that extends a built-in plugin (its base).
 
 use chain_model::object::{list, text};
 use chain_plugin_sdk::descriptor::Phase;
@@ -12,11 +12,12 @@ use crate::role_example::RoleOfStack;
 use crate::role_output::{RoleOutput, kind_of};
 use crate::sample_chain::SEED;
 
-/// The length of the longest command that is shown as an example.
+/// The maximum length of the base plugin's container command for use as an example in the generated code. A longer command is replaced with
+/// a placeholder.
 const MAX_COMMAND: usize = 120;
 
-/// Returns the source files of the new plugin. Returns `None` if the role has no built-in plugin, or if a plugin for this role needs only a
-/// container.
+/// Returns the source files for a new plugin that extends a built-in plugin. Returns `None` if the role has no built-in plugin to extend.
+/// Also returns `None` if the role is simple enough that a plugin only has to define a container.
 pub fn sources(
     project: &Project,
     role: RoleOfStack<'_>,
@@ -77,7 +78,8 @@ pub fn sources(
     )
 }
 
-/// Describes the main container of the base, if it has one in a sample chain.
+/// Returns the template values that describe the base plugin's main container, such as its name and command. Returns `None` if the base
+/// plugin renders no such container in a sample chain.
 fn container_values(
     base: &SharedPlugin,
     role: RoleOfStack<'_>,

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::project::{Files, Project, literal, pretty};
 use super::template::{Values, fill};
 
-/// The files of a project, without the plugin's source.
+/// Returns the supporting files of a JavaScript project, such as `package.json` and the README. Excludes the plugin's source code.
 pub fn frame(project: &Project) -> Files {
     let values = project.values();
     let package = include_str!("templates/javascript/package.json.template");
@@ -25,7 +25,7 @@ pub fn frame(project: &Project) -> Files {
     files
 }
 
-/// All files of a plugin without a base.
+/// Returns all project files for a standalone JavaScript plugin, which does not extend another plugin.
 pub fn files(project: &Project) -> Files {
     let mut files = frame(project);
     files.insert("src/plugin.js", plugin(project, project.values()));

@@ -18,7 +18,8 @@ use crate::{Error, Result};
 pub(super) const IGNORED: &str = "*.wasm\ncosign.key\n";
 pub(super) const README: &str = include_str!("templates/jinja/README.md.template");
 
-/// Generates a plugin for a role. Fails if other plugins expect the role to compute items or files.
+/// Generates the files of a template plugin for a role. Fails if the role must provide files or public items, such as certificates, to
+/// other plugins. The generated templates cannot compute these.
 pub fn files(project: &Project) -> Result<Files> {
     let descriptor = &project.descriptor;
     let has_public_items = descriptor
@@ -88,7 +89,7 @@ pub fn files(project: &Project) -> Result<Files> {
     Ok(files)
 }
 
-/// The files of a project, without the plugin's source.
+/// Returns the supporting files of a template project, such as the README and `.gitignore`. Excludes `plugin.yaml` and the templates.
 pub fn frame(project: &Project) -> Files {
     let mut values = project.values();
     let create_flags = fill("--stack {{stack}}{{release_flag}} --{{flag}} .", &values);
@@ -183,7 +184,8 @@ pub fn generate_addon(name: &str, stack: Option<&Descriptor>, catalog: &Catalog)
         .into())
 }
 
-/// The example facts by subject kind. A fact that differs between subjects, such as an identity, is looked up by the subject's ID.
+/// Builds the `facts` section of `plugin.yaml`, with example values for each subject kind. If a fact differs between subjects, such as a
+/// node ID, its value is a Jinja expression that selects the value by subject ID.
 fn facts(project: &Project) -> Map<String, Value> {
     let example = &project.example;
     let mut by_fact: BTreeMap<(&str, &str), BTreeMap<&str, &Value>> = BTreeMap::new();
@@ -213,7 +215,7 @@ fn facts(project: &Project) -> Map<String, Value> {
     facts
 }
 
-/// A top-level key of `plugin.yaml` with a comment. Empty if it has no entries.
+/// Formats one top-level section of `plugin.yaml`, with a YAML comment above it. Returns "" if `entries` is empty.
 fn section(key: &str, comment: &str, entries: Map<String, Value>) -> Result<String> {
     if entries.is_empty() {
         return Ok(String::new());
@@ -224,7 +226,7 @@ fn section(key: &str, comment: &str, entries: Map<String, Value>) -> Result<Stri
     ))
 }
 
-/// The Jinja expression for an entry of a map.
+/// Returns the Jinja expression that reads `key` from the variable `map`, such as `{{ images.node }}`.
 fn expression(map: &str, key: &str) -> String {
     if key.contains('-') {
         format!("{{{{ {map}['{key}'] }}}}")
@@ -244,7 +246,7 @@ fn container_port(port: &Port) -> String {
     )
 }
 
-/// Formats a value whose strings are names, in YAML's flow style.
+/// Formats a value in YAML flow style, such as `{kinds: [node]}`. Does not quote strings, so they must be simple names.
 fn flow(value: &Value) -> String {
     match value {
         Value::String(name) => name.clone(),

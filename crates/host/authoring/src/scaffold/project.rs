@@ -14,7 +14,7 @@ use chain_runtime::flags::kebab;
 /// The files of a project, by relative path.
 pub type Files = BTreeMap<&'static str, String>;
 
-/// The maximum width of JSON on one line.
+/// The maximum length of JSON that is written on a single line in generated code. Longer JSON is pretty-printed.
 const WIDTH: usize = 62;
 
 /// A new plugin, in any language.
@@ -23,7 +23,7 @@ pub struct Project {
     pub example: RoleExample,
     /// The plugin's descriptor.
     pub descriptor: Descriptor,
-    /// The stack's default release, for which no flag is needed.
+    /// The stack's default release. For this release, the generated example commands omit `--release`.
     pub default_release: String,
 }
 
@@ -75,7 +75,8 @@ impl Project {
             .collect()
     }
 
-    /// Returns the facts of a phase that all subjects of a kind share, by kind.
+    /// Returns the example facts that the plugin publishes in `phase`, by subject kind. Includes only facts that are equal for all subjects
+    /// of a kind.
     pub fn facts(&self, phase: Phase) -> Option<&BTreeMap<String, Value>> {
         self.example.facts.get(&phase)
     }
@@ -93,7 +94,7 @@ impl Project {
         kinds.any(|kind| !self.example.pods.contains(kind))
     }
 
-    /// Returns the examples by subject, in the format that projects store.
+    /// Returns the example values of each subject as JSON, for embedding in the generated project.
     pub fn subjects(&self) -> Value {
         let subjects = self.example.subjects.iter();
         json!(

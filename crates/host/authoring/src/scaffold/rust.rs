@@ -11,7 +11,8 @@ use super::template::{Values, fill};
 /// The maximum width of a list that rustfmt keeps on one line.
 const LIST_WIDTH: usize = 60;
 
-/// The files of a project, without the plugin's source. `sdk` is the value of the dependency in Cargo.toml.
+/// Returns the supporting files of a Rust project, such as Cargo.toml and the README. Excludes the plugin's source code. `sdk` is the TOML
+/// value of the SDK dependency.
 pub fn frame(project: &Project, sdk: &str) -> Files {
     let mut values = project.values();
     values.insert("sdk", sdk.to_owned());
@@ -23,7 +24,7 @@ pub fn frame(project: &Project, sdk: &str) -> Files {
     files
 }
 
-/// All files of a plugin without a base.
+/// Returns all project files for a standalone Rust plugin, which does not extend another plugin.
 pub fn files(project: &Project, sdk: &str) -> Files {
     let mut files = frame(project, sdk);
     files.insert("src/lib.rs", library(project, project.values()));
@@ -50,7 +51,7 @@ fn library(project: &Project, mut values: Values) -> String {
         format!("({phase}, {})", words(kinds))
     });
     let phases = array(&phases.collect::<Vec<_>>());
-    // After a multi-line list, rustfmt puts the method call on a new line.
+    // If the list spans several lines, put `.into()` on a new line, so that the generated code matches rustfmt's style.
     let into = if phases.contains('\n') { "\n" } else { "" };
     let kept: Vec<String> = plugin.kept.iter().map(kept).collect();
     let ports: Vec<String> = plugin.ports.iter().map(port).collect();
@@ -137,7 +138,8 @@ fn function(project: &Project, phase: Phase, template: &str) -> String {
     fill(template, &values)
 }
 
-/// Returns the expression for the facts about a call's subject.
+/// Generates the Rust expression that returns the example facts for the current subject. If there are several subject kinds, the expression
+/// is a `match` on the kind.
 fn facts_of_kinds(facts: &BTreeMap<String, Value>) -> String {
     let expression = |facts: &Value| format!("json!({})", literal(facts, 4));
     if let (1, Some(only)) = (facts.len(), facts.values().next()) {
@@ -160,7 +162,7 @@ fn no_container(project: &Project) -> String {
     }
 }
 
-/// Returns the topology for the generated tests, with one subject per kind.
+/// Generates the Rust array of (kind, subject ID) pairs that the generated tests use. The array has one subject per kind.
 fn subjects(project: &Project) -> String {
     let kinds: BTreeSet<&String> = project.descriptor.on.values().flatten().collect();
     let subjects = kinds

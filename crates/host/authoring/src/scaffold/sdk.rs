@@ -9,23 +9,25 @@ use crate::error::{Error, Result, cannot};
 /// The Git repository of this program, if it was set at build time.
 const REPOSITORY: Option<&str> = option_env!("CHAIN_REPOSITORY");
 
-/// The line that identifies the manifest of the SDK.
+/// The line that identifies a Cargo.toml as belonging to the SDK crate.
 const PACKAGE: &str = "name = \"chain-plugin-sdk\"";
 
 /// Where a Rust project gets the SDK.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Sdk<'a> {
-    /// A checkout or a Git URL. The default is the value of `CHAIN_REPOSITORY` at build time.
+    /// The path of a local checkout, or the URL of a Git repository. Defaults to the value that `CHAIN_REPOSITORY` had when this program
+    /// was built.
     pub location: Option<&'a str>,
     /// The commit that this program was built from, if it is known. It may end in `-dirty`.
     pub commit: Option<&'a str>,
 }
 
-/// Returns the value of the dependency in Cargo.toml: this program's commit in a Git repository, or the path of a checkout.
+/// Returns the TOML value for the SDK dependency in Cargo.toml. For a Git URL, returns a `git` dependency that is pinned to this program's
+/// commit, if the commit is known. For a local checkout, returns a `path` dependency.
 pub fn dependency(sdk: Sdk<'_>) -> Result<String> {
     let known = REPOSITORY.filter(|url| !url.is_empty());
     let location = sdk.location.or(known).ok_or(Error::NoDefaultSdk)?;
-    // A JSON string is a valid TOML string.
+    // Use `json!` to quote the values below, because a JSON string is also a valid TOML string.
     if location.contains("://") {
         let url = json!(location);
         let commit = sdk.commit.map(|commit| commit.trim_end_matches("-dirty"));

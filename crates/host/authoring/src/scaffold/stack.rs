@@ -38,7 +38,7 @@ macro_rules! sample {
     };
 }
 
-/// The files of a template stack.
+/// The path and content of each file in the sample stack, which is written as Jinja templates instead of Rust.
 const SAMPLE: [(&str, &str); 7] = [
     sample!("files/config.toml"),
     sample!("files/last_vote.json"),

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 /// The values of a template, by placeholder name.
 pub type Values = BTreeMap<&'static str, String>;
 
-/// Replaces each `{{name}}` with its value. A multi-line value gets the indentation of its placeholder. A line that becomes
-/// empty is removed. The lines between `{{#name}}` and `{{/}}` appear only if the value exists.
+/// Fills in a template by replacing each `{{name}}` with its value. A multi-line value gets the indentation of its placeholder. A line that
+/// becomes empty is removed. The lines between `{{#name}}` and `{{/}}` are included only if `values` contains `name`.
 pub fn fill(template: &str, values: &Values) -> String {
     let mut out = String::new();
     let mut is_hidden = false;

@@ -1,4 +1,5 @@
-//! Checks the projects of all built-in roles without building them. `tests/plugin_check/projects.rs` builds some of them.
+//! Tests the generated project for each built-in role, without compiling it. `tests/plugin_check/projects.rs` compiles some of these
+//! projects.
 
 use chain_model::spec::Nodes;
 use serde_json::{Value, json};
@@ -93,7 +94,8 @@ fn needs_plugins_every_project_renders_the_same_nodes_as_its_base() {
                     assert!(files["templates/pod.yaml"].contains("volume: "), "{case}");
                     continue;
                 };
-                // Give the plugin the name of its base, so that it gets the same entropy.
+                // Rename the generated plugin to the name of the plugin that it extends. The random bytes depend on the plugin's name, so
+                // both plugins then generate the same keys.
                 files.insert(
                     "plugin.yaml",
                     manifest.replace("name: mine", &format!("name: {base}")),

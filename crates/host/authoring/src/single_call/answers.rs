@@ -1,4 +1,4 @@
-//! The host's answers to a plugin's queries during a single call, taken from the author's input.
+//! Simulates the host for `plugin run`. When the plugin asks for facts, keys or state, the answers come from the author's JSON input.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,7 +12,7 @@ use chain_render::resolve::{service_key, split_key};
 use chain_runtime::GuestView;
 use chain_runtime::contract::{Ref, host};
 
-/// A map by subject, and then by `role` or `role/instance`.
+/// A two-level map. The outer key is a subject ID. The inner key is a service key (`role` or `role/instance`).
 type ByService<T> = BTreeMap<String, BTreeMap<String, T>>;
 
 /// The host's answers, and the plugin's log lines.
@@ -22,7 +22,7 @@ pub(super) struct Answers {
     /// Facts as JSON.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub facts: ByService<Value>,
-    /// Kept items and configured files, by name.
+    /// The stored keys and certificates (kept items), and the files that `configure` produced, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub kept: ByService<BTreeMap<String, Value>>,
     /// The stored state of operations, by subject.
@@ -33,7 +33,7 @@ pub(super) struct Answers {
 }
 
 impl Answers {
-    /// Parses the answers in an input. `null` means no answers.
+    /// Parses the `host` field of the author's input. `null` means that the simulated host has no data.
     pub fn read(value: Value) -> Result<Self, serde_json::Error> {
         if value.is_null() {
             return Ok(Self::default());

@@ -1,4 +1,5 @@
-//! Generates a working input from the arguments and answers that the host would give the plugin in a sample chain.
+//! Generates an example input for `plugin run`. The input contains the arguments and the data that the host would give the plugin in a
+//! sample chain.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +33,7 @@ pub enum ExampleError {
         plugin: String,
         /// The function's name.
         function: String,
-        /// A hint that names what the descriptor lacks.
+        /// A hint that says what is missing from the plugin's descriptor.
         hint: &'static str,
     },
 }
@@ -147,7 +148,7 @@ fn release<'a>(descriptor: &'a Descriptor, catalog: &Catalog) -> Option<&'a str>
     descriptor.series.first().map(String::as_str)
 }
 
-/// A plugin in its sample chain.
+/// A sample chain, and the service in that chain that uses the author's plugin.
 struct Example<'a> {
     chain: &'a SampleChain,
     service: &'a ResolvedService,
@@ -203,8 +204,9 @@ impl<'a> Example<'a> {
         }
     }
 
-    /// Returns the data that the plugin may read in a phase. This includes the facts that the plugin needs, the plugin's own facts, and the
-    /// items of `subject` and its ancestors. If `subject` is `None`, includes the items of all subjects.
+    /// Returns the data that the plugin may read from the host in a phase. This includes the plugin's own facts, and the facts that it
+    /// needs from other plugins. It also includes the stored keys and files of `subject` and its ancestors. If `subject` is `None`,
+    /// includes the keys and files of all subjects.
     fn answers(&self, phase: Phase, subject: Option<&str>) -> Answers {
         let outcome = &self.chain.outcome;
         let (mut answers, own) = (Answers::default(), self.service.key());

@@ -1,13 +1,16 @@
-//! Converts contract records to and from a readable form, in which bytes are text and embedded JSON is not a string.
+//! Converts the JSON of plugin calls to and from a form that is easier to read and edit. In that form, byte arrays are shown as text, and
+//! strings that contain JSON are shown as JSON values.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Map, Value, json};
 
-/// The contract fields that hold bytes. `Bytes` is a variant of a file's content.
+/// The names of the JSON fields that hold byte arrays in plugin calls. `Bytes` is capitalized because it is an enum variant, used for a
+/// file's content.
 const BYTES: [&str; 5] = ["Bytes", "body", "bytes", "seed", "stdin"];
 
-/// The contract fields that hold JSON as a string. A fragment's `body` does too, but fragments never occur in an input.
+/// The names of the fields that hold a JSON-encoded string in plugin calls. The `body` of a rendered fragment is also such a string. It is
+/// not listed, because it appears only in outputs and never needs to be converted back.
 const JSON: [&str; 6] = ["args", "extra", "facts", "more", "options", "table"];
 
 /// Converts byte lists to text, and JSON strings to JSON values.

@@ -1,6 +1,8 @@
-//! Large JSON files as options. `x-chain-bulk` lists the top-level keys that make such a file large.
+//! Supports options that hold a large JSON file, such as a genesis file. The schema keyword `x-chain-bulk` lists the top-level JSON keys
+//! that make the file large.
 //!
-//! Only calls about the chain get these keys, so the cost of a call about a node does not depend on the size of the file.
+//! A plugin receives the whole file only when it is called for the chain as a whole. When it is called for a node, it receives the file
+//! without those keys. The cost of each node therefore does not depend on the size of the file.
 
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Deserializer, Value};
@@ -9,10 +11,11 @@ use super::{file, is_secret};
 
 const KEYWORD: &str = "x-chain-bulk";
 
-/// Maximum size of such a file. In base64, it still fits into the chain's public data.
+/// The maximum size of a file for an option with `x-chain-bulk`. A file of this size still fits into the chain's stored public data after
+/// base64 encoding.
 pub(super) const MAX_BYTES: usize = 32 << 20;
 
-/// Returns the maximum size of the file of an option.
+/// Returns the maximum file size, in bytes, that an option accepts.
 pub(super) fn size_limit(property: &Value) -> usize {
     if property.get(KEYWORD).is_some() && !is_secret(property) {
         MAX_BYTES
@@ -21,9 +24,10 @@ pub(super) fn size_limit(property: &Value) -> usize {
     }
 }
 
-/// Returns a large file without its bulk keys. The other keys keep their exact text, so no number loses precision.
+/// Returns a copy of a large JSON file without the keys that `x-chain-bulk` lists. The other entries keep their exact text, so no number
+/// loses precision.
 ///
-/// Returns `None` for a small file, and for a file that is not a JSON object. The plugin gets such a file unchanged.
+/// Returns `None` if the file is small or is not a JSON object. The plugin then receives the file unchanged.
 pub(super) fn abridge(property: &Value, text: &str) -> Option<String> {
     let omitted = property.get(KEYWORD)?.as_array()?;
     if text.len() <= file::MAX_BYTES {

@@ -1,4 +1,4 @@
-//! Reads the files that options name. A file is read in full, or refused for its size.
+//! Reads the files that options refer to. A file that is too large causes an error, and is never truncated.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -11,7 +11,8 @@ use chain_model::spec::text::decode_unicode;
 /// The maximum file size, which matches the limit of a `ConfigMap` or Secret.
 pub(super) const MAX_BYTES: usize = 1 << 20;
 
-/// Reads a text file that replaces its path in the spec. The result contains a line break, unlike any path.
+/// Reads a text file, so that the spec can store the content instead of the path. Appends a line break if the content has none, because the
+/// host uses line breaks to distinguish content from paths.
 pub(crate) fn read_text(input: &UserInput<'_>) -> io::Result<String> {
     decode(read_limited(File::open(input.path())?, MAX_BYTES)?).map(with_line_break)
 }

@@ -1,4 +1,4 @@
-//! List options whose only entry may name a file with the entries.
+//! Supports list options that can be read from a file. The user passes either the list entries, or the path of one file that contains them.
 
 use chain_model::object::text;
 use chain_model::spec::LoadedSpec;
@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use super::{OptionFault, fault, read, validator};
 
-/// The keyword of such an option. Its value describes an entry, such as `a URL`.
+/// The schema keyword that lets a list option be read from a file. Its value describes one entry for error messages, such as `a URL`.
 pub const KEYWORD: &str = "x-chain-list-file";
 
-/// Returns the entries of the option, from its file if it names one.
+/// Returns the entries of a list option. If the value is the path of a file, reads the entries from that file.
 pub(super) fn entries(
     name: &str,
     value: &Value,
@@ -37,7 +37,8 @@ pub(super) fn entries(
         }
         None => (given.to_vec(), String::new()),
     };
-    // The message omits the entry, because the wrong file may contain a key.
+    // Report an invalid entry by its position, not by its text. The user may have passed the wrong file, and that file may contain a
+    // private key.
     let Some(index) = entries.iter().position(|entry| !items.is_valid(entry)) else {
         return Ok(entries.into());
     };

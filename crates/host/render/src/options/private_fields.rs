@@ -1,5 +1,5 @@
-//! Removes private keys from JSON files that are stored in `ConfigMap` objects. `x-chain-private-fields` on a file option names the
-//! fields that hold them.
+//! Removes private keys from JSON files before the files are stored in `ConfigMap` objects. The schema keyword `x-chain-private-fields`
+//! lists the JSON fields that contain private keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ use super::properties;
 use crate::resolve::Resolved;
 use crate::user_text::strings;
 
-/// The keyword in the schema of a file option.
+/// The schema keyword that lists the private JSON fields of a file option. The host removes these fields before it stores the file.
 pub const KEYWORD: &str = "x-chain-private-fields";
 
 /// Returns the options of a schema that declare [`KEYWORD`].
@@ -76,7 +76,7 @@ pub(super) fn strip_all(schema: &Value, text: &str) -> Option<String> {
     stripped
 }
 
-/// Like [`strip_all`], for a configured file in base64.
+/// Like [`strip_all`], for a base64-encoded file that a plugin's `configure` function produced.
 fn strip_file(schema: &Value, encoded: &str) -> Option<String> {
     declared(schema).next()?;
     let text = String::from_utf8(BASE64.decode(encoded).ok()?).ok()?;
@@ -102,7 +102,8 @@ fn option_maps(spec: &mut ChainSpec) -> Vec<&mut Map<String, Value>> {
     maps
 }
 
-/// Removes the private fields that a plugin's `schema` declares from the files in `spec`. Returns whether there were any.
+/// Removes private fields from the JSON files that are embedded in `spec`. The plugin's `schema` says which fields are private. Returns
+/// whether any field was removed.
 pub fn remove_from_spec(schema: &Value, spec: &mut ChainSpec) -> bool {
     let mut is_changed = false;
     for options in option_maps(spec) {
@@ -136,11 +137,11 @@ pub fn remove_from_configured(
     configured
 }
 
-/// Removes the private fields from all file options. Returns an updated copy of `resolved` (`None` if nothing changed), and warnings with
-/// their plugin names.
+/// Removes the private fields from all file options. Returns two values. The first is an updated copy of `resolved`, or `None` if nothing
+/// changed. The second lists warnings, each with the name of its plugin.
 ///
-/// If the last revision already stores a file with private fields, that file stays unchanged. The option may be immutable, and pods must
-/// not restart.
+/// If the last revision already stores a file with private fields, leaves that file unchanged. The option may be immutable, and a change
+/// would restart the pods.
 pub(crate) fn remove(
     resolved: &Resolved,
     last: Option<&Revision>,
@@ -156,7 +157,8 @@ pub(crate) fn remove(
             if !seen.insert((service.key(), name, given)) {
                 continue;
             }
-            // A chain that joined another party has the file among its configured results, even though the option is not set.
+            // Search the stored output of `configure` for private fields too. A chain that joined another party has copied that party's
+            // file there, even though the option is not set locally.
             let mut is_exposed = public
                 .configured
                 .values()

@@ -2,7 +2,8 @@
 
 use serde_json::{Number, Value};
 
-/// How many `$ref`s and combinators are followed for one value. References may form a cycle.
+/// The maximum number of nested `$ref`, `allOf`, `anyOf` and `oneOf` keywords to follow. The limit is needed because references may form a
+/// cycle.
 const MAX_DEPTH: usize = 8;
 
 /// Converts a flag's text to the type in the option's schema: a number, a boolean or a list. A list may be JSON or comma-separated.
@@ -18,7 +19,7 @@ pub fn from_text(schema: &Value, text: &str) -> Value {
             .parse::<bool>()
             .map_or_else(|_| text.into(), Value::from),
         Some("array") => {
-            // Try JSON first, because object entries contain commas.
+            // Try to parse the list as JSON before splitting it at commas, because JSON objects contain commas themselves.
             if text.trim_start().starts_with(['[', '{'])
                 && let Ok(Value::Array(values)) = serde_json::from_str(&format!("[{text}]"))
             {
@@ -39,7 +40,8 @@ pub fn from_text(schema: &Value, text: &str) -> Value {
     }
 }
 
-/// Splits a list at its commas. In a list of command-line arguments, the value of a flag keeps its commas.
+/// Splits a comma-separated list. If the list holds command-line arguments, does not split inside a flag's value. For example,
+/// `--api=eth,net,--debug` becomes `--api=eth,net` and `--debug`.
 fn split_list(text: &str) -> Vec<String> {
     let is_flag = |part: &str| part.starts_with('-') && part.parse::<f64>().is_err();
     let mut parts = text
@@ -64,11 +66,12 @@ fn split_list(text: &str) -> Vec<String> {
     items
 }
 
-/// Converts quoted numbers and booleans in `value`, at any depth. A string stays a string wherever `schema` allows one.
+/// Converts strings such as `"42"` and `"true"` to numbers and booleans, at any depth of `value`. Leaves a string unchanged if `schema`
+/// allows a string there.
 ///
-/// `root` is the schema that `$ref`s point into.
+/// `root` is the top-level schema, which is used to resolve `$ref`.
 pub(super) fn unquote(root: &Value, schema: &Value, value: &mut Value) {
-    // A single value and a one-item list are interchangeable.
+    // If the schema expects a list, wrap a single value in a list. If the schema expects a scalar, unwrap a one-item list.
     match (schema.get("type").and_then(Value::as_str), &mut *value) {
         (_, Value::Null) | (Some("array"), Value::Array(_)) => {}
         (Some("array"), single) => *single = Value::Array(vec![single.take()]),
@@ -128,7 +131,8 @@ fn flatten<'s>(root: &'s Value, schema: &'s Value, depth: usize, all: &mut Vec<&
     }
 }
 
-/// Returns the schemas that may apply to a field. Patterns are not matched; validation does that afterward.
+/// Returns the schemas that may apply to the object field `key`. Includes all `patternProperties` without testing their patterns, because
+/// the later validation tests them.
 fn field_schemas<'s>(schema: &'s Value, key: &str) -> Vec<&'s Value> {
     if let Some(named) = schema.get("properties").and_then(|all| all.get(key)) {
         return vec![named];
@@ -146,7 +150,7 @@ fn parse_scalar(schemas: &[&Value], text: &str) -> Option<Value> {
             listed.any(matches)
         })
     };
-    // With `enum` or `const`, a schema of type `string` allows only the listed strings.
+    // Check whether any string is allowed. A schema with `enum` or `const` does not count, because it allows only the listed strings.
     let allows_any_text = schemas.iter().any(|schema| {
         has_type(schema, "string") && schema.get("enum").or(schema.get("const")).is_none()
     });
@@ -188,7 +192,7 @@ fn parse_number(text: &str) -> Option<Number> {
         return Number::from_i128(integer);
     }
     let float: f64 = text.parse().ok()?;
-    // Helm's `quote` writes a large integer as `3e+07`. Floats are exact up to 2^53.
+    // Convert a whole float to an integer, because Helm's `quote` writes a large integer as `3e+07`. The conversion is exact up to 2^53.
     let is_exact = float.fract() == 0.0 && float.abs() < 9_007_199_254_740_992.0;
     if is_exact {
         return float.to_string().parse::<i64>().ok().map(Number::from);

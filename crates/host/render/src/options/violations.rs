@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{OptionFault, fault, is_secret, validator};
 use chain_runtime::nearest;
 
-/// The size of the largest value that a message repeats.
+/// The maximum size of a value that an error message quotes. For a larger value, the message shows only the size.
 const MAX_SHOWN_BYTES: usize = 256;
 
 /// Returns an error for each option that violates the schema. The value of a secret is never shown.

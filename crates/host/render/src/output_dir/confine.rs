@@ -9,15 +9,16 @@ use chain_runtime::contract::Subject;
 
 use crate::manifest::names::is_beneath;
 
-/// The host's own folders. The folders of other clusters add a dot and the cluster's name.
+/// The folder names that the host reserves for its own output. For an additional cluster, the host appends `.CLUSTER` to the name.
 const RESERVED: [&str; 5] = ["addons", "gitops", "manifests", "state", "vaults"];
 
-/// Whether a subject's folder is `CHAIN` or `STACK/CHAIN`, or is inside one of them.
+/// Returns whether `folder` belongs to the chain. The path must be `CHAIN`, `STACK/CHAIN`, or a subfolder of either.
 pub(crate) fn is_own_folder(stack: &str, chain: &str, folder: &str) -> bool {
     is_beneath(folder, chain) || is_beneath(folder, &format!("{stack}/{chain}"))
 }
 
-/// Returns the folder for a subject's files. A folder that does not belong to the chain is placed below `files/CHAIN`.
+/// Returns the output folder for a subject's files. If the plugin chose a path outside the chain's own folder, moves that path below
+/// `files/CHAIN`.
 pub(super) fn folder(stack: &str, chain: &str, subject: &Subject) -> String {
     let folder = subject.folder.as_str();
     let (first, rest) = folder.split_once('/').unwrap_or((folder, ""));
@@ -34,15 +35,15 @@ pub(super) fn folder(stack: &str, chain: &str, subject: &Subject) -> String {
     }
 }
 
-/// Returns whether a folder name is reserved. Ignores case, because some file systems do.
+/// Returns whether a folder name is reserved. The comparison is case-insensitive, because some file systems are case-insensitive.
 fn is_reserved(name: &str) -> bool {
     RESERVED
         .iter()
         .any(|reserved| reserved.eq_ignore_ascii_case(name))
 }
 
-/// Appends a plugin's path to a folder. A component that starts with a dot gets the prefix `_`, so that it is not hidden and
-/// cannot leave the folder.
+/// Appends a plugin-supplied path to a folder. Adds the prefix `_` to each path component that starts with a dot, such as `..` or `.envrc`.
+/// A plugin therefore cannot create hidden files or write outside the folder.
 pub(super) fn join(folder: &str, path: &str) -> String {
     let mut joined = folder.to_owned();
     for part in path.split(['/', '\\']).filter(|part| !part.is_empty()) {

@@ -1,4 +1,5 @@
-//! Lists the files in the folder of each subject. A file that many nodes mount is in memory only once.
+//! Lists the files to write to the output folder of each subject, such as a node. If many nodes mount the same file, its content is held in
+//! memory only once.
 
 use std::collections::HashMap;
 
@@ -11,11 +12,14 @@ use crate::chain_update::Prepared;
 use crate::run::Outcome;
 use crate::run_state::address_of;
 
-/// A public file above this size is stored once. The folders of the nodes that mount it get hard links.
+/// The size limit for copying a public file into the folder of each node that mounts it. A larger file is written once, and the nodes'
+/// folders get hard links to it.
 const MAX_COPIED_BYTES: usize = 1 << 20;
 
-/// Returns the rendered files of each subject. A node's pod may also mount public files of other subjects. The node's list includes
-/// references to those files, so that the node's folder has everything that its services read.
+/// Returns the rendered files of each subject.
+///
+/// A node's pod may also mount public files of other subjects, such as the chain's genesis file. These files are added to the node's list
+/// as references. The node's output folder then contains every file that its services read.
 pub fn rendered_files(outcome: &Outcome) -> Vec<(String, Vec<File>)> {
     let mut public: HashMap<(&str, &str, &str, &str), &File> = HashMap::new();
     for part in &outcome.parts {
@@ -62,7 +66,7 @@ pub fn rendered_files(outcome: &Outcome) -> Vec<(String, Vec<File>)> {
     by_subject.collect()
 }
 
-/// The content that rendered files can refer to.
+/// Looks up the bytes of a rendered file that is only a reference to another file or to a stored key.
 struct Contents<'a> {
     outcome: &'a Outcome,
     /// The public rendered files, by subject and name.
@@ -72,8 +76,8 @@ struct Contents<'a> {
 }
 
 impl<'a> Contents<'a> {
-    /// Returns the file for a reference in the folder of `subject`. Returns `None` for a secret of another subject, which must
-    /// appear only in its owner's folder.
+    /// Resolves a file reference (`from`) to a file for the output folder of `subject`. Returns `None` if the reference points to another
+    /// subject's secret, because a secret may appear only in its owner's folder.
     fn resolve(&self, path: String, subject: &str, from: &Ref) -> Option<FolderFile<'a>> {
         let address = address_of(from);
         if let Some(bytes) = self.outcome.configured.get(&address) {
@@ -87,7 +91,7 @@ impl<'a> Contents<'a> {
             return Some(identity(path, item.bytes.as_ref()?, false));
         }
         let vaults = self.vaults.get(subject).filter(|_| from.subject == subject);
-        // Search the newest Secret first, because it holds a renewed item.
+        // Search the newest Secret first. If a key or certificate was renewed, the older Secrets hold outdated values.
         let mut newest_first = vaults?.iter().rev();
         let item = newest_first.find_map(|vault| vault.items.get(&address.key()))?;
         Some(identity(path, &item.bytes, true))
@@ -100,7 +104,8 @@ fn identity(path: String, bytes: &[u8], is_secret: bool) -> FolderFile<'_> {
     file
 }
 
-/// Returns the rendered files, configured files and kept items of each current subject. `vaults` must be all key Secrets of the chain.
+/// Returns the files for the folder of each existing subject, such as a node: its configuration files, keys and certificates. `vaults` must
+/// contain all Secrets that store the chain's keys.
 pub fn files_of_subjects<'a>(
     prepared: &'a Prepared,
     rendered: &'a [(String, Vec<File>)],
@@ -168,7 +173,7 @@ pub fn files_of_subjects<'a>(
     let stored = configured.chain(public_items).chain(secret_items);
     let mut files: Vec<FolderFile<'a>> = rendered.chain(stored).collect();
     files.sort_by(|a, b| a.path.cmp(&b.path));
-    // Two services of a node may read the same file of the chain.
+    // Remove duplicate paths. They occur when two services of a node mount the same chain-wide file.
     files.dedup_by(|a, b| a.path == b.path);
     files
 }

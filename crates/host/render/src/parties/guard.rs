@@ -1,4 +1,5 @@
-//! Ensures that a bundle changes only its sender's nodes, regardless of how the stack interprets the bundle.
+//! Ensures that a bundle (another party's description of its nodes) changes only that party's nodes. The check does not rely on the stack
+//! plugin to interpret the bundle correctly.
 
 use std::collections::BTreeSet;
 
@@ -49,7 +50,8 @@ pub fn check(
         .iter()
         .map(|subject| subject.id.as_str())
         .filter(|id| !seen.insert(*id));
-    // Allow a duplicate ID if the ID is only a kind, without a name. Each party may have its own subject with such an ID.
+    // Refuse a duplicate ID that comes from the bundle. The exception is an ID without a `/NAME` part, other than `chain`: each party may
+    // have its own subject with such an ID.
     let replaced = repeated.filter(|id| sent.contains(*id) && (id.contains('/') || *id == CHAIN));
     refuse(
         "replace",

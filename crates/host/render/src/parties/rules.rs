@@ -1,4 +1,5 @@
-//! Shared rules: options that must have the same value for all parties, but are not covered by the chain's fingerprint.
+//! Handles shared rules. A shared rule is an option that must have the same value for all parties of a chain. These options need their own
+//! check, because the chain's fingerprint does not include them.
 
 use std::collections::BTreeMap;
 
@@ -16,18 +17,18 @@ use crate::options::{is_secret, properties};
 use crate::profile::{self, spec_tree::SpecTree};
 use crate::resolve::Resolved;
 
-/// The keyword in an option's schema that makes the option a shared rule.
+/// The schema keyword that marks an option as a shared rule: all parties of the chain must use the same value.
 pub const KEYWORD: &str = "x-chain-shared";
 
-/// The keyword in a stack's schema that lists shared fields for the entries of each subject kind. These fields must be equal for all
-/// parties.
+/// The schema keyword that lists, for each subject kind, the spec fields that must be equal for all parties. An example is the
+/// `collections` field of a Fabric chaincode.
 const ENTRIES_KEYWORD: &str = "x-chain-shared-keys";
 
-/// The name of the fact that carries the shared rules, on a bundle's first subject. The rules are stored as a fact because earlier releases
-/// refuse new fields in a bundle, but accept any fact.
+/// The key under which a bundle stores the options that all parties must share. The key is in the `facts` map of the bundle's first
+/// subject. These options are not a bundle field, because earlier releases refuse unknown fields but accept any fact.
 const FACT: &str = "chain.dev/rules";
 
-/// Returns the chain's rules by their JSON pointers below `spec`. A rule without a value is null.
+/// Returns the options that must be equal for all parties, keyed by JSON pointer relative to `spec`. An unset option has the value null.
 pub fn of(resolved: &Resolved) -> Map<String, Value> {
     let mut rules = Map::new();
     for service in resolved.all().filter(|service| !service.is_addon()) {
@@ -49,8 +50,8 @@ fn is_shared(schema: &Value) -> bool {
     schema.get(KEYWORD) == Some(&Value::Bool(true)) && is_plain(schema)
 }
 
-/// Returns whether a schema describes only plain values. Returns false if a value can contain a secret, or can name a file or a Kubernetes
-/// object. Only the user may set such values.
+/// Returns false if the schema allows a secret, a file path or the name of a Kubernetes object, at any depth. Only the user may set such
+/// values, so they must not be copied from another party.
 fn is_plain(schema: &Value) -> bool {
     match schema {
         Value::Object(keywords) => {
@@ -63,7 +64,7 @@ fn is_plain(schema: &Value) -> bool {
     }
 }
 
-/// Adds the chain's rules to the content of its bundle.
+/// Adds the options that must be equal for all parties to the data that is exported in this party's bundle.
 pub fn attach(party: &mut Party, resolved: &Resolved) {
     let rules = of(resolved);
     if let Some(first) = party.subjects.first_mut().filter(|_| !rules.is_empty()) {
@@ -71,7 +72,7 @@ pub fn attach(party: &mut Party, resolved: &Resolved) {
     }
 }
 
-/// Returns the rules in a bundle. Bundles of earlier releases have none.
+/// Returns the shared options (rules) that a party's bundle contains. Bundles from earlier releases contain none.
 fn attached(party: &Party) -> impl Iterator<Item = (&String, &Value)> {
     let first = party.subjects.first();
     first
@@ -80,7 +81,8 @@ fn attached(party: &Party) -> impl Iterator<Item = (&String, &Value)> {
         .flatten()
 }
 
-/// Copies the rules of `party` into the spec of a new chain, unless the user has set them. Returns a description of each copied rule.
+/// Copies the shared options (rules) of another party into the spec of a new chain. Skips options that the user has set. Returns a
+/// description of each copied value.
 pub fn adopt(
     spec: &mut ChainSpec,
     party: &Party,
@@ -112,8 +114,8 @@ pub fn adopt(
     Ok(adopted)
 }
 
-/// Fills in the shared fields of the spec's entries with another party's values. For each entry, copies from the party's subject that has
-/// the same kind and name.
+/// Copies shared fields, such as a chaincode's `collections`, from another party into the entries of the spec. The values for an entry come
+/// from the party's subject with the same kind and name. Skips fields that the user has set.
 fn adopt_entries(spec: &mut ChainSpec, party: &Party, stack: &Descriptor) -> Vec<String> {
     let (mut adopted, mut copied) = (Vec::new(), Vec::new());
     for kind in &stack.kinds {
@@ -150,8 +152,9 @@ fn adopt_entries(spec: &mut ChainSpec, party: &Party, stack: &Descriptor) -> Vec
     adopted
 }
 
-/// Finds the other party's subject that has the same kind and name as `entry`, and returns its `extra`. If `entry` names a parent, such as
-/// a channel, the parent must match too. Returns `None` unless exactly one subject matches.
+/// Finds the other party's subject that corresponds to a local spec entry, and returns the subject's `extra` data. The kind and the name
+/// must match. If the entry names a parent, such as a channel, the parent must match too. Returns `None` unless exactly one subject
+/// matches.
 fn counterpart<'a>(party: &'a Party, kind: &str, entry: &Map<String, Value>) -> Option<&'a Value> {
     let name = entry.get("name")?;
     let mut found = party.subjects.iter().filter(|subject| {
@@ -164,7 +167,7 @@ fn counterpart<'a>(party: &'a Party, kind: &str, entry: &Map<String, Value>) -> 
     found.next().is_none().then_some(&first.extra)
 }
 
-/// Returns a warning for each rule that has another value in the last bundle of a party.
+/// Compares the options that must be equal for all parties with each party's latest bundle. Returns a warning for each difference.
 pub fn differences(resolved: &Resolved, parties: &BTreeMap<String, Party>) -> Vec<Finding> {
     let shown = |value: &Value| {
         if value.is_null() {

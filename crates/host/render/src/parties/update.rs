@@ -1,4 +1,4 @@
-//! Compares a bundle with what the chain knows of its sender.
+//! Compares a newly received bundle with the stored data about the party that sent it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,14 +14,15 @@ use super::PartyChange;
 use crate::chain_update::ChainUpdateError;
 use crate::run::Outcome;
 
-/// The longest name of a party, which is part of the names of its subjects.
+/// The maximum length of a party's name. The name is used as a prefix in the names of the party's nodes.
 pub const MAX_NAME: usize = 30;
 
-/// The name of the fact that carries a bundle's timestamp, on the bundle's first subject. The timestamp is stored as a fact because earlier
-/// releases refuse new fields in a bundle, but accept any fact.
+/// The key under which a bundle stores its timestamp. The key is in the `facts` map of the bundle's first subject. The timestamp is not a
+/// bundle field, because earlier releases refuse unknown fields but accept any fact.
 const TIME: &str = "chain.dev/time";
 
-/// The code of a plugin's warning about subjects that cannot coexist. Its path lists their IDs.
+/// The diagnostic code that a plugin uses to warn that some subjects, such as two nodes, conflict with each other. The diagnostic's `path`
+/// lists the IDs of these subjects, separated by spaces.
 const CONFLICT: &str = "subject-conflict";
 
 /// Records when the content of a bundle last changed, in milliseconds since 1970.
@@ -35,12 +36,12 @@ fn time(party: &Party) -> Option<u64> {
     party.subjects.first()?.facts.get(TIME)?.as_u64()
 }
 
-/// A party's join or departure, after it has been compared with the chain's stored parties.
+/// A validated request to add, update or remove a party, with the messages for the user.
 #[derive(Default)]
 pub(crate) struct Update {
-    /// The change, with the name by which the chain knows the party.
+    /// The requested change. If the chain already knows the party under another name, the change uses that name.
     pub change: Option<PartyChange>,
-    /// The lines of the plan.
+    /// The lines that describe the change to the user, such as `party beta: remove node0`.
     pub lines: Vec<String>,
     pub warnings: Vec<Diagnostic>,
 }
@@ -153,7 +154,7 @@ impl Update {
                     return refuse(message, format!("if both are the same party, add `--party {other}`, or first run: {}", remove(other)));
                 }
             }
-            // A later check reports that the bundle belongs to another chain.
+            // The fingerprints differ, so the bundle belongs to another chain. Do nothing here, because a later check reports that error.
             Some(known) if known.fingerprint.as_ref().zip(sent.fingerprint.as_ref()).is_some_and(|(one, other)| one != other) => {}
             Some(known) if !is_sender(known) && (!known.uid.is_empty() || is_stranger(known, sent)) => {
                 let hint = format!(
@@ -190,7 +191,7 @@ impl Update {
     }
 }
 
-/// The subjects that have an address, by name.
+/// Returns the party's nodes by name. Any subject with a network address counts as a node.
 fn nodes(party: &Party) -> BTreeMap<&str, &ForeignSubject> {
     let nodes = party
         .subjects
@@ -199,7 +200,7 @@ fn nodes(party: &Party) -> BTreeMap<&str, &ForeignSubject> {
     nodes.map(|node| (node.name.as_str(), node)).collect()
 }
 
-/// The facts of plugins, which include a node's public keys.
+/// Returns the data that plugins have published about a node, such as its public keys. Omits the host's own `chain.dev/` entries.
 fn identity(node: &ForeignSubject) -> Vec<(&String, &Value)> {
     let facts = node.facts.iter();
     facts
@@ -207,8 +208,8 @@ fn identity(node: &ForeignSubject) -> Vec<(&String, &Value)> {
         .collect()
 }
 
-/// Returns whether two bundles have a node with the same address and the same public keys. This identifies the sender of another tool's
-/// file, because such a file has no sender ID.
+/// Returns whether two bundles have a node in common, with the same address and the same public keys. A bundle that was converted from
+/// another tool's file has no sender ID, so a common node is the way to recognize its sender.
 fn shares_node(one: &Party, other: &Party) -> bool {
     nodes(one).values().any(|node| {
         let mut others = other.subjects.iter();
@@ -226,8 +227,8 @@ fn node_id(facts: &BTreeMap<String, Value>) -> Option<&str> {
         .find_map(|facts| facts.get("nodeId")?.as_str())
 }
 
-/// Returns whether `sent` was converted from another tool's file and has nothing in common with the stored party (`known`): no node ID and
-/// no address.
+/// Returns whether a received bundle (`sent`) seems to come from someone other than the stored party (`known`). This applies only to a
+/// bundle without a sender ID, which was converted from another tool's file. Returns true if no node ID and no address match.
 fn is_stranger(known: &Party, sent: &Party) -> bool {
     let is_known = |node: &ForeignSubject| {
         let mut others = known.subjects.iter();
@@ -238,7 +239,8 @@ fn is_stranger(known: &Party, sent: &Party) -> bool {
     sent.uid.is_empty() && !sent.subjects.iter().any(is_known)
 }
 
-/// Returns one line for each node that differs.
+/// Compares a party's stored nodes (`known`) with its new bundle (`sent`). Returns one message for each added, moved, updated or removed
+/// node.
 fn describe(party: &str, known: Option<&Party>, sent: &Party) -> Vec<String> {
     let (mut before, after) = (known.map(nodes).unwrap_or_default(), nodes(sent));
     let mut lines = Vec::new();

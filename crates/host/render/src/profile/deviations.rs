@@ -12,13 +12,13 @@ use super::{Comparison, Rule, key, unquoted};
 use crate::options::is_fixed;
 use crate::resolve::{Resolved, STACK_ROLE};
 
-/// A setting that does not meet its rule.
+/// A setting of the chain that differs from what the profile recommends.
 #[derive(Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Deviation {
-    /// The setting, its value, the expected value and the reason.
+    /// A message with the setting's name, its actual value, the recommended value, and the reason for the recommendation.
     pub message: String,
-    /// How to meet the rule.
+    /// How the user can change the setting to the recommended value.
     pub fix: Fix,
 }
 
@@ -61,8 +61,8 @@ pub fn check(
                     continue;
                 };
                 actual = least.into();
-                // Suggest at least the size of the largest existing group. The suggested flag sets the same count under every parent
-                // subject, so a lower value would shrink that group.
+                // Raise the suggested count to the largest current count. The suggested flag sets the same count for every parent, such as
+                // every organization. A lower count would remove nodes from the largest organization.
                 if rule.compare == Comparison::AtLeast && quantity(&target) < Some(f64::from(most))
                 {
                     target = most.to_string();
@@ -95,8 +95,10 @@ pub fn check(
     deviations
 }
 
-/// Counts the subjects of a kind, and returns the smallest and the largest count. With `per_parent`, counts only this party's subjects,
-/// separately for each parent. Without `per_parent`, returns the total of all parties twice.
+/// Counts the subjects of a kind, and returns `(minimum, maximum)`.
+///
+/// With `per_parent`, counts the local subjects separately for each parent, such as the nodes of each organization. Without `per_parent`,
+/// both numbers are the total across all parties.
 fn count(subjects: &[Subject], kind: &str, per_parent: bool) -> Option<(u32, u32)> {
     let mut groups = BTreeMap::<_, u32>::new();
     for subject in subjects

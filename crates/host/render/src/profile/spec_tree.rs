@@ -1,4 +1,4 @@
-//! A spec as JSON, with the defaults of its plugins, so that rules can address settings by path.
+//! Represents a chain spec as JSON, so that profile rules can read and set values by path. Unset values fall back to the plugins' defaults.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ const MAX_DEPTH: usize = 16;
 
 pub(crate) struct SpecTree {
     spec: Value,
-    /// The stack, and the plugin of each role that has one instance.
+    /// The plugins by role, including the stack plugin. Roles with several instances are omitted.
     plugins: BTreeMap<String, SharedPlugin>,
     /// Whether the spec comes from a stored revision. A stored spec lists all options, except options that were introduced after the chain
     /// was created.
@@ -129,10 +129,11 @@ impl SpecTree {
         }
     }
 
-    /// Returns the effective value, or null.
+    /// Returns the value at `path`. Falls back to the default if the spec does not set the value, and to null if there is no default.
     pub fn value(&self, path: &str) -> Value {
         let default = self.default_value(path).unwrap_or_default();
-        // The spec may name a plugin by its file or an alias.
+        // For a `plugin` setting, ignore the text in the spec and return the plugin's real name. The spec may contain a file path or an
+        // alias.
         let Some(mut value) = self
             .given(path)
             .filter(|_| !path.ends_with("/plugin"))
@@ -174,7 +175,8 @@ impl SpecTree {
             Some(Value::Array(entries)) => (0..entries.len())
                 .flat_map(|index| self.expand(&format!("{parent}/{index}{rest}")))
                 .collect(),
-            // Each step must descend, so that the depth of the spec bounds the recursion.
+            // The spec has a single map here instead of a list, so drop the `*` segment. Require a named segment after it, so that each
+            // recursive call goes one level deeper into the spec and the recursion ends.
             Some(Value::Object(_)) if rest.starts_with('/') && !rest.starts_with("/*") => {
                 self.expand(&format!("{parent}{rest}"))
             }
@@ -194,8 +196,8 @@ impl SpecTree {
         })
     }
 
-    /// Returns whether a profile may set a value. A spec has the user's authority, so a plugin must not write free text into it,
-    /// such as a patch or the name of a file, a Secret or an image.
+    /// Returns whether a profile may write `value` at `path`. Profiles come from plugins, but the host trusts the spec as if the user wrote
+    /// it. A profile therefore must not write arbitrary text, such as a patch or the name of a file, a Secret or an image.
     pub fn may_set(&self, path: &str, value: &Value) -> bool {
         let is_plain = value.is_boolean() || value.is_number();
         if let Some(PluginOption { schema, .. }) = self.option(path) {

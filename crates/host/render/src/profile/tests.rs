@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 
-/// Returns the spec of a stack with these rules, after `fill`.
+/// Builds a test stack whose option `profile` has the given schema. Returns `spec` after `fill` has applied the profile.
 fn filled(profile: &Value, mut spec: Value) -> Value {
     let descriptor = json!({"name": "brook", "stack": "brook", "options": {"properties": {
         "profile": profile,

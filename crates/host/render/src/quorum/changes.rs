@@ -17,9 +17,9 @@ use chain_runtime::contract::Subject;
 /// The nodes that a change adds, removes, stops and starts. Empty for a new chain.
 #[derive(Debug, Clone, Default)]
 pub struct NodeChanges {
-    /// The removed subjects with pods, and the subjects of a leaving party.
+    /// The nodes that the change removes. Includes all subjects of another party if the change removes that party.
     pub removed: Vec<Subject>,
-    /// The facts about the removed subjects.
+    /// The public data (facts) that plugins have published about the removed subjects, by subject ID.
     pub facts: BTreeMap<String, BTreeMap<String, Value>>,
     /// The IDs of running subjects that the change stops.
     pub stopping: BTreeSet<String>,
@@ -44,7 +44,7 @@ pub fn leaving(public: &PublicData, change: Option<&PartyChange>) -> BTreeMap<St
 }
 
 impl NodeChanges {
-    /// Compares the previous state record and the last revision with the desired subjects.
+    /// Computes the changes by comparing the desired subjects with the chain's stored state (`before`) and its last revision (`last`).
     pub fn new(
         before: Option<&Head>,
         last: Option<(&Revision, &PublicData)>,
@@ -97,8 +97,8 @@ impl NodeChanges {
         }
     }
 
-    /// Describes the effect on one consensus group. Hooks change only the votes of this party's nodes, so the nodes of a party
-    /// that leaves stay voters.
+    /// Describes how the change affects the voters of one consensus group. If another party is removed, its nodes still count as voters,
+    /// because plugin hooks add and remove only local voters.
     #[doc(hidden)]
     pub fn effect_on(&self, quorum: &Group) -> Change {
         let removed = || self.removed.iter();
@@ -113,7 +113,7 @@ impl NodeChanges {
     }
 }
 
-/// Returns the IDs of the subjects that a revision stops and that still exist.
+/// Returns the IDs of the subjects that are stopped according to `revision`. Ignores subjects that no longer exist.
 fn stopped_by(revision: &Revision, subjects: &[Subject]) -> BTreeSet<String> {
     let said = revision.spec.get("stopped");
     let said = said.and_then(|value| serde_json::from_value(value.clone()).ok());

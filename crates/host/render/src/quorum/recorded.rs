@@ -1,4 +1,5 @@
-//! Checks a change against the recorded voters. Used for an output folder, whose nodes cannot be queried.
+//! Checks whether a change breaks quorum, using only the stored list of voters. This check is for commands that write manifests to a
+//! folder, because such commands cannot query the nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +25,8 @@ pub async fn broken_quorums(
         .iter()
         .filter(|subject| subject.workload.is_some());
     let mut pods = pods.filter(|subject| chain_runtime::addon::addon_of(subject).is_none());
-    // A user who stops the whole chain wants it to halt, unless other parties share it.
+    // Skip the check if all nodes are stopped, because the user then intends to halt the chain. If other parties share the chain, check
+    // anyway.
     let is_stopped =
         outcome.public.parties.is_empty() && pods.all(|pod| changes.stopped.contains(&pod.id));
     if is_stopped || (changes.removed.is_empty() && changes.stopping.is_empty()) {

@@ -1,4 +1,4 @@
-//! Decides whether a change keeps the quorum, for callers that know only which pods are ready.
+//! Decides whether a change keeps the quorum. Pod readiness is the only information that this check uses about the health of the nodes.
 
 use std::collections::BTreeSet;
 
@@ -71,8 +71,8 @@ pub fn shortfall<'a>(
     })
 }
 
-/// If the change adds too many nodes at once, returns the maximum safe number. New nodes count as voters before they run, so adding too
-/// many would halt the chain.
+/// Checks whether the change adds too many voters at once. If so, returns the maximum number that is safe to add. New nodes count as voters
+/// before they run, so adding too many would halt the chain.
 pub fn max_new_nodes(
     quorum: &Group,
     changes: &NodeChanges,
@@ -80,7 +80,7 @@ pub fn max_new_nodes(
 ) -> Option<usize> {
     let mut added = Vec::from_iter(changes.effect_on(quorum).joining);
     added.retain(|id| !quorum.voters.contains(id));
-    // The user may add any of the nodes first, so assume the node with the highest voting weight.
+    // Sort the new nodes by voting weight, highest first. This is the worst case, because the user may add the nodes in any order.
     added.sort_by_key(|id| std::cmp::Reverse(quorum.weight([id])));
     let is_new = |id: &str| added.iter().any(|new| new == id);
     let view = View {
@@ -135,8 +135,8 @@ mod tests {
         }
     }
 
-    /// Returns the number of remaining voters if the change is refused. The party has `own` nodes, and all of them run except those in
-    /// `down`.
+    /// Tests a change against a quorum. Returns the number of running voters after the change if that number is too low, and otherwise
+    /// `None`. `own` is the number of local nodes. `down` lists the nodes that are already down.
     fn left(
         quorum: &Group,
         own: u8,
@@ -175,7 +175,7 @@ mod tests {
             "one is down already"
         );
         assert_eq!(left(&four, 4, &[1], &[1], &[]), None, "it was down before");
-        // Stop one validator out of one, two and three.
+        // Stop one validator in chains with one, two and three validators.
         for (voters, one) in [(1, Some(0)), (2, Some(1)), (3, None)] {
             let quorum = quorum(Rule::TwoThirds, voters);
             assert_eq!(left(&quorum, voters, &[], &[], &[0]), one, "{voters}");
@@ -280,7 +280,7 @@ mod tests {
         six.away = ids(&[5]);
         assert_eq!(left(&six, 3, &[], &[], &[0]), None);
         assert_eq!(left(&six, 3, &[], &[], &[0, 1]), Some(3));
-        // When their party leaves, these voters become unreachable.
+        // Simulate the removal of the other party, whose three voters then become unreachable.
         six.away.clear();
         assert_eq!(left(&six, 3, &[], &[3, 4, 5], &[]), Some(3));
     }

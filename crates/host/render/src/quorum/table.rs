@@ -1,4 +1,4 @@
-//! The whole table of the hook `quorum`.
+//! Defines the complete JSON result that a plugin's `quorum` hook returns.
 
 use chain_plugin_sdk::quorum::{Member, Wait};
 use serde::de::DeserializeOwned;
@@ -7,18 +7,18 @@ use serde_json::Value;
 
 use super::Needs;
 
-/// The result of the hook `quorum`, with the plugin's view of other parties.
+/// The result of a plugin's `quorum` hook, including the information about other parties of the chain.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Table {
-    /// What must run for a transaction to commit.
+    /// The nodes that must be running for a transaction to commit.
     #[serde(flatten)]
     pub needs: Needs,
     /// The state of each node.
     #[serde(deserialize_with = "list_or_empty")]
     pub members: Vec<Member>,
-    /// The changes that other parties must continue.
+    /// The unfinished changes that are waiting for an action by another party.
     #[serde(deserialize_with = "list_or_empty")]
     pub waits: Vec<Wait>,
     /// The actions that other parties cannot take without this party's keys.
@@ -30,14 +30,15 @@ pub struct Table {
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Veto {
-    /// The rule that needs the keys.
+    /// Describes the chain's rule that requires this party's private keys.
     pub reason: String,
-    /// The steps after which other parties no longer need the keys, one per line.
+    /// Instructions, one step per line. After the user follows them, the other parties no longer need this party's keys.
     #[serde(default)]
     pub hint: String,
 }
 
-/// Reads a list, or returns an empty list for any other value, because an older plugin may use the same key for its own output.
+/// Deserializes a list. Returns an empty list instead of an error if the value has another format, because an older plugin may use the same
+/// JSON key for something else.
 fn list_or_empty<'de, D: Deserializer<'de>, T: DeserializeOwned>(
     input: D,
 ) -> Result<Vec<T>, D::Error> {

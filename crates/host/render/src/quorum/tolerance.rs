@@ -8,13 +8,13 @@ use chain_runtime::Runtime;
 use chain_verdict::{Change, Outcome, View, judge};
 use serde::{Deserialize, Serialize};
 
-/// The whole result of the hook `quorum`.
+/// The conditions for committing a transaction, as reported by a plugin's `quorum` hook.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Needs {
-    /// The voters of each consensus.
+    /// The voters of each consensus group.
     pub quorums: Vec<Group>,
-    /// What must run besides the voters.
+    /// The non-voting nodes that must also be running, such as endorsers.
     pub requirements: Vec<Requirement>,
 }
 
@@ -28,7 +28,7 @@ pub enum Need<'a> {
 }
 
 impl<'a> Need<'a> {
-    /// Evaluates the condition. `is_down` receives a subject ID.
+    /// Returns whether the condition is met. `is_down` returns whether the node with a given ID is down.
     pub fn holds(self, is_down: &dyn Fn(&str) -> bool) -> bool {
         let (quorums, requirements) = match self {
             Self::Quorum(quorum) => (std::slice::from_ref(quorum), &[][..]),
@@ -42,7 +42,7 @@ impl<'a> Need<'a> {
         judge(&view, &Change::default()).outcome() == Outcome::Safe
     }
 
-    /// Returns whether the condition mentions a subject.
+    /// Returns whether the condition depends on the node with this ID.
     pub fn involves(self, id: &str) -> bool {
         self.judged().involves(id)
     }
@@ -61,8 +61,8 @@ impl<'a> Need<'a> {
 }
 
 impl Needs {
-    /// Calls all `quorum` hooks, and merges their results. Without `ready` nodes, the hooks answer from the stored state. Fails if a
-    /// plugin fails.
+    /// Calls the `quorum` hook of every plugin, and merges the results. `ready` lists the nodes that the hooks may query. If the list is
+    /// empty, the hooks use the stored state. Fails if a plugin fails.
     pub async fn ask<A: StepExecutor>(
         services: &[ResolvedService],
         scope: &OperationScope<'_>,
@@ -86,7 +86,7 @@ impl Needs {
             .chain(self.requirements.iter().map(Need::Requirement))
     }
 
-    /// Returns how many more voters may fail, in the worst case.
+    /// Returns how many more voters can fail without breaking quorum, in the worst case.
     pub fn spare_voters(&self, is_down: &dyn Fn(&str) -> bool) -> usize {
         chain_verdict::spare_voters(&View {
             quorums: &self.quorums,

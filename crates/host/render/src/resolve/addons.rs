@@ -11,7 +11,8 @@ use super::outside::not_installed;
 use super::service::service;
 use super::{ResolveError, ResolvedService, SpecFolders};
 
-/// Returns the services of the add-ons. Writes their defaults into `spec`, and removes their secrets from it.
+/// Resolves each add-on to a service. Also updates the add-on entries in `spec`: adds their default values, and removes their secret
+/// options.
 pub(super) fn resolve(
     loaded: &LoadedSpec,
     catalog: &mut Catalog,
@@ -131,7 +132,7 @@ fn invalid_name(name: &str) -> Option<String> {
     invalid_label(name, MAX_NAME).or_else(|| is_reserved.then(|| format!("`{name}` is reserved")))
 }
 
-/// Describes a setting that would have no effect.
+/// Returns an error message if the add-on's entry has a setting that would have no effect.
 fn unused_setting(entry: &Addon, plugin: &Descriptor) -> Option<&'static str> {
     let is_outside = entry
         .expose

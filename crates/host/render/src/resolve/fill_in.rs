@@ -69,7 +69,8 @@ pub(super) fn fill_in(
     if let Some(chain_model::spec::Nodes::List(entries)) = &mut spec.nodes {
         for (index, entry) in entries.iter_mut().enumerate() {
             for (key, service) in &mut entry.services {
-                // The node may use a different plugin for this role than the chain does, with different secret options.
+                // Use the plugin that was resolved for this node. A node may override the chain-wide plugin, and its plugin may have
+                // different secret options.
                 let resolved = overrides.get(&(index, key.clone()));
                 if let Some((name, resolved)) = service.plugin.as_mut().zip(resolved)
                     && name.contains(['.', '/', '\\'])
@@ -92,7 +93,7 @@ pub(super) fn fill_in(
                     .flat_map(|(name, _)| [format!("{name}File"), format!("{name}Env"), name])
                     .collect();
                 service.options.retain(|name, _| !secret.contains(name));
-                // Store a file's text instead of its path, because later commands may run elsewhere.
+                // Store each file's content instead of its path, because later commands may run on another computer.
                 for (name, value) in &mut service.options {
                     if let Some(read) =
                         resolved.and_then(|resolved| resolved.options.public.get(name))

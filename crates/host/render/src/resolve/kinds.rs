@@ -1,4 +1,4 @@
-//! Validates the keys of a stack's kinds, and the settings under `byKind`.
+//! Validates the spec keys that the stack plugin defines for its subject kinds. Also validates the per-kind settings under `byKind`.
 
 use super::{ResolveError, host_keys};
 use chain_model::spec::{ChainSpec, LoadedSpec};
@@ -14,7 +14,8 @@ pub(super) fn check_kinds(
         if !kinds.iter().any(|kind| kind.key == *key) {
             let known = kinds.iter().map(|kind| kind.key.as_str());
             let known = host_keys().collect::<Vec<&str>>().into_iter().chain(known);
-            // If `stack` is not set, the default stack is used, but the key may belong to another stack.
+            // If the user did not set `stack`, look for another stack that defines this key. The user may have forgotten to select that
+            // stack.
             let hint = if loaded.file.spec.stack.is_none() {
                 stack_with(catalog, key)
             } else {
@@ -34,7 +35,8 @@ pub(super) fn check_kinds(
     check_by_kind(loaded, kinds, spec)
 }
 
-/// Checks that `byKind` names only kinds of the stack, and appears only where it has an effect.
+/// Validates the `byKind` settings. Each key must be a subject kind of the stack. `byKind` is allowed only directly under `spec.placement`
+/// and `spec.storage`.
 fn check_by_kind(
     loaded: &LoadedSpec,
     kinds: &[chain_plugin_sdk::descriptor::Kind],

@@ -1,5 +1,5 @@
-//! Tests that a value can access the workstation's files and variables if, and only if, it comes from the user. The tests try every way
-//! to name a local resource, at every place of a spec, from every origin.
+//! Tests that only user-supplied values can read local files and environment variables. Values from plugins or stored state must not. The
+//! tests combine every way to name a file or variable, every location in a spec, and every source of a value.
 
 use chain_runtime::Plugin;
 use chain_runtime::builtin::Code;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::*;
 
-/// The content of the local files. Cargo sets `CARGO_PKG_NAME` to the same text.
+/// The marker text that the test's local files contain. The environment variable `CARGO_PKG_NAME` has the same value.
 const CANARY: &str = env!("CARGO_PKG_NAME");
 
 /// Creates a folder with a file that can be read, but is not a valid plugin.
@@ -52,7 +52,7 @@ fn from_user(spec: Value) -> LoadedSpec {
     .unwrap()
 }
 
-/// Reads a spec as the host reads it from a cluster, a backup or an amendment.
+/// Loads a spec without marking its values as user input. The host loads a spec this way from a cluster, a backup, or a plugin's patch.
 fn stored(spec: Value) -> LoadedSpec {
     let mut loaded = LoadedSpec::default();
     loaded.file.spec = ChainSpec::from_json(spec).unwrap();
@@ -87,7 +87,8 @@ fn assert_only_the_user_reads(spec: &Value, catalog: &Catalog) {
     );
     for variant in 0..8 {
         let mut loaded = stored(spec.clone());
-        // A converter's result has the path of the user's file.
+        // In some variants, set a file path. A spec that a plugin converted from another tool's file also carries the path of the user's
+        // file.
         loaded.path = (variant & 1 != 0).then(|| "other.yaml".into());
         if variant & 2 != 0 {
             let beside = [

@@ -1,7 +1,7 @@
-//! Third-party plugins: which builds a chain uses, and whether a command has those builds.
+//! Checks that a command uses the same builds of third-party plugins as the chain.
 //!
-//! A chain's file and its revisions record such plugins by digest. Another build could create other keys and other pods, so a
-//! command uses the recorded build, and refuses any other until the user accepts it.
+//! The chain file and the stored revisions identify each build by its digest. A different build could generate different keys and pods. A
+//! command therefore refuses a different build until the user accepts it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use chain_runtime::recorded::{
 };
 use chain_runtime::{Catalog, Plugin, PluginError, SharedPlugin};
 
-/// The prefix of a message about a build that the chain records.
+/// The start of the error message for a plugin build that differs from the build recorded in the chain.
 const CHAIN_USES: &str = "the chain uses";
 
 /// Like [`resolve`], but uses the builds that the spec pins. Also fails if a pinned build is unavailable and the user has not accepted
@@ -30,7 +30,8 @@ pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved,
     let mut resolved = match resolve(inputs, catalog) {
         Ok(resolved) => resolved,
         Err(error) => {
-            // The error may be caused by a different build with different options, so check the pins first.
+            // Before returning the error, check that the loaded plugins match the pinned builds. A wrong build may be the real cause,
+            // because it may have different options.
             for pin in &pins {
                 if let Ok(plugin) = catalog.known(&pin.name) {
                     check(&plugin, pin, holder, &accepted)?;
@@ -54,22 +55,24 @@ pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved,
         pinned.filter_map(|used| Some(format!("{}@{}", used.name, used.version.as_ref()?)));
     resolved.accepted_plugins.extend(versions);
     if file_pins.is_none() {
-        // Trust the pinned builds, because the pins come from a revision of this chain, as in a rollback. This does not accept new images
-        // or data formats. For those, the user must accept the plugin by its plain name.
+        // The pins come from a stored revision of this chain, as in a rollback, so trust the pinned builds. This trust covers only the
+        // builds. To allow new images or data formats, the user must still pass `--accept-plugin NAME`.
         let builds = pins.iter().map(|pin| stored_build(&pin.name));
         resolved.accepted_plugins.extend(builds);
     }
     Ok(resolved)
 }
 
-/// Returns the entry of `accepted_plugins` for a plugin that a revision of the chain pins.
+/// Returns the string that is added to `accepted_plugins` to trust a plugin build from a stored revision, such as `NAME (stored)`.
 fn stored_build(name: &str) -> String {
     format!("{name} (stored)")
 }
 
-/// One method for each of the three things that `--accept-plugin NAME` allows: another build, new default images, and converted data.
+/// `--accept-plugin NAME` allows three things: a different build, new default images, and a different data format. Each method below checks
+/// one of them.
 impl Resolved {
-    /// Returns the accepted plugin names and builds, including `name` if a revision of the chain pins that plugin.
+    /// Returns the plugin names and builds that the user has accepted. Also includes `name` if the plugin's build comes from a stored
+    /// revision of the chain.
     fn trusted_builds(&self, name: &str) -> BTreeSet<String> {
         let stored = self.accepted_plugins.contains(&stored_build(name));
         let mut trusted = self.accepted_plugins.clone();
@@ -77,12 +80,13 @@ impl Resolved {
         trusted
     }
 
-    /// Returns whether a built-in plugin's new default images replace the chain's images.
+    /// Returns whether the user has agreed to update the chain to the new default images of the built-in plugin `name`.
     pub(crate) fn takes_new_images(&self, name: &str) -> bool {
         self.accepted_plugins.contains(name)
     }
 
-    /// Returns whether the user, or an operation of the stack, has converted the data and keys for a plugin.
+    /// Returns whether the nodes' data and keys count as converted to the format of the plugin `name`. Either the user or an operation of
+    /// the stack confirms the conversion.
     pub(crate) fn has_converted_data(&self, name: &str) -> bool {
         self.accepted_plugins.contains(name)
     }
@@ -91,8 +95,8 @@ impl Resolved {
 /// Checks that the plugin builds match the chain's last revision. Fails if a build differs from the recorded build, and the user has not
 /// accepted the new build.
 ///
-/// Revisions from the first release of this program list no builds. For such a revision, checks only the plugins that have the name of a
-/// built-in plugin.
+/// Revisions from the first release of this program do not list third-party builds. For such a revision, only a plugin with the same name
+/// as a built-in plugin is checked.
 pub fn check_record(resolved: &Resolved, last: &Revision) -> Result<(), PluginError> {
     let (listed, all) = (listed_builds(last), builds_of(last));
     for plugin in plugins(resolved) {
@@ -118,8 +122,8 @@ pub fn check_record(resolved: &Resolved, last: &Revision) -> Result<(), PluginEr
     Ok(())
 }
 
-/// Refuses a plugin that differs from the recorded build, unless the user has accepted it. `holder` tells the user where the build was
-/// recorded.
+/// Fails if the loaded plugin differs from the recorded build, unless the user has accepted the loaded plugin. `holder` starts the error
+/// message and says where the build was recorded, such as "the chain uses".
 fn check(
     plugin: &Plugin,
     recorded: &OutsidePlugin,
@@ -213,7 +217,8 @@ pub fn stack(
     catalog: &Catalog,
 ) -> Result<SharedPlugin, PluginError> {
     catalog.stack(name).map_err(|fault| {
-        // A stack's name may differ from its plugin's name.
+        // If no listed plugin has the stack's name, report the first listed plugin that is not installed. A stack's name may differ from
+        // the name of its plugin.
         let missing = |plugin: &&OutsidePlugin| catalog.known(&plugin.name).is_err();
         let exact = listed.iter().find(|plugin| plugin.name == name);
         let any = || listed.iter().find(missing);

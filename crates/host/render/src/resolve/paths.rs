@@ -1,5 +1,6 @@
-//! Replaces the local paths that plugins declare: a folder with its digest and the files that the plugin reads, and a file with
-//! its text. The stored spec then needs no local files.
+//! Replaces local paths in the spec with their content, so that the stored spec does not depend on local files.
+//!
+//! A file path is replaced with the file's text. A folder path is replaced with the folder's digest and the files that the plugin reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,9 +12,10 @@ use serde_json::{Map, Value, json};
 use crate::local_folder::{PackedFolder, pack, pack_go};
 use crate::options::{is_folder, is_key_folder, properties, read_base64, read_text};
 
-/// The keyword of a stack's schema that lists, for each kind, the keys whose files are not text.
+/// The schema keyword that marks spec fields as paths of binary files. Its value lists the field names for each subject kind.
 const BINARY: &str = "x-chain-binary";
-/// The keyword that lists, for each kind, the keys whose folders may be Go packages.
+/// The schema keyword that marks spec fields as paths of folders that may contain Go packages. Its value lists the field names for each
+/// subject kind.
 const GO: &str = "x-chain-go";
 const PATH_NOT_ALLOWED: &str = "a path is allowed only in a chain file or a flag";
 
@@ -27,7 +29,7 @@ pub struct SpecFolders {
 }
 
 impl SpecFolders {
-    /// Replaces the paths in the entries of the stack's kinds.
+    /// Replaces local paths with their content in the spec entries that the stack defines, such as a chaincode's source folder.
     pub(super) fn replace_in_kinds(
         &mut self,
         loaded: &LoadedSpec,
@@ -56,7 +58,7 @@ impl SpecFolders {
         entries: &mut Value,
         pointer: &str,
     ) -> Result<(), SpecError> {
-        // A single value and a list with one item are interchangeable.
+        // Treat a single entry as a list with one item.
         let entries = match entries {
             Value::Array(list) => list.as_mut_slice(),
             single => std::slice::from_mut(single),
@@ -85,7 +87,8 @@ impl SpecFolders {
         Ok(())
     }
 
-    /// Replaces former option names, and the options with `format: folder`, of the service at `pointer`.
+    /// Prepares the options of the service at `pointer`. First renames options that use a former name. Then replaces each folder path
+    /// (`format: folder`) with the folder's digest and content.
     pub(super) fn replace_in_options(
         &mut self,
         loaded: &LoadedSpec,
@@ -120,8 +123,8 @@ impl SpecFolders {
         Ok(())
     }
 
-    /// Replaces one local path in the spec with its content. For a folder, `is_listed` means that the stack lists the key under [`GO`]. For
-    /// a file, it means that the stack lists the key under [`BINARY`].
+    /// Replaces one local path in the spec with its content. `is_listed` selects a special way to read the path: a folder is packed as Go
+    /// source ([`GO`]), and a file is read as binary data ([`BINARY`]).
     fn replace(
         &mut self,
         loaded: &LoadedSpec,
@@ -138,7 +141,7 @@ impl SpecFolders {
         }
         let path = match &*value {
             Value::Null => return Ok(()),
-            // No path contains a line break, and the text of a file always does.
+            // A value with a line break is already the file's content, so leave it unchanged. A path never contains a line break.
             Value::String(text) if !declared.folder && text.contains('\n') => return Ok(()),
             Value::String(path) if !path.is_empty() => path,
             stored => {

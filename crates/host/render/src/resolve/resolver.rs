@@ -11,7 +11,7 @@ use super::service::{merged, service, stack_overrides};
 use super::{ResolveError, ResolvedService, STACK_ROLE, SpecFolders, selected, service_key};
 use crate::{options, release_images};
 
-/// The inputs of the steps, and the results that later steps need.
+/// The state for resolving the services of a spec. It holds the inputs, and the intermediate results that later steps need.
 pub(super) struct Resolver<'a> {
     pub loaded: &'a LoadedSpec,
     pub catalog: &'a mut Catalog,
@@ -19,12 +19,13 @@ pub(super) struct Resolver<'a> {
     pub release_name: &'a str,
     pub release: &'a Release,
     pub folders: &'a mut SpecFolders,
-    /// The chain-wide settings by service key. The overrides of nodes are merged over them.
+    /// The chain-wide settings of each service, by service key. A node's own settings override these settings.
     pub chain_wide: BTreeMap<String, Service>,
 }
 
 impl Resolver<'_> {
-    /// Resolves the stack plugin as a service, and replaces the paths of folders in the stack's kinds and options.
+    /// Resolves the options and images of the stack plugin. Also replaces local paths with their content in the parts of `spec` that the
+    /// stack defines.
     pub fn stack_service(&mut self, spec: &mut ChainSpec) -> Result<ResolvedService, ResolveError> {
         let (loaded, stack) = (self.loaded, self.stack);
         let descriptor = &stack.descriptor;
@@ -79,8 +80,8 @@ impl Resolver<'_> {
                     &given,
                     (spec, release_name),
                 )?;
-                // Let nodes inherit the shortened copy of each large file. Otherwise, every node with its own options would read and store
-                // the whole file again.
+                // If an option is a large JSON file, nodes inherit a copy without the `x-chain-bulk` keys. Otherwise, each node with its
+                // own options would read and store the whole file again.
                 given.options.extend(resolved.options.abridged.clone());
                 services.push(resolved);
                 self.chain_wide
@@ -101,7 +102,8 @@ impl Resolver<'_> {
         for (index, node) in spec.node_entries().iter().enumerate() {
             for (key, given) in &node.services {
                 let pointer = format!("/spec/nodes/{index}/services/{key}");
-                // Include the stack, because it also keeps node secrets, and a node may supply its own.
+                // Find the chain-wide service that the node overrides. Include the stack in the search: the stack also stores secrets for
+                // nodes, and a node may supply its own secret.
                 let base = std::iter::once(stack)
                     .chain(services)
                     .find(|service| service.key() == *key)
@@ -121,7 +123,7 @@ impl Resolver<'_> {
         Ok(overrides)
     }
 
-    /// Resolves a node's `given` settings for the chain-wide service `base`.
+    /// Resolves one service for one node. Applies the node's own settings (`given`) on top of the chain-wide service (`base`).
     fn node_service(
         &mut self,
         spec: &ChainSpec,

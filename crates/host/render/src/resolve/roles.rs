@@ -121,8 +121,8 @@ pub(super) fn instances(
         .collect()
 }
 
-/// Returns the recorded plugin build that corresponds to a stored file path. Earlier releases stored such a path when a node had its own
-/// plugin.
+/// Finds a plugin for a stored spec that names the plugin by file path. Searches the builds in `spec.plugins` instead of opening the file.
+/// Earlier releases stored such a path when a node had its own plugin.
 fn recorded_for_path(
     spec: &chain_model::spec::ChainSpec,
     catalog: &Catalog,

@@ -1,4 +1,5 @@
-//! Lets a JSON file in one service's options select the plugin of a later role.
+//! Selects a plugin automatically from the content of a JSON file. The file, such as a genesis file, is an option of a service that was
+//! resolved earlier.
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -6,7 +7,7 @@ use serde_json::{Map, Value};
 use super::ResolvedService;
 use crate::options::properties;
 
-/// The key in the schema of a file option that lists the rules by role.
+/// The schema keyword that lets the content of a file option select plugins. Its value maps each role to a list of selection rules.
 pub const SELECTS: &str = "x-chain-selects";
 
 #[derive(Deserialize)]

@@ -10,8 +10,8 @@ use chain_model::spec::{ChainSpec, LoadedSpec, Service, Services, env};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_runtime::SharedPlugin;
 
-/// Returns `services.stack`, which sets the images and resources of the stack's own containers. The stack's plugin and options are in
-/// `spec.stack` and `spec.options` instead.
+/// Returns the settings under `services.stack`, which are the images and resources of the stack's own containers. Fails if that entry sets
+/// a plugin or options, because they belong in `spec.stack` and `spec.options`.
 pub(super) fn stack_overrides(
     loaded: &LoadedSpec,
     spec: &ChainSpec,
@@ -119,7 +119,8 @@ pub(super) fn service(
     })
 }
 
-/// Returns the image of each container of a plugin: the user's choice, or else the release's default with the chain's prefix.
+/// Returns the image for each container of a plugin. Uses the user's image if one is set. Otherwise, uses the release's default image, with
+/// the registry prefix from `spec.images.prefix`.
 fn images(
     descriptor: &Descriptor,
     given: &Service,

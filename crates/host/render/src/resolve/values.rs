@@ -96,7 +96,7 @@ pub(super) fn check(loaded: &LoadedSpec) -> Result<(), SpecError> {
     Ok(())
 }
 
-/// Returns the stack's default number of nodes, which has the same limits as `--nodes`.
+/// Returns the stack's default number of nodes. Fails if that number is outside the range that `--nodes` accepts.
 pub(super) fn default_nodes(
     loaded: &LoadedSpec,
     stack: &Descriptor,
@@ -205,10 +205,10 @@ impl ExplicitValues<'_> {
         if let Some(size) = &storage.size {
             let pointer = format!("{pointer}/size");
             self.refuse_value(&pointer, size, || {
-                // An earlier check has already rejected invalid quantities.
+                // Skip a size that cannot be parsed, because an earlier check has already reported it.
                 let bytes = quantity(size)?;
-                // Refuse a size without a unit here only if it comes from a flag. A chain file may repeat the size of an existing chain, so
-                // `volume_sizes` checks sizes from files later.
+                // Refuse a size without a unit only if the size comes from a flag. Sizes from a chain file are checked later, in
+                // `volume_sizes`, because the file may only repeat the size of an existing chain.
                 let lacks_unit = self.0.flags.contains_key(&pointer) && is_too_small(size);
                 (bytes < 1.0 || lacks_unit).then(|| {
                     "expected a volume size, such as 10Gi; a number without a unit means bytes"

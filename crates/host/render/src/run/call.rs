@@ -1,4 +1,4 @@
-//! Builds a plugin call for a subject, taking the overrides of the subject's node into account.
+//! Builds the arguments of a plugin call for one subject. If the subject belongs to a node with its own settings, uses these settings.
 
 use chain_model::object::set;
 use chain_plugin_sdk::container;
@@ -34,8 +34,8 @@ impl Run<'_> {
         self.call_with(service, subject, phase, options)
     }
 
-    /// Builds a `provision` call for a session that has already received the service's options. Secret options with `x-chain-cached` are
-    /// sent as empty strings.
+    /// Builds a `provision` call for a session that has already received the same options. Sends an empty string for each secret option
+    /// that is marked `x-chain-cached`, because the plugin has cached the value.
     pub(super) fn repeated_provision(&self, service: &ResolvedService, subject: &Subject) -> Call {
         let mut options = service.options.to_value(false, subject.kind == "chain");
         let schema = &service.plugin.descriptor.options;
@@ -80,8 +80,8 @@ impl Run<'_> {
         }
     }
 
-    /// Returns the service's items to regenerate for a subject. An item must be requested by the run and marked `renewable` in the
-    /// descriptor.
+    /// Returns the names of the stored items, such as certificates, that the plugin must regenerate for a subject. Includes an item only if
+    /// this run requests its renewal and the plugin declares it as `renewable`.
     pub(super) fn items_to_renew(
         &self,
         service: &ResolvedService,
@@ -98,8 +98,8 @@ impl Run<'_> {
     }
 }
 
-/// Returns the index of the node in the user's spec that a subject belongs to. The index comes from `extra.from` of the subject or an
-/// ancestor.
+/// Finds the node that a subject belongs to, and returns the node's index in `spec.nodes`. Reads the index from the JSON pointer
+/// `extra.from`, such as `/nodes/2`. If the subject has no such pointer, tries its ancestors.
 pub fn node_of(subject: &Subject, subjects: &[Subject]) -> Option<usize> {
     let mut at = Some(subject);
     for _ in 0..8 {

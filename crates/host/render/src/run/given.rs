@@ -1,4 +1,4 @@
-//! Collects what plugins return for a subject: kept items, configured files, facts and notes.
+//! Collects the results of plugin calls: generated keys and certificates (kept items), files from `configure`, facts and warnings.
 
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
@@ -58,7 +58,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Adds an item to the run, and to the next key Secret of its subject.
+    /// Records a newly generated item, such as a key. Later plugin calls can read the item, and it will be stored in the subject's next key
+    /// Secret.
     pub(super) fn keep(&self, place: ItemAddress, item: KeptItem) {
         let (subject, key) = (place.subject.clone(), place.key());
         self.run_state.keep(

@@ -1,4 +1,5 @@
-//! The inputs of a run that do not come from the spec: time, entropy, consents, and the order of calls.
+//! The inputs of a run that do not come from the spec: the time, the random seed, the user's approvals to share secrets, and the order of
+//! plugin calls.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,17 +11,19 @@ pub struct RunInputs {
     pub now_ms: u64,
     /// The run's random seed, from the operating system.
     pub seed: [u8; 32],
-    /// The secret sharing that the user has approved, as (creating role, receiving role, item).
+    /// The secrets that the user allows one plugin to read from another. Each entry is (role that creates the secret, role that reads it,
+    /// name of the secret).
     pub consents: Consents,
     /// The number of threads that call plugins.
     pub threads: usize,
-    /// The existing items to regenerate.
+    /// The stored keys and certificates that this run must regenerate.
     pub renew: Renewal,
-    /// The order of calls, and how they share sessions.
+    /// The order of the plugin calls, and whether several calls reuse one plugin session.
     pub call_order: CallOrder,
 }
 
-/// The order of calls, and how they share sessions. Results must not depend on this, and `plugin check` verifies that they do not.
+/// The order of the plugin calls, and whether several calls reuse one plugin session. A plugin's output must be the same for every variant.
+/// `plugin check` verifies this.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum CallOrder {
     /// Calls follow the order of the subjects, and sessions are reused where possible.
@@ -49,5 +52,5 @@ impl CallOrder {
     }
 }
 
-/// The names of the renewable items to regenerate, by subject.
+/// The names of the stored items, such as certificates, that a run must regenerate. The map key is the subject ID.
 pub type Renewal = BTreeMap<String, BTreeSet<String>>;

@@ -1,4 +1,5 @@
-//! Splits the calls of a phase into jobs and runs them on several threads. Later jobs reuse the sessions.
+//! Splits the plugin calls of a phase, such as `render`, into batches (jobs), and runs the jobs on several threads. Jobs reuse the plugin
+//! sessions of earlier jobs.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,14 +20,16 @@ pub(super) struct Job {
     subjects: Vec<usize>,
 }
 
-/// The minimum number of subjects in a job. For fewer subjects, another session costs more than it saves.
+/// The minimum number of subjects in a job. Each parallel job needs its own plugin session. For a smaller job, opening the session would
+/// take more time than the parallelism saves.
 const MIN_SUBJECTS: usize = 2;
 
-/// The memory limit for all idle sessions together. It depends on the number of threads, so it is not part of the render budget.
+/// The total memory limit for idle plugin sessions. This memory is not counted against the render budget, because the number of sessions
+/// depends on the number of threads.
 const MAX_IDLE_BYTES: usize = 512 << 20;
 
 impl Run<'_> {
-    /// Returns the jobs of a service in one phase, for the subjects whose index `wanted` accepts.
+    /// Splits a service's plugin calls for one phase into jobs that can run in parallel. `wanted` filters the subjects by their index.
     pub(super) fn jobs(
         &self,
         phase: Phase,
@@ -109,7 +112,8 @@ impl Run<'_> {
         };
         let mut parts = Vec::new();
         let mut open: Option<(&ResolvedService, Arc<ServiceView>, Session)> = None;
-        // The service of the last `provision` call in the open session.
+        // The service settings that the last `provision` call sent to the open session. A call with the same settings can omit cached
+        // secrets.
         let mut provisioned: Option<&ResolvedService> = None;
         for index in &job.subjects {
             let Some(subject) = self.topology.subjects.get(*index) else {
@@ -119,7 +123,8 @@ impl Run<'_> {
             if job.phase == Phase::Configure && self.reuse_configured(service, subject)? {
                 continue;
             }
-            // A node may use a different plugin for this role, which needs a separate session.
+            // Open a new session if the current session belongs to a different plugin. This happens when a node overrides the role's
+            // plugin.
             let alone = self.run_inputs.call_order == CallOrder::OneSessionPerCall;
             if open
                 .as_ref()
@@ -181,7 +186,7 @@ impl Run<'_> {
         Ok(parts)
     }
 
-    /// Returns a session of `service` with the access that `phase` allows. Reuses an idle session if possible.
+    /// Opens a plugin session for `service`, or reuses an idle session. The session can read only the data that is allowed in `phase`.
     fn open(
         &self,
         service: &ResolvedService,

@@ -1,4 +1,5 @@
-//! Builds key Secrets from the items that a run generates, and warns about secret options that no new item used.
+//! Groups newly generated keys and certificates into Secrets. Also warns about secret options that had no effect because no key was
+//! generated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,7 @@ use chain_model::state::{KeptItem, Vault};
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// New items by subject.
+/// The keys, certificates and other items that this run has generated, by subject ID.
 pub(super) type NewItems = BTreeMap<String, BTreeMap<ItemKey, KeptItem>>;
 
 /// Builds one key Secret for each subject with new items, using the subject's next version number.
@@ -41,8 +42,9 @@ pub(super) fn new_vaults(uid: &str, known: &Known, new_items: NewItems) -> Vec<V
         .collect()
 }
 
-/// Warns about secret options that had no effect, because plugins read such options only when they generate new keys. Skips options with
-/// `x-chain-compared`: the plugin itself checks whether such a value matches the current key.
+/// Warns about secret options that had no effect. Plugins read secret options only when they generate new keys.
+///
+/// Skips options with `x-chain-compared`. For these options, the plugin itself warns if the value differs from the current key.
 pub(super) fn unused_secret_options<'a>(
     resolved: &Resolved,
     subjects: &[Subject],
@@ -85,8 +87,8 @@ pub(super) fn unused_secret_options<'a>(
             node.and_then(|_| resolved.all().find(|other| other.key() == service.key()));
         for (option, property) in properties(&service.plugin.descriptor.options) {
             let value = service.options.secret.get(option);
-            // Do not warn about an option that names a folder with private keys. The option stays in the chain file while the user adds the
-            // folder's nodes one at a time.
+            // Skip options that need no warning. For example, an option that names a folder of private keys is expected to stay in the
+            // chain file, because the user may add the nodes from that folder one at a time.
             if value.is_none()
                 || is_key_folder(property)
                 || property.get("x-chain-compared") == Some(&true.into())

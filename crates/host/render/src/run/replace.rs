@@ -1,4 +1,5 @@
-//! Generates and activates the successors of replaceable keys.
+//! Rotates cryptographic keys in two steps. First, a new key (the successor) is generated and stored next to the current key. Later, the
+//! new key is activated and replaces the current key.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -13,18 +14,20 @@ use serde_json::Value;
 use super::{PipelineError, Run};
 use crate::ResolvedService;
 
-/// In a [`Renewal`](super::Renewal), this prefix before a key's name requests a successor for that key.
+/// The prefix of a [`Renewal`](super::Renewal) entry that starts a key rotation. `@generate/NAME` generates a new value for the key `NAME`,
+/// but does not use it yet.
 pub const GENERATE: &str = "@generate/";
-/// In a [`Renewal`](super::Renewal), this prefix before a key's name replaces that key with its successor.
+/// The prefix of a [`Renewal`](super::Renewal) entry that completes a key rotation. `@activate/NAME` replaces the key `NAME` with the value
+/// that was generated earlier.
 pub const ACTIVATE: &str = "@activate/";
 
-/// Returns whether an entry of a [`Renewal`](super::Renewal) replaces a key.
+/// Returns whether a [`Renewal`](super::Renewal) entry is a step of a key rotation: `@generate/NAME` or `@activate/NAME`.
 pub fn is_replacement(entry: &str) -> bool {
     entry.starts_with(GENERATE) || entry.starts_with(ACTIVATE)
 }
 
-/// Returns the replaceable cryptographic keys of a subject, by name. If several plugins declare the same key, the strictest declaration
-/// applies.
+/// Returns the cryptographic keys of a subject that can be rotated, by name. If several plugins declare the same key, the restrictions of
+/// all these plugins apply.
 pub fn keys_of<'a>(
     services: impl IntoIterator<Item = &'a ResolvedService>,
     public: &PublicData,
@@ -59,8 +62,8 @@ fn successor(item: &ItemAddress) -> ItemAddress {
 }
 
 impl Run<'_> {
-    /// Returns the existing items that belong to the requested cryptographic keys. A key is requested if the run's renewal list has an
-    /// entry that consists of `prefix` and the key's name.
+    /// Returns the stored items, such as a private key and its certificate, that one step of a key rotation affects. `prefix` selects the
+    /// step: `@generate/` or `@activate/`.
     fn requested(
         &self,
         prefix: &str,
@@ -77,8 +80,8 @@ impl Run<'_> {
             .collect()
     }
 
-    /// Returns the stored secrets that a renewal needs. For each item in `renewed`, returns all items of the same cryptographic key. For
-    /// example, a root CA needs its own private key to renew its certificate.
+    /// Returns the stored values that a plugin needs to renew the items in `renewed`. These are all items that belong to the same
+    /// cryptographic key. For example, a root CA needs its own private key to renew its certificate.
     pub(super) fn renewal_secrets(
         &self,
         service: &ResolvedService,
@@ -104,7 +107,8 @@ impl Run<'_> {
             .collect()
     }
 
-    /// Generates and activates the requested keys of one service. The regular call of `provision` then derives the facts.
+    /// Performs the requested key rotation steps for one service: generates new keys, activates previously generated keys, or both.
+    /// Afterward, the normal `provision` call derives the facts, such as public keys, from the active keys.
     pub(super) fn replace_keys(
         &self,
         service: &ResolvedService,
@@ -126,7 +130,8 @@ impl Run<'_> {
         let hidden = self.requested(GENERATE, service, subject);
         let activated = self.requested(ACTIVATE, service, subject);
         if !hidden.is_empty() {
-            // A plugin may derive its items from the new key of an earlier plugin.
+            // Show the plugin the new values of all keys that are being rotated. The plugin may derive its own items from a key that
+            // another plugin has just generated.
             let items = self
                 .services
                 .iter()
@@ -151,7 +156,8 @@ impl Run<'_> {
                 chain_plugin_sdk::descriptor::Phase::Provision,
             );
             call.renew = hidden.iter().map(|item| item.name.clone()).collect();
-            // Read the options of the next key from the state record. The spec gets these options only when that key is activated.
+            // Apply the plugin options that were chosen for the new key. They come from the state record, because the spec is updated only
+            // when the new key is activated.
             let next = self
                 .known
                 .head
@@ -201,7 +207,8 @@ impl Run<'_> {
                 );
             }
         }
-        // For an external key, only the public items have successors.
+        // If the private key is stored externally, the rotation stages new values only for public items, such as the certificate. Skip the
+        // secret items in that case.
         let has_successor = |item: &ItemAddress| bytes_of(&successor(item)).is_some();
         let is_generated = activated.iter().any(has_successor);
         for item in activated {

@@ -10,10 +10,10 @@ use chain_model::spec::redact::has_url_password;
 use chain_runtime::PluginError;
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// Returns a warning for each URL that contains a password in a non-secret option. Each warning comes with the name of its plugin.
+/// Returns a warning for each non-secret option that contains a URL with a password. Each warning is paired with the name of its plugin.
 ///
-/// Fails if the chain is new and the plugin has a secret option for the password. An existing chain gets only the warning, because its
-/// nodes read secret options only when they are created.
+/// For a new chain, fails instead if the plugin offers a secret option for the password. An existing chain gets only the warning. It cannot
+/// switch to the secret option, because secret options are read only when a node is created.
 pub(super) fn check(
     resolved: &Resolved,
     known: &Known,
@@ -57,7 +57,8 @@ pub(super) fn check(
     Ok(warnings)
 }
 
-/// The secret option that belongs to a URL option: `databasePassword` for `databaseUrl`.
+/// Returns the name of the secret password option that matches a URL option, if the plugin has one. For example, returns `databasePassword`
+/// for `databaseUrl`.
 fn password_option(service: &ResolvedService, url_option: &str) -> Option<String> {
     let name = format!("{}Password", url_option.strip_suffix("Url")?);
     let properties: &Value = service.plugin.descriptor.options.get("properties")?;

@@ -10,7 +10,7 @@ use crate::resolve::{STACK_ROLE, service_key, split_key};
 
 /// The settings of one plugin.
 pub struct Entry<'a> {
-    /// The key of the plugin's service.
+    /// The service key, which is `ROLE` or `ROLE/INSTANCE`.
     pub key: String,
     pub plugin: Option<&'a str>,
     pub options: &'a mut Map<String, Value>,
@@ -19,7 +19,8 @@ pub struct Entry<'a> {
 }
 
 impl Entry<'_> {
-    /// Removes the settings that `is_selected` chooses by path and value.
+    /// Removes each option and image for which `is_selected` returns true. The callback receives the setting's path, such as
+    /// `options/NAME`, and its value.
     pub fn remove_if(&mut self, mut is_selected: impl FnMut(&str, &Value) -> bool) {
         self.options
             .retain(|name, value| !is_selected(&format!("options/{name}"), value));
@@ -30,7 +31,8 @@ impl Entry<'_> {
     }
 }
 
-/// Calls `change` with each entry. The stack has one entry for its options, and one for its images.
+/// Calls `change` with the settings of each plugin in the spec. Calls it twice for the stack plugin: once with the options and once with
+/// the images.
 pub fn edit(spec: &mut ChainSpec, mut change: impl FnMut(Entry<'_>)) {
     change(Entry {
         key: STACK_ROLE.to_owned(),

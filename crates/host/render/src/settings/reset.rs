@@ -12,11 +12,11 @@ use super::entries::{self, Entry};
 use crate::options::{PREVIOUS_DEFAULT, is_fixed};
 use crate::resolve::split_key;
 
-/// Removes the settings of replaced plugins from `spec`, so that each new plugin starts with its own defaults. A plugin is replaced if
-/// `spec` and `stored` name different plugins for a service.
+/// Removes old settings from `spec` when a service switches to a different plugin, so that the new plugin starts with its own defaults.
+/// `stored` is the spec before the switch.
 ///
-/// An option that both plugins have is kept if it is immutable or the user has changed it. Returns a warning for each removed setting that
-/// was not a default.
+/// If both plugins have the same option, the value is kept when the option is immutable or the user has changed it. Returns a warning for
+/// each removed setting that was not a default.
 pub fn reset_replaced(
     spec: &mut ChainSpec,
     mut stored: ChainSpec,
@@ -41,7 +41,7 @@ pub fn reset_replaced(
                 .map(|new| catalog.find_for(&requested, new))
             && new.name() != old
         {
-            // A plugin that is no longer installed can still be replaced.
+            // If the old plugin is no longer installed, use an empty descriptor, so that the user can still switch to the new plugin.
             let old = catalog
                 .known(old)
                 .map(|old| old.descriptor.clone())
@@ -86,8 +86,8 @@ fn reset(
     let (name, mut warnings) = (split_key(&entry.key).1.to_owned(), Vec::new());
     entry.remove_if(|path, value| {
         let old_schema = option_schema(old, path).unwrap_or_default();
-        // Compare with both the release's default and the generic default. Older specs store the generic default of the main image,
-        // regardless of their release.
+        // Check whether the value was a default of the old plugin. Compare with both the release-specific default and the general default,
+        // because older specs store the general default of the main image for every release.
         let is_default = [release, ""]
             .iter()
             .any(|release| default_of(old, path, image_prefix, release).as_ref() == Some(value))

@@ -1,5 +1,5 @@
-//! Calls the hook `connect` for both locations of an application (local and in the cluster), and checks its answers as
-//! `kubectl chain connect` does.
+//! Tests a plugin's `connect` hook, which tells applications how to reach the chain. Calls the hook for a local application and for an
+//! application in the cluster. Validates the results in the same way as `kubectl chain connect`.
 
 use chain_plugin_sdk::connect::{Arguments, Location};
 
@@ -16,7 +16,8 @@ use chain_runtime::Runtime;
 
 const HINT: &str = "see the hook `connect` in docs/reference/plugin-operations.md";
 
-/// Checks the hook of the plugin under test, if it has one. `prepared` is the chain in `store`.
+/// Tests the `connect` hook of the checked plugin, if the plugin has that hook. `prepared` is the rendered test chain, and `store` holds
+/// its stored state.
 pub async fn check(
     subject: &CheckedPlugin<'_>,
     runtime: &Runtime,

@@ -6,7 +6,8 @@ use chain_render::inheritance::lost_features;
 
 use crate::check::{Check, CheckedPlugin};
 
-/// Adds a warning for each feature that the chain loses with the plugin. `public` has the facts of the rehearsed chain.
+/// Adds a warning for each feature that is unavailable when a chain uses the checked plugin. `public` holds the facts that the plugins
+/// published for the test chain.
 pub fn check(
     subject: &CheckedPlugin<'_>,
     resolved: &Resolved,

@@ -1,5 +1,5 @@
-//! Calls every hook of the plugin against simulated nodes. A hook may report errors about such nodes, but it must not
-//! panic, and its result must have the documented shape.
+//! Calls every hook of the plugin against simulated nodes. A hook may return an error, because the nodes give no real answers. However, it
+//! must not panic, and a successful result must have the documented format.
 
 mod nodes;
 mod shape;
@@ -23,10 +23,11 @@ use self::nodes::{Behavior, SimulatedNodes};
 use super::{RehearsalError, all_permissions, message_and_hint};
 use crate::check::{Check, CheckedPlugin};
 
-/// The hooks that the host calls without a cluster, and that must succeed.
+/// The hooks that the host calls without access to a cluster. These hooks must succeed even if no node responds.
 const WITHOUT_STEPS: [&str; 2] = [BACKUP, METRICS];
 
-/// Checks the hooks, except for `connect`, which has its own check. `prepared` is the chain in `store`.
+/// Tests all hooks of the checked plugin, except for `connect`, which has its own check. `prepared` is the rendered test chain, and `store`
+/// holds its stored state.
 pub async fn check(
     subject: &CheckedPlugin<'_>,
     runtime: &Runtime,
@@ -85,7 +86,8 @@ pub async fn check(
                     OperateError::Failed { .. }
                     | OperateError::Plugin(PluginError::Diagnosed { .. }),
                 ) if !WITHOUT_STEPS.contains(&hook) => None,
-                // Users can stop other hooks with `--timeout`, but the `gate` hook must time out by itself.
+                // A hook that never finishes gets only a warning, because users can stop it with `--timeout`. For the `gate` hook (the
+                // health check between restarts), this is an error: that hook must time out by itself.
                 Err(OperateError::Endless { .. }) if hook != GATE => {
                     let message = format!("hook `{hook}` never times out when {behavior}");
                     check.warn(&path, message, Some(&hint));

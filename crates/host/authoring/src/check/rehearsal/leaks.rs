@@ -1,7 +1,8 @@
-//! Finds secrets that leak into public output: rendered objects other than Secrets, facts, public files and log lines.
+//! Finds secrets that leak into public output, such as non-Secret objects, facts, public files and log lines.
 //!
-//! The search covers the secret items of all plugins. It also covers the random bytes that the checked plugin drew, because its keys
-//! can often be derived from them. Random bytes in a public item, such as a certificate's serial number, are intentionally public.
+//! The check searches for the stored secrets of all plugins. It also searches for the random bytes that the checked plugin received,
+//! because private keys can often be derived from these bytes. Random bytes that appear in a public item, such as a certificate's serial
+//! number, do not count as a leak.
 
 mod drawn;
 
@@ -20,7 +21,8 @@ use chain_render::run::Outcome;
 use chain_runtime::contract::{Content, Place};
 
 const HINT: &str = "this output is not secret: declare the secret under `kept` with `secret: true`, and bind it by reference with `at.own(NAME)`";
-/// The length of the secret prefix to search for in a log line. The log truncates long lines and removes the line breaks of a PEM key.
+/// How many bytes from the start of a secret to search for in log lines. A search for the whole secret could miss a leak, because the log
+/// truncates long lines and removes the line breaks of a PEM key.
 const LINE_BEGINNING: usize = 128;
 
 /// Scans all public output of a run and returns the number of leaks. `seed` is the run's seed.
@@ -49,7 +51,7 @@ pub fn check(
         };
         let plugin = service.plugin.name();
         for fragment in &part.rendered.fragments {
-            // Invalid JSON is reported later, by the merge.
+            // Skip invalid JSON. A later step reports the error when it merges the plugins' output.
             let Ok(body) = serde_json::from_str::<Value>(&fragment.body) else {
                 continue;
             };

@@ -1,4 +1,5 @@
-//! Finds errors that the API server would reject, both in each plugin's rendered parts and in the merged objects.
+//! Finds errors for which the Kubernetes API server would reject an object. Checks the output of each plugin separately, and then the
+//! merged objects.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use chain_runtime::contract::Place;
 
 const HINT: &str = "the API server would reject the object or drop the field; `kubectl explain` lists the valid fields";
 
-/// The results of checking the rendered parts.
+/// The results of checking each plugin's output before the outputs are merged.
 #[derive(Debug, Default)]
 pub struct SeenParts {
     /// The number of errors in the parts of all plugins.
@@ -40,7 +41,7 @@ pub fn check_parts(subject: &CheckedPlugin<'_>, outcome: &Outcome, check: &mut C
             seen.own.extend(workload(outcome, part));
         }
         for fragment in &part.rendered.fragments {
-            // Invalid JSON is reported later, by the merge.
+            // Skip invalid JSON. A later step reports the error when it merges the plugins' output.
             let Ok(body) = serde_json::from_str::<Value>(&fragment.body) else {
                 continue;
             };
@@ -138,8 +139,8 @@ fn undeclared_probe_ports(object: &Object) -> Vec<(&str, String)> {
     found
 }
 
-/// Returns whether `error` is about an unknown field, and the plugin has the permission `field:NAME` for that field. Plugins request this
-/// permission for Kubernetes fields that are newer than this host.
+/// Returns whether an "unknown field" error can be ignored, because the plugin requests the permission `field:NAME` for that field. Plugins
+/// request this permission for Kubernetes fields that are newer than this host.
 fn is_asked(error: &SchemaError, permissions: &[String]) -> bool {
     let SchemaError::Unknown { field, .. } = error else {
         return false;
@@ -149,7 +150,7 @@ fn is_asked(error: &SchemaError, permissions: &[String]) -> bool {
         .any(|permission| permission.strip_prefix("field:") == Some(field.as_str()))
 }
 
-/// Returns the workload of a part's subject, named in kubectl's format.
+/// Returns the name of the workload that a rendered part belongs to, in kubectl's `KIND/NAME` format.
 fn workload(outcome: &Outcome, part: &RenderedPart) -> Option<String> {
     let subject = outcome
         .subjects

@@ -140,7 +140,8 @@ async fn silent_options(
         .find(|service| service.plugin.name() == plugin.name())
         .unwrap();
     let mut silent = Vec::new();
-    // Skip key folders, which are inputs that are never stored. `tests/create_offline/fabric_import.rs` changes one.
+    // Skip options that name a folder of private keys, because their values are never stored. `tests/create_offline/fabric_import.rs` tests
+    // a change to such an option.
     for (name, schema) in
         properties(&descriptor.options).filter(|(_, schema)| !is_key_folder(schema))
     {

@@ -1,7 +1,8 @@
 //! Finds permissions that a plugin requests but does not use. Users would have to grant them for no reason.
 //!
-//! The check renders the chain again without the plugin's permissions. Each refusal reveals a permission that the plugin uses. Rendering
-//! does not reveal which containers operations access, so the check reads those containers from the descriptor.
+//! The check renders the chain again with none of the plugin's permissions granted. Each "forbidden" error reveals a permission that the
+//! plugin uses. Operations do not run during rendering, so the check compares `exec:` permissions with the containers that the descriptor
+//! lists instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,8 +48,8 @@ pub async fn used(
     Ok(refused.collect())
 }
 
-/// Checks the plugin's effects that `notes` report, such as running an undeclared image. Warns if the plugin does not request the
-/// permission for an effect. Returns the permissions that all effects need.
+/// Checks actions of the plugin that need a permission, such as running an undeclared image. `notes` describes these actions. Adds a
+/// warning if the plugin does not request the permission. Returns the permissions that the actions need.
 pub fn check_effects(
     subject: &CheckedPlugin<'_>,
     notes: Vec<(String, Diagnostic)>,
@@ -83,7 +84,7 @@ pub fn check_effects(
     needed
 }
 
-/// Warns about permissions that neither a rehearsed chain nor an operation uses.
+/// Warns about each permission that the plugin requests, but needs neither for the test chains nor for its operations.
 pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut Check) {
     let descriptor = subject.descriptor();
     for (index, permission) in descriptor.permissions.iter().enumerate() {
@@ -93,7 +94,8 @@ pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut C
             operations.any(|operation| operation.exec.iter().any(|target| target == name))
         };
         let is_inherited = !subject.plugin.declared().permissions.contains(permission);
-        // The variables and files can depend on the selected user, and a rehearsal does not vary the user.
+        // Do not report permissions for the environment variables and files of connection settings. Which of these exist depends on the
+        // selected blockchain user, and this check does not try different users.
         let depends_on_user = permission.starts_with(variables::PERMISSION)
             || permission.starts_with(FILE_PERMISSION);
         if is_inherited

@@ -1,6 +1,7 @@
-//! Finds secrets that are not derived from entropy, by comparing two chains that differ only in their entropy.
+//! Finds predictable secrets. The check creates the same chain with two different random seeds, and reports each secret that is equal in
+//! both chains.
 //!
-//! Anyone who has the plugin can compute such a secret. Public items and user-supplied secrets may be equal in both chains.
+//! Anyone who has the plugin could compute such a secret. Public items and user-supplied secrets are allowed to be equal.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,8 @@ pub const HINT: &str = "generate the secret from `entropy` in `provision`; if th
 /// Identifies a secret item by service key, subject and item name.
 type Place = (String, String, String);
 
-/// Returns the service key and an error message for each secret that is equal in `vaults` and `others`.
+/// Compares the generated secrets of two chains that used different random seeds (`vaults` and `others`). For each secret that is equal in
+/// both, returns the service key and an error message.
 pub fn find(resolved: &Resolved, vaults: &[Vault], others: &[Vault]) -> Vec<(String, String)> {
     common_secrets(vaults, others)
         .into_iter()

@@ -1,4 +1,5 @@
-//! Compares a service with the reference plugin of its role, to find constant identities and a missing data volume.
+//! Compares the checked plugin with a known-good plugin for the same role (the reference plugin). Detects two mistakes: a hard-coded
+//! identity, such as a node address, and a missing data volume.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,8 @@ use crate::role_example::RoleOfStack;
 use crate::role_output::RoleOutput;
 use crate::sample_chain::SEED;
 
-/// Runs the comparison. `outcome` is the chain that was rehearsed with the seed [`SEED`].
+/// Compares the checked plugin with a known-good plugin for the same role. `outcome` is the output of the test chain, which must have used
+/// the random seed [`SEED`].
 pub fn check(
     subject: &CheckedPlugin<'_>,
     resolved: &Resolved,
@@ -111,7 +113,7 @@ pub fn check(
     Ok(())
 }
 
-/// Whether a value can contain a key, address or hash. Numbers, short words and zero padding cannot.
+/// Returns whether a JSON value could contain a key, an address or a hash. Returns false for numbers, short strings and strings of zeros.
 fn may_be_identity(value: &Value) -> bool {
     match value {
         Value::String(text) => {

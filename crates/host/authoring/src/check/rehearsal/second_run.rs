@@ -1,5 +1,5 @@
-//! Checks that a second run changes nothing. The chain is created and stored, and the pipeline then runs again on the stored records,
-//! at a later time and with different entropy.
+//! Checks that applying a chain is idempotent. Creates and stores a test chain, and then applies it again with a later time and a different
+//! random seed. The second run must change nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,11 +20,11 @@ use chain_render::resolve::service_key;
 use chain_render::run::{CallOrder, Outcome, RunInputs};
 use chain_runtime::Runtime;
 
-/// Two random seeds: one for the run that creates the chain, and one for the second run. Both differ from the seed of the earlier
-/// rehearsal.
+/// Two random seeds: one for the run that creates the chain, and one for the second run. Both differ from the seed that the earlier checks
+/// used.
 const SEEDS: [u8; 2] = [8, 9];
 
-/// Returns the settings for rehearsing a chain with stored records.
+/// Builds the `RunSettings` for creating or applying the in-memory test chain.
 pub fn settings<'a>(
     runtime: &'a Runtime,
     run_inputs: &'a RunInputs,
@@ -44,9 +44,10 @@ pub fn settings<'a>(
     }
 }
 
-/// Creates the chain, runs the pipeline again on its records, and checks that no item is regenerated and no object changes.
+/// Creates and stores the test chain, and then applies it again. Checks that no key is regenerated and no object changes.
 ///
-/// `vaults` come from the same chain with different entropy. `parts` is the result of checking that chain's rendered parts.
+/// `vaults` holds the keys from an earlier run with a different random seed, and is used to detect predictable secrets. `parts` is the
+/// result of checking the plugins' output in that earlier run.
 pub async fn check(
     subject: &CheckedPlugin<'_>,
     runtime: &Runtime,
@@ -101,8 +102,8 @@ pub async fn check(
         let message = format!("{what} changed on the second run, which used the stored state");
         report(subject, check, plugin, &message);
     }
-    // An object is merged from several plugins, so the change cannot be attributed to one plugin. An author can find the cause by
-    // leaving the plugin out.
+    // Compare the final objects of both runs, and report each difference against the checked plugin. Several plugins contribute to one
+    // object, so another plugin may be the real cause. To find out, the author can run the chain without the checked plugin.
     let values = |objects: &[Finished]| -> BTreeMap<String, String> {
         let values = objects
             .iter()

@@ -183,7 +183,8 @@ fn fits(
     }
 }
 
-/// Returns an error message if a toleration combines individually valid fields in a way that the API server rejects.
+/// Returns an error message if the fields of a toleration contradict each other, such as `operator: Exists` with a `value`. The API server
+/// would reject such a toleration.
 fn contradicts(toleration: &Value) -> Option<String> {
     let text = |key: &str| toleration.get(key).and_then(Value::as_str).unwrap_or("");
     let exists = text("operator") == "Exists";

@@ -80,7 +80,8 @@ pub(in crate::resolve) fn check<'a>(
                 invalid_image_reference(image)
             })?;
         } else if let Some(plugin) = too_large.clone().next() {
-            // Refuse even if the schedule is unchanged, because a flag can add the plugin to a chain that already has the schedule.
+            // Refuse the schedule, because its pod could not load the plugin. Do so even if the user did not change the schedule in this
+            // command: a flag may have just added the plugin.
             let message = format!(
                 "schedules.{name}: plugin `{}` is too large to be stored with the chain",
                 plugin.name()

@@ -26,11 +26,11 @@ pub(super) enum ExpectedType {
     ),
 }
 
-/// Returns the first mismatch between `value` and `shape`, as a relative JSON pointer and a message.
+/// Checks `value` against the expected type (`shape`). Returns the first mismatch, as a relative JSON pointer and a message.
 pub(super) fn differs(value: &Value, shape: &ExpectedType) -> Option<(String, String)> {
     let here = |why: String| Some((String::new(), why));
     match (shape, value) {
-        // Null counts as absent.
+        // Accept null for any type, because null is treated as an omitted field.
         (_, Value::Null) | (ExpectedType::Text, Value::String(_)) => None,
         (ExpectedType::Key, Value::String(key)) => {
             here(format!("`{key}`: {}", invalid_label_key(key)?))

@@ -1,4 +1,4 @@
-//! Simulated nodes that know no protocol, with a simulated clock.
+//! Fake nodes for testing plugin hooks. They give the same response to every request, and use a simulated clock.
 
 use std::cell::Cell;
 use std::fmt;
@@ -12,7 +12,8 @@ use serde_json::Value;
 
 use crate::check::rehearsal::CREATED_MS;
 
-/// After this many steps, each step takes an hour, so that a hook that polls reaches its timeout quickly.
+/// The number of steps, such as requests or sleeps, that take their normal simulated time. Each later step advances the clock by an hour,
+/// so that a polling hook reaches its timeout quickly.
 const PACED_STEPS: u32 = 50;
 const HOUR_MS: u64 = 3_600_000;
 
@@ -34,7 +35,8 @@ impl fmt::Display for Behavior {
     }
 }
 
-/// Runs the steps of one call of a hook. No step leaves the process or changes the chain.
+/// Simulates the steps that a hook requests, such as HTTP requests and commands in pods. Sends no real requests, and does not change the
+/// chain.
 pub struct SimulatedNodes {
     behavior: Behavior,
     now_ms: Cell<u64>,

@@ -1,4 +1,5 @@
-//! Checks the table that a hook returns. The host ignores unknown keys, so a misspelled key would silently have no effect.
+//! Validates the JSON result (the `table`) that a plugin hook returns. The host ignores unknown keys, so without this check a misspelled
+//! key would go unnoticed.
 
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{backup, change, metrics, quorum, repair, status, transactions};
@@ -20,7 +21,7 @@ struct BeforeRestart {
     later: Option<String>,
 }
 
-/// Returns what is wrong with the table of a hook, if anything.
+/// Validates the JSON result (`table`) of a hook against the format that the host expects. Returns an error message if it is invalid.
 pub fn check(operation: &Operation, table: &str, subjects: &[Subject]) -> Result<(), String> {
     let is_absent = ["", "null"].contains(&table.trim());
     match operation.hook.as_str() {
@@ -71,8 +72,9 @@ fn parse<T: DeserializeOwned + Serialize>(table: &str) -> Result<T, String> {
     }
 }
 
-/// Finds an unknown key: a value that is in `given` but is missing from `parsed`. Returns its JSON pointer. Empty values do not count,
-/// because serialization omits them.
+/// Finds a JSON key that the host does not recognize, and returns its JSON pointer. `given` is the hook's original JSON. `parsed` is the
+/// same JSON after deserializing and serializing it again, which drops unknown keys. Ignores empty values, because serialization drops them
+/// too.
 fn unknown_key(given: &Value, parsed: &Value) -> Option<String> {
     let below = |key: String, given: &Value, parsed: Option<&Value>| match parsed {
         Some(parsed) => unknown_key(given, parsed).map(|rest| format!("/{key}{rest}")),

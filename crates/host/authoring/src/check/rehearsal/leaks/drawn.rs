@@ -1,4 +1,4 @@
-//! Splits the random bytes that a plugin draws into pieces that can be searched for.
+//! Splits the random bytes that a plugin received into short pieces. The leak check searches the public output for each piece.
 
 use std::collections::BTreeSet;
 
@@ -8,13 +8,15 @@ use chain_render::manifest::leak::Scanner;
 use chain_render::run::Outcome;
 use chain_runtime::Entropy;
 
-/// The number of bytes examined per entropy stream. Later bytes are usually padding or noise, and rarely a key.
+/// How many random bytes to check for each subject, from the start of its random stream. Later bytes are usually padding or noise, and
+/// rarely a key.
 const DRAWN: usize = 1024;
-/// The length of a piece. With a piece every [`STEP`] bytes, any 32-byte key in the stream contains a complete piece.
+/// The length, in bytes, of each piece of random data to search for. Pieces overlap, and start every [`STEP`] bytes. Any 32-byte key from
+/// the random stream therefore contains at least one complete piece.
 const PIECE: usize = 16;
 const STEP: usize = 8;
 
-/// The random bytes that a plugin may have drawn, by subject.
+/// The random bytes that the host offered to a plugin, by subject ID. The plugin may have used them to generate keys.
 pub struct Drawn(Vec<(String, Vec<u8>)>);
 
 impl Drawn {
@@ -39,11 +41,11 @@ impl Drawn {
     }
 }
 
-/// The pieces of the drawn bytes that appear in no public item.
+/// The pieces of a plugin's random bytes that must stay secret. Pieces that appear in a public item, such as a certificate, are excluded.
 pub struct Pieces<'a>(Vec<(&'a str, &'a [u8])>);
 
 impl<'a> Pieces<'a> {
-    /// Splits the drawn bytes into pieces, and drops the pieces that appear in `public`.
+    /// Splits the plugin's random bytes into pieces. Drops the pieces that appear in a public item (`public`), such as a certificate.
     pub fn new<'p>(drawn: &'a Drawn, public: impl Iterator<Item = &'p [u8]>) -> Self {
         let cut = |(about, bytes): &'a (String, Vec<u8>)| {
             let pieces = bytes.windows(PIECE).step_by(STEP);
@@ -66,7 +68,7 @@ impl<'a> Pieces<'a> {
         Self(secret.map(|(_, piece)| *piece).collect())
     }
 
-    /// Returns each piece with its name for messages.
+    /// Returns each piece of random bytes, paired with a description for error messages.
     pub fn named(&self) -> impl Iterator<Item = (String, &'a [u8])> {
         self.0
             .iter()
@@ -87,7 +89,8 @@ mod tests {
         let drawn = Drawn(vec![("org/a".to_owned(), bytes.clone())]);
         let all = Pieces::new(&drawn, std::iter::empty()).0.len();
         assert_eq!(all, 127);
-        // A PEM certificate that contains 32 of the bytes makes three pieces public.
+        // Put 32 of the random bytes into a PEM certificate. These bytes contain three overlapping pieces, which then no longer count as
+        // secret.
         let certificate = [b"before", &bytes[64..96], b"after"].concat();
         let mut pem = STANDARD.encode(certificate);
         pem.insert(20, '\n');
