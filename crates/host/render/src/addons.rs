@@ -1,7 +1,7 @@
-//! Add-ons: plugins that run beside the nodes of any stack.
+//! Add-ons are optional plugins, such as a block explorer, that run beside the nodes of any blockchain stack.
 //!
-//! An add-on is a service with the role `addon`. The host, not the stack, creates its [`subjects`]. The stack and its plugins
-//! never see an add-on (see [`view`]), so their output does not depend on add-ons, and no add-on can become a voter.
+//! An add-on is a service with the role `addon`. The host creates the add-on's [`subjects`], which represent its pods. The stack and
+//! its plugins never see an add-on (see [`view`]). So their output does not depend on add-ons, and an add-on cannot vote in consensus.
 
 pub mod connect;
 pub(crate) mod layout;

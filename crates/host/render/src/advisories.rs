@@ -6,7 +6,8 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use chain_runtime::recorded::Direction;
 use serde::Deserialize;
 
-/// The keyword at the top level of `options` that maps the name of an image to its advisories.
+/// The schema keyword under which a plugin lists the security advisories for each of its images. The keyword is at the top level of the
+/// plugin's `options` schema.
 pub const KEYWORD: &str = "x-chain-advisories";
 
 /// One vulnerability in a range of versions.
@@ -60,7 +61,7 @@ fn split(image: &str) -> Option<(&str, &str)> {
 pub struct Affected {
     /// The ID and summary of each advisory.
     pub advisories: Vec<String>,
-    /// The same repository with the tag of the plugin's default image.
+    /// The image to use instead. It has the same repository as the affected image, and the tag of the plugin's default image.
     pub replacement: String,
 }
 
@@ -87,7 +88,7 @@ pub fn affecting(plugin: &Descriptor, name: &str, image: &str) -> Option<Affecte
     })
 }
 
-/// Returns the first mistake in a plugin's declaration.
+/// Validates the security advisories that a plugin declares. Returns a description of the first error, if any.
 pub fn mistake(plugin: &Descriptor) -> Option<String> {
     let images = match declared(plugin) {
         Ok(images) => images,

@@ -23,22 +23,23 @@ use crate::manifest::PATCHES;
 use crate::options::properties;
 use crate::resolve::{Resolved, ResolvedService};
 
-/// The schema keyword that maps each reserved flag to its rule. A plugin sets the keyword on its option for extra arguments.
+/// The schema keyword that lists the command-line flags that users may not override, with a `Rule` for each flag. A plugin sets the
+/// keyword on the option through which users pass extra arguments.
 pub const KEYWORD: &str = "x-chain-reserved";
 
-/// A script that copies the folder `$0` into the folder `$1`. It moves older entries with the same names aside, because they would
-/// corrupt a database.
+/// A shell script that copies the contents of the folder `$0` into the folder `$1`. It first moves existing files with the same names
+/// out of the way, because a mix of old and new files would corrupt a database.
 const COPY: &str = r#"cd "$0" && old=$(mktemp -d "$1/.replaced.XXXXXX") && for entry in *; do [ ! -e "$1/$entry" ] || mv "$1/$entry" "$old"; done && cp -R . "$1""#;
 
-/// How a flag may be used.
+/// The restrictions on one command-line flag that a plugin depends on.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Rule {
-    /// The values that the plugin itself uses, which are harmless.
+    /// The flag values that the plugin itself uses. The user may also pass these values.
     values: Vec<String>,
     /// The plugin option that sets the flag. The user may repeat the flag with the same value as this option.
     option: Option<String>,
-    /// Whether a patch of `args` must keep the flag.
+    /// Whether the flag is mandatory. If the user patches the container's `args`, the new list must still contain the flag.
     required: bool,
     /// Whether the flag sets where the ledger is stored.
     ledger: bool,
@@ -56,7 +57,7 @@ impl Rule {
     }
 }
 
-/// Returns the name of each option for extra arguments, with its rules.
+/// Finds the plugin options through which users pass extra command-line arguments. Returns each option's name and its reserved flags.
 fn declared(service: &ResolvedService) -> impl Iterator<Item = (&str, BTreeMap<String, Rule>)> {
     properties(&service.plugin.descriptor.options).filter_map(|(name, schema)| {
         Some((
@@ -66,7 +67,7 @@ fn declared(service: &ResolvedService) -> impl Iterator<Item = (&str, BTreeMap<S
     })
 }
 
-/// Returns the name of each option for extra arguments.
+/// Returns the names of the plugin options through which users pass extra command-line arguments.
 pub(crate) fn list_options(service: &ResolvedService) -> impl Iterator<Item = &str> {
     declared(service).map(|(name, _)| name)
 }
@@ -79,8 +80,9 @@ fn conventional_flag(service: &ResolvedService, variable: &str) -> Option<String
     name.starts_with('-').then(|| format!("-{name}"))
 }
 
-/// Returns the flag that an environment variable overlaps with. The flag must be reserved by the plugin or be present in `arguments`.
-/// Returns `None` if the plugin parses the variables itself, because the plugin then resolves such overlaps.
+/// Checks whether an environment variable controls the same setting as a command-line flag, and returns that flag. Considers only flags
+/// that the plugin reserves or that appear in `arguments`. Returns `None` if the plugin parses the variables itself, because the plugin
+/// then resolves such conflicts.
 pub(crate) fn flag_of_variable(
     service: &ResolvedService,
     arguments: &[Value],
@@ -92,7 +94,7 @@ pub(crate) fn flag_of_variable(
     (is_set && !main_container::is_read_by(service)).then_some(flag)
 }
 
-/// Returns each value of a flag. The value follows `=` or a space, or is the next argument. The flag may have one dash or two.
+/// Returns every value that `arguments` passes for `flag`. Accepts `--flag=value` and `--flag value`, with one dash or two.
 fn values<'a>(arguments: &'a [Value], flag: &str) -> Vec<&'a str> {
     let mut words = arguments.iter().filter_map(Value::as_str).peekable();
     let mut found = Vec::new();
@@ -108,7 +110,7 @@ fn values<'a>(arguments: &'a [Value], flag: &str) -> Vec<&'a str> {
     found
 }
 
-/// Returns the objects, at any depth, that have this key.
+/// Searches `value` recursively, and returns every JSON object that has a field named `key`.
 pub(crate) fn objects_with<'a>(value: &'a Value, key: &str) -> Vec<&'a Value> {
     let children: Vec<&Value> = match value {
         Value::Object(fields) => fields.values().collect(),
@@ -131,11 +133,12 @@ struct Conflict<'a> {
     flag: &'a str,
     rule: &'a Rule,
     value: Option<&'a str>,
-    /// Whether the stored spec has the same conflict.
+    /// Whether the chain's last revision already replaced or removed the flag in the same way.
     is_stored: bool,
 }
 
-/// Compares the user's `arguments` with the rules. `stored` has the argument lists of the same role in the stored spec.
+/// Finds the reserved flags that the user's `arguments` replace or remove. `stored` holds the same role's argument lists from the
+/// chain's last revision.
 fn conflicts<'a>(
     rules: &'a BTreeMap<String, Rule>,
     (arguments, replaces_all): (&'a [Value], bool),
@@ -146,8 +149,8 @@ fn conflicts<'a>(
     for (flag, rule) in rules {
         let used = values(arguments, flag);
         let dropped = (replaces_all && rule.required && used.is_empty()).then_some(None);
-        // For a patch, check the flag only if its rule lists the allowed values or concerns the ledger. A patch must repeat all rendered
-        // arguments, including values that differ between chains.
+        // Decide whether to check this flag's value. A patch (`replaces_all`) must repeat all generated arguments, including values
+        // that differ between chains. So in a patch, check only the ledger flags and the flags that have a list of allowed values.
         let is_checked = !replaces_all || rule.ledger || !rule.values.is_empty();
         let replaced = used
             .into_iter()
@@ -217,8 +220,8 @@ fn warning(source: &str, message: String, hint: String) -> (String, Diagnostic) 
     (source.to_owned(), note)
 }
 
-/// Returns a note about an invalid setting. The host combines it with the plugin's own notes, so that one error lists all invalid
-/// settings.
+/// Builds a diagnostic about an invalid setting. The host later merges it with the plugin's own diagnostics, so that one error lists
+/// all invalid settings.
 fn invalid_setting(
     service: &ResolvedService,
     message: String,
@@ -255,8 +258,8 @@ fn of_variables(
     notes.collect()
 }
 
-/// Checks the user's settings for conflicts with reserved arguments. A new conflict is an error. A conflict that already exists in the
-/// stored spec (`stored`) only returns a warning.
+/// Checks that the user's settings do not override command-line arguments that a plugin depends on. A new conflict is an error. A
+/// conflict that the last revision's spec (`stored`) already has is only a warning.
 pub(crate) fn check(
     resolved: &Resolved,
     stored: Option<&Value>,
@@ -350,9 +353,9 @@ pub struct MisplacedLedger {
     /// The container that stores the ledger.
     pub container: String,
     flag: String,
-    /// The value of the flag, unless the flag is missing.
+    /// The path that the flag sets, or `None` if the flag is missing.
     path: Option<String>,
-    /// The value that the plugin uses.
+    /// The path at which the plugin expects the ledger.
     intended: String,
 }
 
@@ -366,7 +369,7 @@ impl MisplacedLedger {
         }
     }
 
-    /// Checks a pod or a pod template.
+    /// Checks whether a pod or pod template stores its ledger outside its volumes. Returns the details if it does.
     pub fn of(services: &[ResolvedService], pod: &Value) -> Option<Self> {
         services.iter().find_map(|service| {
             let container = &service.plugin.descriptor.container;

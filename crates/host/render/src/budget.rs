@@ -1,7 +1,8 @@
-//! Bounds the memory of one render.
+//! Limits the memory that is used to render a chain into Kubernetes objects.
 //!
-//! The sandbox limits each call, but a chain has thousands of calls, and the host copies their output. So every stage counts the data
-//! that it keeps against one [`Budget`]. The estimates depend only on the data, so the result is the same on every computer.
+//! The WebAssembly sandbox limits the memory of each plugin call. But a chain needs thousands of calls, and the host keeps a copy of
+//! their output. So every stage adds the size of its data to one shared [`Budget`]. The size estimates depend only on the data, so the
+//! result is the same on every computer.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -20,7 +21,7 @@ const ENTRY_BYTES: usize = 512;
 /// The estimated size of the objects and settings that the host creates for a subject with a pod, in bytes.
 const WORKLOAD_BYTES: usize = 16 << 10;
 
-/// The bytes that a render has used.
+/// Counts the bytes of memory that rendering a chain has used, and enforces a limit.
 #[derive(Debug)]
 pub struct Budget {
     limit: u64,
@@ -53,14 +54,16 @@ impl Budget {
         self.check()
     }
 
-    /// Charges the result of a call about `subject` to the budget, and returns that result.
+    /// Adds the estimated size of a plugin call's `result` to the memory total, and returns `result`. Fails if the total exceeds the
+    /// limit.
     pub fn hold<T: Held>(
         &self,
         service: &ResolvedService,
         subject: &str,
         result: T,
     ) -> Result<T, PluginError> {
-        // The host stores the subject's ID with each entry of the result.
+        // Increase the estimate if the subject's ID is very long, because the host stores a copy of the ID with each entry of the
+        // result.
         let copies = 1 + subject.len() / ENTRY_BYTES;
         let charged = self.charge(result.bytes().saturating_mul(copies));
         charged
@@ -72,7 +75,7 @@ impl Budget {
             })
     }
 
-    /// Fails if an earlier charge has failed.
+    /// Fails if the memory total has exceeded the limit.
     pub fn check(&self) -> Result<(), Exceeded> {
         (self.used() <= self.limit).then_some(()).ok_or(Exceeded)
     }
@@ -81,7 +84,7 @@ impl Budget {
         self.used.load(Ordering::Relaxed)
     }
 
-    /// Starts over, after the results of a run have been dropped.
+    /// Resets the memory total to zero. Call this after dropping the results of a run.
     pub fn reset(&self) {
         self.used.store(0, Ordering::Relaxed);
     }
@@ -93,7 +96,7 @@ pub trait Held {
     fn bytes(&self) -> usize;
 }
 
-/// Returns the size of an entry that consists of these texts.
+/// Estimates the memory for one stored entry, such as a file: the length of its strings plus a fixed overhead.
 pub fn entry(texts: &[&str]) -> usize {
     ENTRY_BYTES + texts.iter().map(|text| text.len()).sum::<usize>()
 }
@@ -132,7 +135,7 @@ impl Held for Subject {
     }
 }
 
-// The host holds items and configured files three times: as bytes, in their record, and as base64.
+// Generated keys, certificates and configuration files count three times. The host holds each as raw bytes, in a record, and as base64.
 impl Held for Provisioned {
     fn bytes(&self) -> usize {
         let Self { keep, facts, notes } = self;

@@ -1,4 +1,4 @@
-//! Builds the JSON schema of chain.yaml for editors, from the host's keys and the keys that a catalog's plugins add.
+//! Builds the JSON schema that editors use to validate `chain.yaml`. The schema includes the fields that plugins add.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +42,7 @@ pub fn chain_schema(catalog: &Catalog) -> Value {
     schema
 }
 
-/// Adds the stacks, their kinds and their roles to the keys of `spec`.
+/// Adds the plugin-defined parts to the schema of `spec`: the stack names, the fields that each stack adds, and the roles.
 fn add_keys(keys: &mut Map<String, Value>, stacks: &[&Descriptor], catalog: &Catalog) {
     if let Some(Value::Object(stack)) = keys.get_mut("stack") {
         let names: Vec<&str> = stacks.iter().map(|stack| stack.stack.as_str()).collect();
@@ -95,14 +95,15 @@ fn stack_service() -> Value {
     schema
 }
 
-/// Returns the schema of a role, which accepts a plugin name or a service with that plugin's options.
+/// Returns the schema for one role under `spec.services`. The user may write either a plugin name, or a map with the plugin and its
+/// options.
 fn role_schema(name: &str, of: &[(&Descriptor, &Role)], catalog: &Catalog) -> Value {
     let defaults: BTreeSet<&str> = of.iter().map(|(_, role)| role.default.as_str()).collect();
     let mut seen = BTreeSet::new();
     let plugins: Vec<&SharedPlugin> = of
         .iter()
         .flat_map(|(stack, _)| catalog.of_role(&stack.stack, name))
-        // Several stacks may share a plugin.
+        // List each plugin only once, even if several stacks share it.
         .filter(|plugin| seen.insert(plugin.name()))
         .collect();
     let mut one = service(&json!({"type": "object"}));
@@ -148,7 +149,7 @@ fn of_stack(stack: &Descriptor, is_default: bool) -> Value {
     let mut releases: Vec<Value> = Vec::new();
     for name in stack.releases.keys() {
         releases.push(name.as_str().into());
-        // YAML parsers, including those in editors, read `2.5` as a number.
+        // Also allow the release name as a number, because YAML parsers in editors read an unquoted `2.5` as a number.
         if let Ok(number) = name.parse::<f64>()
             && number.to_string() == *name
         {
@@ -161,7 +162,8 @@ fn of_stack(stack: &Descriptor, is_default: bool) -> Value {
     }}})
 }
 
-/// Returns the schema of options as written in a file, where a secret may also come from a file or an environment variable.
+/// Adapts a plugin's option schema for use in a chain file. For each secret option `NAME`, adds the fields `NAMEFile` and `NAMEEnv`,
+/// which read the secret from a file or an environment variable.
 pub fn options_schema(schema: &Value) -> Value {
     let mut schema = if schema.is_object() {
         schema.clone()
@@ -173,7 +175,8 @@ pub fn options_schema(schema: &Value) -> Value {
         .map(|(name, _)| name.clone())
         .collect();
     if let Value::Object(map) = &mut schema {
-        // A required secret may be supplied through its `File` or `Env` key instead.
+        // Drop the `required` list if there are secret options. The user may supply a required secret through `NAMEFile` or `NAMEEnv`
+        // instead.
         if !secrets.is_empty() {
             map.remove("required");
         }

@@ -1,8 +1,8 @@
-//! Computes the records of a new or changed chain: the state record, the key Secrets and a revision.
+//! Computes what to store for a new or changed chain: the chain's state, the Secrets with its private keys, and a revision.
 //!
-//! [`prepare`] reads the records, runs the pipeline and writes nothing, so that errors in the spec or in a plugin leave no
-//! trace. A transaction then stores [`Prepared::records`]. The next run completes an interrupted commit: the state lists the new
-//! subjects, and existing keys are reused.
+//! [`prepare`] reads the stored records and runs the plugins. It writes nothing, so an error in the spec or in a plugin leaves no
+//! trace. A transaction then stores [`Prepared::records`]. If the transaction is interrupted, the next run completes it. That run finds
+//! the new subjects in the chain's state, and reuses their existing private keys.
 
 mod advice;
 mod changed_options;
@@ -66,17 +66,17 @@ const MAX_CONCURRENT: usize = 64;
 pub enum Verb {
     /// `create` with a spec. The chain must not exist yet, or its last revision must have the same spec.
     Create,
-    /// `create` for an existing or deleted chain. The spec of the last revision is kept, and a deleted chain is restored.
+    /// `create` for a chain that exists or was deleted. Reuses the spec of the last revision. Restores the chain if it was deleted.
     KeepRecordedSpec,
     /// `apply`, which creates the chain or changes it to match the spec.
     Apply,
 }
 
-/// The inputs of a run other than the spec and the stored records.
+/// The settings for computing a chain update. The spec and the stored records are passed separately.
 pub struct RunSettings<'a> {
     /// The WebAssembly runtime that runs the plugins.
     pub runtime: &'a Runtime,
-    /// The time, random seed, consents and thread count.
+    /// The current time, the random seed, the permissions for plugins to share secrets, and the thread count.
     pub run_inputs: &'a RunInputs,
     /// The granted permissions, by plugin.
     pub granted: &'a BTreeMap<String, BTreeSet<String>>,
@@ -84,9 +84,9 @@ pub struct RunSettings<'a> {
     pub fresh_uid: String,
     /// The user who runs the command, as `user@host`. Used only for display.
     pub by: String,
-    /// Whether to keep the rendered files in addition to the objects, for an output folder.
+    /// Whether to return the files that plugins render, in addition to the Kubernetes objects. `--output-dir` needs these files.
     pub keep_files: bool,
-    /// Another party that joins or leaves.
+    /// Set if this update adds or removes another party, which runs its own nodes in the same chain.
     pub party: Option<&'a PartyChange>,
     /// The current records of the chain's additional clusters.
     pub clusters: &'a BTreeMap<String, ClusterRecord>,
@@ -98,7 +98,7 @@ pub struct RunSettings<'a> {
 pub struct Prepared {
     /// The state record as it was read, or `None` for a new chain.
     pub stored: Option<StoredHead>,
-    /// The state record to write first, which includes the new subjects.
+    /// The new state of the chain, including any new nodes and other subjects. It is written before the other records.
     pub head: Head,
     /// The output of the plugins.
     pub outcome: Outcome,
@@ -118,18 +118,19 @@ pub struct Prepared {
     pub changes: NodeChanges,
     /// The previous options of each service whose options change, by service key. Empty for a new chain.
     pub changed_options: BTreeMap<String, Value>,
-    /// Like `changed_options`, but compared with the last revision whose rollout finished.
+    /// The previous options of each changed service, taken from the last revision that was fully rolled out. Unlike `changed_options`,
+    /// this ignores interrupted rollouts.
     pub applied_options: BTreeMap<String, Value>,
-    /// Whether the stack's entries or options, or the other parties, differ from the last revision.
+    /// Whether this update changes the stack's options, the other parties, or a list in the spec such as `nodes`.
     pub changes_entries: bool,
-    /// The hosts that are in the spec but not in the last revision.
+    /// The `host` values (DNS names or IP addresses) that this update adds to the spec.
     pub added_hosts: BTreeSet<String>,
     /// The voters of each consensus group, according to the stored records.
     pub quorums: Vec<Group>,
-    /// The builds of third-party plugins that the chain does not store yet.
+    /// The third-party plugin binaries that must still be stored with the chain.
     pub builds: Vec<Vec<u8>>,
-    /// Lines that describe the changes to the user. There is one line for each changed plugin, changed default, and changed node of another
-    /// party. There is also one line for each image that stays the same during an upgrade.
+    /// Summary lines to show to the user. They list changed plugins, changed defaults and changed nodes of other parties. They also
+    /// list the images that an upgrade leaves unchanged.
     pub changed_defaults: Vec<String>,
 }
 
@@ -207,7 +208,8 @@ pub async fn prepare_from<S: Store>(
         output.inventory,
     )?;
     if let Some(last) = last.as_ref().filter(|last| last.lock != revision.lock) {
-        // Do not list new builds of built-in plugins. They come with an upgrade of this program, which is reported in a separate line.
+        // Leave built-in plugins out of the list of changed plugins. They change only with an upgrade of this program, which is
+        // reported in a separate line.
         let mut outside = revision.clone();
         outside.lock.retain(|_, pin| {
             !was_built_in(last, &pin.plugin) || !was_built_in(&revision, &pin.plugin)
@@ -240,8 +242,8 @@ pub async fn prepare_from<S: Store>(
     })
 }
 
-/// Marks each subject as pending if its keys are not stored yet. Also keeps the facts of removed subjects, because the hook `before-remove`
-/// may still need them.
+/// Sets `pending` on each subject, such as a node, that has new private keys to store. Also keeps the published data (facts) of removed
+/// subjects, because the `before-remove` hook may still need that data.
 fn keep_pending(head: &mut Head, outcome: &mut Outcome, stored: &PublicData) {
     let removed = head
         .subjects

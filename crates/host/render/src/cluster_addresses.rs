@@ -12,11 +12,11 @@ use super::resolve::ResolvedService;
 use chain_model::state::Head;
 use chain_runtime::contract::Subject;
 
-/// The placeholder for an unknown address, from the documentation range of RFC 5737. If a render uses the placeholder, only its
-/// Services are applied, because they contain no addresses of other nodes.
+/// A dummy value for a node address that is not known yet. It is in the documentation range of RFC 5737. If the generated objects
+/// contain this value, only the Services are applied, because they contain no addresses of other nodes.
 pub const PLACEHOLDER: &str = "192.0.2.1:1";
 
-/// Addresses by subject ID and port name.
+/// The external addresses that the clusters have assigned to Services, keyed by subject ID and then by port name.
 pub type Observed = BTreeMap<String, BTreeMap<String, String>>;
 
 /// Returns whether the chain's own pods run in more than one cluster.
@@ -35,7 +35,8 @@ pub fn is_for_peers(port: &Port) -> bool {
     port.reach == "peers" && port.purpose != "metrics"
 }
 
-/// Fills in the external addresses that were read from the clusters, unless the spec or the stack provides an address.
+/// Fills in missing external addresses of `subjects`. Uses the addresses that were read from the clusters earlier and saved in the
+/// chain's state.
 pub fn restore_observed(subjects: &mut [Subject], head: &Head) {
     for subject in subjects.iter_mut().filter(|subject| !subject.foreign) {
         let Some(record) = head.subjects.get(&subject.id) else {
@@ -71,8 +72,8 @@ pub fn add_placeholders<'a>(
     }
 }
 
-/// Returns the endpoints that get their external address from a cluster, each with its subject. Such an endpoint has either the placeholder
-/// address, or an address that was read from the cluster earlier.
+/// Returns the endpoints whose external address is assigned by a cluster, not by the spec or the stack. Each endpoint is returned with
+/// its subject.
 pub fn assigned<'a>(
     subjects: &'a [Subject],
     head: &'a Head,

@@ -1,4 +1,5 @@
-//! How applications connect to a chain: the hook `connect` of plugins. No node is queried.
+//! Collects the settings that applications need to connect to a chain, such as endpoints and credentials. The settings come from the
+//! plugins' `connect` hooks, without querying any node.
 
 mod keys;
 mod prefix;
@@ -28,10 +29,11 @@ use chain_runtime::Runtime;
 /// The ID of the subject that represents the whole chain.
 const CHAIN: &str = "chain";
 
-/// The merged answers of all plugins.
+/// The combined connection settings from the `connect` hooks of all plugins.
 #[derive(Debug, Default)]
 pub struct Described {
-    /// The settings. Path variables are absolute, and are omitted if the arguments name no folder.
+    /// The connection settings. Variables that hold a file path have absolute values. Such variables are omitted if the caller gave no
+    /// folder for the files.
     pub answer: Answer,
     /// The notes of the plugins.
     pub notes: Notes,
@@ -62,7 +64,7 @@ pub enum ConnectError {
     },
 }
 
-/// Returns whether any of these plugins has the hook.
+/// Returns whether any of these plugins has a `connect` hook.
 pub fn is_provided<'a>(services: impl IntoIterator<Item = &'a ResolvedService>) -> bool {
     let services = services.into_iter();
     let mut operations = services.flat_map(|service| &service.plugin.descriptor.operations);
@@ -91,7 +93,7 @@ pub async fn describe_with<S: Store>(
     describe_for(services, scope, runtime, arguments, keys, Receiver::Pod).await
 }
 
-/// Like [`describe_with`], for any receiver of the settings.
+/// Like [`describe_with`], but `receiver` specifies whether the settings are for a pod or for the user's computer.
 pub async fn describe_for<S: Store>(
     services: &[ResolvedService],
     scope: &OperationScope<'_>,
@@ -112,8 +114,8 @@ pub async fn describe_for<S: Store>(
         let prefix = Prefix::of(service, services);
         let own_arguments = json!(prefix.arguments(arguments));
         let mut loaded = LoadedKeys::default();
-        // Call the hook repeatedly, and load the secrets that it missed between the calls. This is safe because the hook has no side
-        // effects. It means that only the key Secrets of one identity are read, instead of those of every subject.
+        // Load secrets on demand: call the hook, load the secrets that it failed to read, and call it again. This is safe because the
+        // hook has no side effects. Only the Secrets of the requested identity are then read, not the Secrets of the whole chain.
         let report = loop {
             let call = OperationCall {
                 service,
@@ -141,7 +143,8 @@ pub async fn describe_for<S: Store>(
         prefix.apply(&mut answer);
         let built_in = service.plugin.built_in_for_operation(&operation.name);
         if built_in.is_none() {
-            // An invalid or reserved name is an error, even if adding the prefix would make it valid.
+            // Validate the names before any prefix is added. An invalid or reserved name is an error, even if a prefix would make it
+            // valid.
             validate::check(&answer, &scope.topology.subjects).map_err(invalid)?;
             let granted = scope.granted.get(plugin);
             all.notes.extend(variables::restrict(
@@ -165,7 +168,7 @@ pub async fn describe_for<S: Store>(
     Ok(all)
 }
 
-/// Makes path variables absolute, or removes them if there is no folder.
+/// Prepends the folder `dir` to each variable that holds a file path. If `dir` is empty, removes those variables instead.
 fn resolve_paths(answer: &mut Answer, dir: &str) {
     let variables = &mut answer.variables;
     variables.retain(|variable| !variable.path || !dir.is_empty());

@@ -28,7 +28,7 @@ struct Problem {
     is_warning: bool,
 }
 
-/// Returns the keys of the services that have rendered a part of a pod.
+/// Returns the identifier (`key()`) of each service that contributes to at least one pod.
 pub(crate) fn services_with_pods(outcome: &Outcome) -> BTreeSet<String> {
     let pods = outcome
         .subjects
@@ -106,7 +106,7 @@ pub(crate) fn check(
     refusal(&errors).map_or(Ok(warnings), Err)
 }
 
-/// Returns one error that names all problems.
+/// Combines all invalid settings into one error. Returns `None` if `problems` is empty.
 fn refusal(problems: &[Problem]) -> Option<ChainUpdateError> {
     let message = match problems {
         [] => return None,
@@ -132,7 +132,8 @@ fn is_stored(stored: &Value, variable: &Value) -> bool {
     owners.any(|owner| list(owner, &["env"]).contains(variable))
 }
 
-/// Returns the entry of `spec.patches` that sets a variable in the main container of the `target`.
+/// Formats an example entry for `spec.patches`, to show in a hint. The patch sets the environment variable `name` in the service's main
+/// container. `target` selects the workload.
 fn patch(service: &ResolvedService, target: &str, name: &str) -> String {
     let container = &service.plugin.descriptor.container;
     let pod =
@@ -140,7 +141,7 @@ fn patch(service: &ResolvedService, target: &str, name: &str) -> String {
     format!("{{target: {{{target}}}, patch: {{spec: {{template: {{spec: {pod}}}}}}}}}")
 }
 
-/// Handles an entry of `nodes` for which the stack creates no pod. Returns a problem for each environment variable of that entry.
+/// Reports the environment variables that have no effect because they are set on an entry of `spec.nodes` that has no pod.
 fn of_unused_node(
     resolved: &Resolved,
     service: &ResolvedService,

@@ -38,7 +38,7 @@ pub enum ConvertError {
     Unknown {
         /// The file's path.
         file: String,
-        /// The requested format, or "of this file".
+        /// The name of the requested format. If the user named no format, this is the text "of this file".
         format: String,
         /// The supported formats.
         known: Vec<String>,
@@ -89,7 +89,7 @@ fn shown(formats: &[String]) -> String {
 pub enum ConvertedFile {
     /// A chain, equivalent to a parsed chain.yaml.
     Chain(Box<LoadedSpec>),
-    /// The bundle of another party.
+    /// A bundle, which is a file that describes another party's nodes.
     Bundle(Box<Bundle>),
 }
 
@@ -106,7 +106,7 @@ pub struct Converted {
 /// A plugin and one format that it reads.
 pub type Reader<'a> = (&'a SharedPlugin, &'a Format);
 
-/// Returns all readers in order of precedence. If several can read a file, the first is used.
+/// Returns every pair of a plugin and a file format that the plugin can read. If several pairs match a file, the first pair is used.
 pub fn readers(catalog: &Catalog) -> impl Iterator<Item = Reader<'_>> {
     recognizers(catalog).filter(|(_, format)| format.read)
 }
@@ -122,7 +122,7 @@ pub fn recognizers(catalog: &Catalog) -> impl Iterator<Item = Reader<'_>> {
     })
 }
 
-/// Returns the reader of the same format in `stack`, or else `reader`.
+/// Switches to a plugin of the given `stack`, if one can read the same file format as `reader`. Otherwise, returns `reader` unchanged.
 pub fn prefer_stack<'a>(reader: Reader<'a>, stack: &str, catalog: &'a Catalog) -> Reader<'a> {
     readers(catalog)
         .find(|(plugin, format)| plugin.descriptor.stack == stack && format.name == reader.1.name)
@@ -164,7 +164,8 @@ pub fn convert(
     Ok(convert_partial(reader, files, runtime)?.0)
 }
 
-/// Like [`convert`]. Also returns whether the result has only some settings of a chain; see [`partial`].
+/// Like [`convert`], but also returns a flag. The flag is true if the file provides only some settings, not a whole chain; see
+/// [`partial`].
 #[doc(hidden)]
 pub fn convert_partial(
     (plugin, format): Reader<'_>,
@@ -172,7 +173,7 @@ pub fn convert_partial(
     runtime: &Runtime,
 ) -> Result<(Converted, bool), ConvertError> {
     let nested = |raw: &RawFile| layout::locate((plugin, format), &raw.path);
-    // Paths in the result are relative to the folder of this path.
+    // Choose the base path. Relative paths in the converted spec are resolved against the parent folder of this path.
     let path = match files.iter().find_map(nested) {
         Some(nested) => nested.root.join("*"),
         None => files
@@ -245,7 +246,7 @@ pub fn convert_partial(
     Ok((converted, partial == Some(Value::Bool(true))))
 }
 
-/// Returns the words of the user's files that could be paths.
+/// Splits the text of the user's files into words, and returns each word that could be a file path.
 fn words(files: &[Blob]) -> BTreeSet<PathBuf> {
     let texts = files
         .iter()
@@ -262,7 +263,7 @@ fn words(files: &[Blob]) -> BTreeSet<PathBuf> {
         .collect()
 }
 
-/// Returns whether `path` is one of `words`, or is inside a folder that is one of them.
+/// Returns whether the user's files mention `path` or one of its parent folders. `words` holds the words from those files.
 fn is_named(path: &str, words: &BTreeSet<PathBuf>) -> bool {
     let path = Path::new(".").join(path);
     let depth = path
@@ -275,8 +276,8 @@ fn is_named(path: &str, words: &BTreeSet<PathBuf>) -> bool {
         .any(|named| words.contains(named))
 }
 
-/// Exports `subjects` and their public facts as another tool's files, using the stack plugin. Fails if the plugin does not write
-/// `format` or returns an error.
+/// Exports the chain's `subjects` and their public data (`facts`) in another tool's file format. The stack plugin generates the files.
+/// Fails if the plugin does not support `format` or returns an error.
 pub fn write(
     format: &str,
     resolved: &Resolved,
@@ -306,7 +307,7 @@ pub fn write(
     };
     let run_state = RunState::new(&subjects, HashMap::new(), None);
     for (subject, all) in facts {
-        // Facts that were stored in one revision cannot conflict with each other.
+        // Ignore conflict errors. They cannot occur, because all these facts come from the same revision.
         restore_facts(&run_state, subject, all).ok();
     }
     let view = ServiceView::new(

@@ -12,7 +12,7 @@ use chain_verdict::{View, count_within, margin};
 use crate::manifest::input::{Budget, DisruptionGroup, Limit};
 use chain_runtime::contract::Subject;
 
-/// The description of a budget that allows no eviction. It explains how to drain a node.
+/// The description for a `PodDisruptionBudget` that allows no eviction. It explains how to drain a Kubernetes node.
 const NO_EVICTION: &str = "all of these pods must run, since others of their group may be evicted elsewhere; to drain a node: kubectl chain stop NODE, and kubectl chain start NODE afterwards";
 
 /// The number of voters that may be down in addition to those that are deliberately stopped.
@@ -20,8 +20,9 @@ const NO_EVICTION: &str = "all of these pods must run, since others of their gro
 pub enum AllowedDown {
     /// This many voters can be down without losing quorum.
     KeepsQuorum(usize),
-    /// Quorum is already lost, or would be lost with the next voter. One voter at a time may still be down, because a chain of one or
-    /// two nodes only pauses until the pod is back. Forbidding this would block `kubectl drain` forever.
+    /// The chain has already lost quorum, or would lose it if one more voter went down. Evicting one voter at a time is still allowed,
+    /// because a chain of one or two nodes only pauses until the pod is back. Forbidding the eviction would block `kubectl drain`
+    /// forever.
     LosesQuorum,
 }
 
@@ -33,8 +34,8 @@ impl AllowedDown {
         }
     }
 
-    /// Computes the limit for a quorum. `has_node` returns whether a voter is one of this party's nodes. Kubernetes may evict any pod,
-    /// so with weighted votes the limit assumes that the heaviest voters go down.
+    /// Computes how many more voters may be down without losing quorum. `has_node` returns whether this party runs a given voter. With
+    /// weighted votes, assumes the worst case: Kubernetes evicts the voters with the largest weights.
     pub fn of(quorum: &Group, has_node: impl Fn(&str) -> bool, stopped: &BTreeSet<String>) -> Self {
         let Some(margin) = Margin::of(quorum, &has_node, stopped) else {
             return Self::LosesQuorum;
@@ -67,13 +68,14 @@ pub struct Margin {
 }
 
 impl Margin {
-    /// Returns `None` if the quorum needs all voters, or is already lost.
+    /// Computes how much voting weight may be down. Returns `None` if the quorum needs all voters, or is already lost.
     pub fn of(
         quorum: &Group,
         has_node: impl Fn(&str) -> bool,
         stopped: &BTreeSet<String>,
     ) -> Option<Self> {
-        // A budget cannot detect a node that runs but does not participate, so count all of this party's nodes.
+        // Count all of this party's nodes as active, even nodes that run but do not take part in consensus. A `PodDisruptionBudget`
+        // cannot detect that state.
         let mut quorum = quorum.clone();
         quorum.away.retain(|id| !has_node(id));
         let without = |down: &BTreeSet<String>| {
@@ -88,8 +90,8 @@ impl Margin {
         (spare > 0).then_some(Self { spare, room })
     }
 
-    /// Returns whether stopped nodes are the only reason why a voter with this weight must not go down. The chain would halt without this
-    /// voter now, but would continue if no node were stopped.
+    /// Returns whether a voter with this `weight` must stay up only because other nodes are stopped. That is, losing the voter would
+    /// halt the chain now, but would be safe if all nodes were running.
     pub fn blocks(self, weight: u128) -> bool {
         self.room < weight && weight <= self.spare
     }
@@ -128,7 +130,8 @@ fn spare(group: &Rollout, members: usize) -> Option<usize> {
     }
 }
 
-/// Returns the groups that the stack declares, each with its members and budgets.
+/// Builds the stack's disruption groups. A group is a set of pods, such as the validators, with a limit on how many may be down at
+/// once.
 pub fn groups(
     rollout: &[Rollout],
     subjects: &[Subject],
@@ -223,7 +226,7 @@ fn budgets(
                     (share == 0 && !whole).then_some(NO_EVICTION),
                 )
             }
-            // None of these pods votes, or the stack gives a fixed number for the group.
+            // Use `maxUnavailable` in the remaining cases: none of these pods votes, or the stack sets a fixed limit for the group.
             _ => (
                 Limit::MaxUnavailable(max_unavailable(group, members.len())),
                 None,
@@ -338,7 +341,7 @@ mod tests {
     #[test]
     fn a_budget_says_how_many_must_run() {
         let all = |needed| [1, 2, 3, 4, 7].map(|nodes| least(needed, nodes, &[]));
-        // If no voter can be spared, one at a time may still be down.
+        // Even if the quorum needs every voter, the budget allows one voter at a time to be evicted.
         assert_eq!(all(Rule::TwoThirds), [0, 1, 2, 3, 5]);
         assert_eq!(all(Rule::Majority), [0, 1, 2, 3, 4]);
         assert_eq!(least(Rule::TwoThirds, 6, &[]), 4);
@@ -354,7 +357,8 @@ mod tests {
         };
         let least = |pods| [Limit::MinAvailable(pods)];
         assert_eq!(with_first(1, &[]), least(7));
-        // The total weight is 11, and a weight of 3 may be down: the first voter and one other voter.
+        // The total voting weight is 11, and the quorum can lose a weight of 3. So the first voter (weight 2) and one other voter may
+        // be down.
         assert_eq!(with_first(2, &[]), least(8));
         assert_eq!(with_first(2, &[1, 2]), least(8), "all that run");
         // The chain always pauses without the first voter, so pods are evicted one at a time.
@@ -363,7 +367,7 @@ mod tests {
 
     #[test]
     fn a_stopped_node_blocks_only_the_voters_that_no_longer_fit() {
-        // The total weight is 11, and a weight of 3 may be down.
+        // Set up five voters with a total weight of 11. The quorum can lose a weight of 3.
         let mut five = quorum(Rule::MoreThanTwoThirds, 5);
         five.weights = (0..3).map(|at| (format!("node/{at}"), 3)).collect();
         let stopped = BTreeSet::from(["node/4".to_owned()]);

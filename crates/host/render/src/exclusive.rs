@@ -1,8 +1,8 @@
 //! Handles optional settings that must be unique across chains, such as the first node port or a chain ID.
 //!
-//! The first chain gets the plugin's default, which docs and scripts rely on. If another chain already uses the default, the host
-//! chooses a free value and treats it as if the user had set it. The state record stores the value in `chosen`, so the chain keeps it
-//! when the file omits it, and after `delete`.
+//! The first chain gets the plugin's default, which docs and scripts rely on. If another chain already uses the default, the host picks
+//! an unused value and treats it as user input. The chain's state stores that value in `chosen`. The chain therefore keeps the value
+//! even if the chain file omits it, and also after `delete`.
 
 use std::collections::BTreeMap;
 
@@ -17,22 +17,24 @@ use chain_model::spec::{ChainSpec, Services};
 use chain_model::state::Head;
 use chain_runtime::flags::kebab;
 
-/// The key in an option's schema that names the kind of claim that the option controls, such as `nodeport`.
+/// The schema keyword for an option whose value must be unique across chains. The keyword's value names the type of the unique value,
+/// such as `nodeport`.
 pub const CLAIM_KEY: &str = "x-chain-claim";
 
-/// The claim kind for node ports, whose claims have the form `nodeport/CLUSTER/PORT`.
+/// The prefix of the strings that reserve a node port for a chain. The full form is `nodeport/CLUSTER/PORT`.
 pub const NODE_PORT: &str = "nodeport";
 
 /// The JSON pointer of the first node port in the spec.
 pub const FIRST_PORT: &str = "/expose/port";
 
-/// The maximum distance between a chosen number and the default.
+/// The largest offset that the host adds to a default number, such as a chain ID, when another chain already uses that number.
 const SPREAD: u64 = 1_000_000;
 
-/// The values that the host chose, by JSON pointer relative to `spec`.
+/// The values that the host picked because another chain already uses the default. The map key is the setting's JSON pointer, relative
+/// to `spec`.
 pub type ChosenValues = BTreeMap<String, Value>;
 
-/// The setting that controls a claim.
+/// The user setting that determines a value that must be unique across chains, such as a node port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Source {
     /// The JSON pointer in the spec, such as `/expose/port` or `/services/client/options/chainId`.
@@ -43,17 +45,18 @@ pub struct Source {
     pub given: bool,
 }
 
-/// Returns the kind of a claim, which is the part before the first `/`.
+/// Returns the type of a reserved value (`claim`). For example, returns `nodeport` for `nodeport/CLUSTER/PORT`.
 fn claim_kind(claim: &str) -> &str {
     claim.split('/').next().unwrap_or(claim)
 }
 
-/// Returns whether a claim is for a node port. The API server itself ensures that node ports are unique.
+/// Returns whether a reserved value (`claim`) is a node port. The API server itself ensures that node ports are unique.
 pub fn is_node_port(claim: &str) -> bool {
     claim_kind(claim) == NODE_PORT
 }
 
-/// Returns whether the chain already holds a claim of this kind. Clients may rely on the value, so it must not change.
+/// Returns whether the chain has already reserved a value of the same type as `claim`, such as a chain ID. If so, the value must not
+/// change, because clients may rely on it.
 pub fn is_settled(claim: &str, head: Option<&Head>) -> bool {
     head.is_some_and(|head| {
         let written = if is_node_port(claim) {
@@ -69,7 +72,8 @@ pub fn is_settled(claim: &str, head: Option<&Head>) -> bool {
     })
 }
 
-/// Returns a claim for every node port that the objects set explicitly, including ports that no plugin declares.
+/// Returns a reservation string, `nodeport/CLUSTER/PORT`, for each explicit `nodePort` in the Services. Includes ports that no plugin
+/// declares.
 pub fn node_port_claims(objects: &[Finished]) -> impl Iterator<Item = String> {
     let services = objects
         .iter()
@@ -80,7 +84,7 @@ pub fn node_port_claims(objects: &[Finished]) -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns the name and schema of the service's option that controls claims of this kind.
+/// Finds the option of `service` that sets a given type of unique value, such as `nodeport`. Returns the option's name and schema.
 fn option_for_claim<'a>(
     service: &'a ResolvedService,
     claim_kind: &str,
@@ -129,8 +133,9 @@ fn options_in<'a>(spec: &'a mut ChainSpec, key: &str) -> Option<&'a mut Map<Stri
 }
 
 impl Resolved {
-    /// Returns the setting that controls `claim`, or `None` if no option controls it. The spec of an existing chain (`exists` is true)
-    /// includes the stack's defaults. In that case, only a non-default value counts as set by the user.
+    /// Finds the user setting that determines a reserved value (`claim`), such as `--expose-port` for a node port. Returns `None` if
+    /// there is no such setting. `exists` is true for an existing chain, whose spec also contains the stack's defaults. In that case,
+    /// only a non-default value counts as set by the user.
     pub fn source_of(&self, claim: &str, exists: bool) -> Option<Source> {
         if is_node_port(claim) {
             return Some(self.source_of_ports(exists));
@@ -185,7 +190,7 @@ impl Resolved {
         })
     }
 
-    /// Sets a value, as if the user had set it. Null removes an option.
+    /// Sets the spec field at the JSON pointer `place` to `value`, as if the user had set it. A null `value` removes the option.
     pub fn choose(&mut self, place: &str, value: &Value) {
         if place == FIRST_PORT {
             self.spec.expose.port = value.as_u64().and_then(|port| u16::try_from(port).ok());
@@ -235,7 +240,8 @@ impl Resolved {
         self.chosen.insert(place.to_owned(), value.clone());
     }
 
-    /// Restores the values that were previously chosen for the chain, unless the user or this run has set a different value.
+    /// Reapplies the values that the host picked for this chain earlier, such as a node port. Skips each setting that the user or this
+    /// run has set to a different value.
     pub fn restore_chosen(&mut self, chosen: &ChosenValues) {
         for (place, value) in chosen {
             if !self.chosen.contains_key(place) && !self.user_sets_other_value(place, value) {
@@ -264,8 +270,9 @@ impl Resolved {
         differs(said)
     }
 
-    /// Proposes a replacement for the number at the end of `claim`, by adding an offset. Returns `None` if the result would exceed the
-    /// option's `maximum`. The offset depends only on the chain's name and namespace, so a recreated chain gets the same number.
+    /// Proposes another number when a unique value (`claim`), such as a chain ID, is already in use. Adds an offset to the number at
+    /// the end of `claim`. The offset depends only on the chain's name and namespace, so a recreated chain gets the same number.
+    /// Returns `None` if the result would exceed the option's `maximum`.
     pub fn another(&self, claim: &str) -> Option<Value> {
         let taken: u64 = claim.rsplit('/').next()?.parse().ok()?;
         let digest = Sha256::digest(format!("{}/{}", self.namespace, self.chain));

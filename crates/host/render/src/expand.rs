@@ -1,4 +1,5 @@
-//! Calls the stack plugin to expand the user's spec into subjects, and checks that existing subjects keep their immutable fields.
+//! Calls the stack plugin to expand the user's spec into subjects, such as nodes and organizations. Also checks that existing subjects
+//! keep their immutable fields.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +22,8 @@ use chain_runtime::contract::{Subject, Topology};
 use chain_runtime::sandbox::EmptyView;
 use chain_runtime::{PluginError, Runtime, Sandbox};
 
-/// Converts a stored record into a subject. The stack receives the existing subjects and preserves their ordinals and creation times.
+/// Rebuilds a `Subject` from its record in the chain's state. The stack plugin receives these existing subjects, so that it can
+/// preserve their ordinals and creation times.
 pub(super) fn recorded_subject(id: &str, record: &SubjectRecord) -> Subject {
     Subject {
         id: id.to_owned(),
@@ -161,7 +163,7 @@ fn foreign_spec(subject: &Subject) -> ForeignSpec {
     }
 }
 
-/// The services that fill the stack's roles.
+/// Returns the chain's services, except add-ons, in the form that the stack plugin receives.
 fn stack_services(resolved: &Resolved) -> impl Iterator<Item = ServiceSpec> {
     let services = resolved.services.iter();
     services
@@ -169,7 +171,8 @@ fn stack_services(resolved: &Resolved) -> impl Iterator<Item = ServiceSpec> {
         .map(service_spec)
 }
 
-/// The topology of the whole chain. A plugin receives [its part](super::addons::view::topology_for) of it.
+/// Builds the description of the whole chain for plugins: its subjects, services and options. Each plugin receives only [its
+/// part](super::addons::view::topology_for).
 pub fn topology(resolved: &Resolved, subjects: Vec<Subject>) -> Topology {
     let services: Vec<Value> = stack_services(resolved)
         .map(|service| json!(service))
@@ -220,7 +223,8 @@ fn check(
     kinds.extend(["chain", "node"]);
     let ids: BTreeSet<&str> = subjects.iter().map(|subject| subject.id.as_str()).collect();
     let mut seen = BTreeSet::new();
-    // Subjects without a pod may share a folder with the chain, but the files of two pods would overwrite each other.
+    // Track the folder of each pod, to detect two pods that would overwrite each other's files. Subjects without a pod may share the
+    // chain's folder.
     let mut folders: BTreeMap<&str, &str> = BTreeMap::new();
     let mut ordinals: BTreeMap<(&str, u32), &str> = BTreeMap::new();
     for subject in subjects {
@@ -340,7 +344,8 @@ fn check(
     Ok(())
 }
 
-/// Checks the texts of a subject that become parts of paths and messages.
+/// Validates the subject's strings that end up in file paths and messages, such as its name and folder. Returns the reason if a string
+/// is invalid.
 fn invalid_place(resolved: &Resolved, head: Option<&Head>, subject: &Subject) -> Option<String> {
     let Subject {
         cluster, namespace, ..
@@ -369,7 +374,8 @@ fn invalid_place(resolved: &Resolved, head: Option<&Head>, subject: &Subject) ->
     if let Some(why) = invalid_namespace(namespace) {
         return Some(format!("its namespace `{namespace}` is invalid: {why}"));
     }
-    // The nodes of an existing chain must keep the layout that they have on the volume.
+    // Check the subject's folder on a shared PVC, but only for a new chain. The nodes of an existing chain must keep their current
+    // folders.
     let is_on_shared_volume =
         head.is_none() && resolved.spec.storage.claim.is_some() && subject.workload.is_some();
     let (stack, chain) = (&resolved.stack.plugin.descriptor.stack, &resolved.chain);

@@ -1,4 +1,4 @@
-//! Validates facts against the stack's schemas for each role and subject kind.
+//! Validates facts, which are the JSON data that a plugin publishes about a subject for other plugins to read.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,7 +11,8 @@ use chain_process::parallel;
 use chain_runtime::PluginError;
 use chain_runtime::contract::Subject;
 
-/// Validates all facts of a run. Other plugins read the facts, so they must match the stack's schema for their role and kind.
+/// Validates the data that plugins have published about subjects (facts). Other plugins read this data, so it must match the schema
+/// that the stack defines for each role and subject kind.
 pub fn check(
     resolved: &Resolved,
     services: &[ResolvedService],

@@ -19,7 +19,7 @@ const GROUP: &str = "chain.dev/";
 pub enum FileKind<'a> {
     /// A chain file, which may contain errors.
     Chain,
-    /// A bundle that another party exported.
+    /// A bundle, which is a file that another party exported to describe its nodes.
     Bundle,
     /// A file of another tool, and the plugin that reads it.
     Other(Reader<'a>),
@@ -93,11 +93,12 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     if let Some(reader) = named().or_else(|| keyed(&|word| has(word) || has_pointer(&tree, word))) {
         return FileKind::Other(reader);
     }
-    // A file of `key=value` lines also parses as a single YAML string.
+    // Try TOML if the YAML parser returned a single string, because a file of `key=value` lines parses that way.
     if let Some(reader) = tree.text().and_then(|_| by_toml()) {
         return FileKind::Other(reader);
     }
-    // Treat a file with misplaced chain keys as a chain file, so that the errors explain where the keys belong.
+    // Treat the file as a chain file if it has chain fields, such as `nodes`, at the top level instead of under `spec`. The errors then
+    // explain where the fields belong.
     let own = |key: &&str| ["kind", "metadata"].contains(key) || host_keys().any(|own| own == *key);
     let most = ["metadata", "stack", "nodes"].into_iter().any(has) && keys.iter().all(own);
     if tree.is_null() || most {
@@ -106,8 +107,8 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     FileKind::Unknown
 }
 
-/// Returns the reader for a file that lists another party's nodes. A format declares such files with `[]=PREFIX` in its `keys`. The format
-/// matches if the first entry of the file starts with `PREFIX`.
+/// Finds the plugin that can read a plain list of another party's nodes. A plugin declares such a format with `[]=PREFIX` in the
+/// format's `keys`. The format matches if the first entry of the file starts with `PREFIX`.
 #[doc(hidden)]
 pub fn list_reader<'a>(raw: &RawFile, catalog: &'a Catalog) -> Option<Reader<'a>> {
     readers(catalog).find(|(_, format)| {

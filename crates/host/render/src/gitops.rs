@@ -29,7 +29,7 @@ use chain_runtime::contract::Subject;
 
 pub use self::previous::{PreviousFolder, PreviousFolderError};
 
-/// The folder with one file per Secret, located next to the other secret files.
+/// The name of the output folder that has one YAML file per Secret. It is located next to the other secret files.
 pub const VAULTS: &str = output_folder::VAULTS;
 /// The maximum length of a label value, and therefore of a step name.
 const MAX_NAME: usize = 63;
@@ -55,7 +55,7 @@ pub struct GitOpsSource<'a> {
     pub rollout: &'a [Rollout],
     /// The subjects of the chain.
     pub subjects: &'a [Subject],
-    /// Whether the chain has been applied before. If so, workloads must wait for each other.
+    /// Whether the chain has been applied before. If so, the workloads of each group must restart one after another.
     pub is_running: bool,
 }
 
@@ -159,7 +159,8 @@ impl GitOpsSource<'_> {
         Ok(files)
     }
 
-    /// Returns a step for each workload in a group. The caller adds the objects.
+    /// Returns one rollout step for each workload that belongs to a disruption group. The steps have no objects yet; the caller adds
+    /// them.
     fn steps(&self, cluster: &str, workloads: &BTreeMap<Place, &Object>) -> BTreeMap<Place, Step> {
         let mut steps = BTreeMap::new();
         for group in self.rollout {
@@ -191,7 +192,7 @@ impl GitOpsSource<'_> {
 
     /// Returns whether an object's health depends on an add-on. This is true for the add-on's workloads, Jobs, PVCs and external Services.
     fn is_addon_health(&self, object: &Object) -> bool {
-        // A Job may wait for the add-on's own pods.
+        // Include the add-on's Jobs, because a Job may not finish until the add-on's pods are ready.
         let is_of_addon = chain_model::object::get(
             &object.value,
             &["metadata", "labels", chain_model::addon::LABEL],
@@ -286,7 +287,7 @@ fn place(object: &Object) -> Place {
     (object.namespace().to_owned(), object.name().to_owned())
 }
 
-/// Maps each PVC that a step mounts to the step's workload.
+/// Maps each PVC to the workload that mounts it. Covers only the workloads that have a rollout step.
 fn claims(
     workloads: &BTreeMap<Place, &Object>,
     steps: &BTreeMap<Place, Step>,
@@ -322,7 +323,7 @@ fn annotated(object: &Object) -> Object {
 fn annotate(object: &mut Object) {
     // Disable Flux's variable substitution, because scripts use their own variables.
     set_annotation(object, FOLDER_ANNOTATION, "disabled");
-    // Client-side apply copies the object into an annotation, which is limited to 256 KiB.
+    // Use server-side apply for large objects. Client-side apply copies the object into an annotation, which is limited to 256 KiB.
     let binary = object.value.get("binaryData").and_then(Value::as_object);
     let mut values = binary.into_iter().flat_map(|data| data.values());
     if values.any(|value| value.as_str().is_some_and(|text| text.len() > 250_000)) {
@@ -334,7 +335,8 @@ fn annotate(object: &mut Object) {
     }
     let is_head = text(&object.value, &["metadata", "labels", RECORD]) == HEAD;
     if is_head {
-        // Preserve the keys that commands write next to `head.json`.
+        // Tell Flux to merge the state `ConfigMap` instead of replacing it. Commands add their own data entries next to `head.json`,
+        // and those must survive.
         set_annotation(object, "kustomize.toolkit.fluxcd.io/ssa", "Merge");
     }
     if is_head

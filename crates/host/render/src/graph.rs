@@ -86,7 +86,7 @@ fn needs(
         return Ok(Vec::new());
     };
     let mut tasks = Vec::new();
-    // A plugin's `configure` may read the output of its own `provision`.
+    // A plugin's `configure` always depends on the same plugin's `provision`, because it may read that output.
     if phase == Phase::Configure {
         tasks.push((Phase::Provision, index));
     }

@@ -1,14 +1,15 @@
 //! Decides when the init containers of a chain start to get resource limits.
 //!
-//! A `ResourceQuota` on limits refuses pods with a container that has none. Earlier releases set none for init containers, and
-//! adding them restarts pods. An existing chain therefore gets them only when the user changes its limits.
+//! A `ResourceQuota` on limits rejects a pod if any of its containers has no limits. Earlier releases set no limits on init containers,
+//! and adding limits restarts the pods. So an existing chain gets them only when the user changes the limits of a service.
 
 use serde_json::{Value, json};
 
 use chain_model::spec::ChainSpec;
 use chain_model::state::Revision;
 
-/// Whether the chain is new, or `spec` changes the limits of a service.
+/// Returns whether this update may add resource limits to init containers. It may if the chain is new, or if `spec` changes the limits
+/// of a service.
 pub(super) fn can_enable(spec: &ChainSpec, last: Option<&Revision>) -> bool {
     last.is_none_or(|last| {
         let before = last.spec.get("services").unwrap_or(&Value::Null);

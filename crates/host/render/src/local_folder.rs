@@ -34,13 +34,13 @@ use crate::run::RenderedPart;
 
 /// The maximum size of a packed folder, and of a rendered file.
 pub const MAX_BYTES: usize = 40 << 20;
-/// The maximum total size of the files that a plugin reads. They are stored in the spec.
+/// The maximum total size of the files in a folder that a plugin may read as text. The text of these files is stored in the spec.
 const MAX_READ_BYTES: usize = 1 << 20;
 const MAX_READ_FILES: usize = 1000;
 /// The modification time of all entries: 2000-01-01. GNU tar warns about 0.
 const MODIFIED: u64 = 946_684_800;
 
-/// A folder that this command read.
+/// A local folder that this command has packed into an archive.
 #[derive(Clone)]
 pub struct PackedFolder {
     /// The absolute path of the folder.
@@ -116,13 +116,13 @@ impl PackError {
     }
 }
 
-/// Returns the address under which bindings find the folder with this digest.
+/// Returns the `ItemAddress` that a plugin uses to mount the packed folder with this digest.
 pub(crate) fn address(digest: &str) -> ItemAddress {
     ItemAddress::new("chain", ROLE, ROLE, digest)
 }
 
-/// Returns the digests of all folders that are in use. Includes the folders in the spec and the folders that pods mount. A draining pod may
-/// still mount a folder from an earlier spec.
+/// Returns the digests of all packed folders that the spec lists or that a pod mounts. The two sets can differ, because a pod that is
+/// being replaced may still mount a folder from an earlier spec.
 pub(crate) fn in_use(resolved: &Resolved, parts: &[RenderedPart]) -> BTreeSet<String> {
     let references = parts.iter().flat_map(|part| part.rendered.references());
     let bound = references
@@ -148,7 +148,8 @@ pub async fn load_stored<S: Store>(
             chain: resolved.chain.clone(),
             digest: digest.clone(),
         };
-        // Do not ask the store for a new chain. It has stored nothing, and its cluster may not be reachable.
+        // For a new chain, report the folder as missing without querying the store. Nothing is stored yet, and the cluster may not be
+        // reachable.
         if head.revision == 0 {
             return Err(missing());
         }
@@ -164,7 +165,7 @@ pub async fn load_stored<S: Store>(
     Ok(())
 }
 
-/// Packs the folder at `path`, and returns the value that replaces the path in the spec.
+/// Packs the folder at `path`. Returns the archive, and a description of the folder that replaces the path in the spec.
 pub(crate) fn pack(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFolder), PackError> {
     pack_as(path, declared, false)
 }
@@ -177,7 +178,8 @@ pub(crate) fn pack_go(
     pack_as(path, declared, true)
 }
 
-/// Opens the root of the archive. A `Dir` cannot open anything outside it, even if a file is replaced with a link during the walk.
+/// Opens the directory to pack, and loads its ignore rules. The returned `Dir` cannot open paths outside that directory, even if a file
+/// is replaced with a symbolic link during packing.
 fn open_root(
     path: &Path,
     ignore: &[String],
@@ -321,7 +323,7 @@ fn archive(root: &Dir, entries: &[Entry], go_layout: Option<&str>) -> Result<Vec
     Ok(builder.into_inner()?.finish()?.0)
 }
 
-/// Whether a file is PEM and has a private key. [`embedded_keys`] finds the keys in other files.
+/// Returns whether `bytes` is a PEM file with a private key. The module [`embedded_keys`] finds private keys inside other file types.
 fn is_private_key(bytes: &[u8]) -> bool {
     let is_key_header =
         |line: &[u8]| line.starts_with(b"-----BEGIN ") && line.ends_with(b" PRIVATE KEY-----");
@@ -329,7 +331,7 @@ fn is_private_key(bytes: &[u8]) -> bool {
     bytes.trim_ascii_start().starts_with(b"-----BEGIN ") && lines.any(is_key_header)
 }
 
-/// A buffer that fails beyond [`MAX_BYTES`], so that the rest of an oversized folder is not compressed.
+/// A buffer that returns an error when it would exceed [`MAX_BYTES`]. This stops the compression of an oversized folder early.
 struct LimitedBuffer(Vec<u8>);
 
 impl Write for LimitedBuffer {

@@ -1,8 +1,9 @@
-//! Checks all references to the user's files, environment variables and Kubernetes objects.
+//! Controls which of the user's files, environment variables and Kubernetes objects a plugin may receive.
 //!
-//! A plugin's schema decides which values are references. So a new build of the plugin could reinterpret a harmless value, even its own
-//! earlier default, as a file path or a Secret name. To prevent that, the chain's state records each accepted reference, and each value
-//! that a third-party plugin has received as plain text. A plain value can become a reference only through a flag or a grant.
+//! A plugin's schema decides which option values are references, such as file paths or Secret names. So a new build of the plugin could
+//! turn a harmless value into a reference, even its own earlier default. To prevent that, the chain's state records each accepted
+//! reference. It also records each value that a third-party plugin has received as plain text. Such a value becomes a reference only if
+//! the user passes it as a flag or grants a permission.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,15 +29,15 @@ use crate::{Resolved, ResolvedService, settings, undeclared};
 /// The key in the chain's state under which its [`History`] is stored.
 const MARK: &str = "chain.dev/references";
 
-/// The maximum number of plain-text values that the history records. When the history is full, the host assumes that plugins have already
-/// received every value as plain text.
+/// The maximum number of plain-text option values that the chain's state records. Beyond this limit, the host assumes that plugins have
+/// already received every value as plain text.
 const MAX_PLAIN_VALUES: usize = 1000;
 
 /// The prefix of the permission to receive one file, folder, variable or object. A plugin cannot request this permission.
 pub const PERMISSION: &str = "read:";
 
-/// Returns the spec keys that name a file, folder or variable that the host reads for a plugin. The map's value is true for a secret. Omits
-/// options that the plugin inherits, because only its base plugin reads them.
+/// Returns the spec fields that make the host read a local file, folder or environment variable for this plugin. The map's value is
+/// true if the content is secret. Omits inherited options, because only the base plugin reads them.
 pub fn path_keys(plugin: &Plugin) -> BTreeMap<String, bool> {
     let (descriptor, mut keys) = (&plugin.descriptor, BTreeMap::new());
     let declared: BTreeSet<&String> = properties(&plugin.declared().options)
@@ -61,7 +62,7 @@ pub fn path_keys(plugin: &Plugin) -> BTreeMap<String, bool> {
     keys
 }
 
-/// Returns the pointer, the key and the value of each field at any depth.
+/// Lists all fields of a JSON value recursively, as (JSON pointer, field name, value).
 fn fields<'a>(value: &'a Value, pointer: &str) -> Vec<(String, &'a str, &'a Value)> {
     let mut found = Vec::new();
     for (key, field) in value.as_object().into_iter().flatten() {
@@ -75,7 +76,7 @@ fn fields<'a>(value: &'a Value, pointer: &str) -> Vec<(String, &'a str, &'a Valu
     found
 }
 
-/// Returns the text of a value that can be a path. A list with one item counts as that item.
+/// Returns `value` as a string if it could be a file path: a single non-empty line. A list with one item is treated as that item.
 fn as_path(value: &Value) -> Option<&str> {
     let value = match value.as_array().map(Vec::as_slice) {
         Some([single]) => single,
@@ -85,7 +86,8 @@ fn as_path(value: &Value) -> Option<&str> {
     text.filter(|text| !text.is_empty() && !text.contains('\n'))
 }
 
-/// Returns the key, kind and name of each object that a spec refers to through a host-defined key.
+/// Lists the existing Kubernetes objects that a spec refers to in built-in fields, such as `env` and `storage.claim`. Returns (field,
+/// kind, name) for each object.
 #[doc(hidden)]
 pub fn named_objects(spec: &ChainSpec) -> BTreeSet<(&'static str, &'static str, String)> {
     const PVC: &str = "PersistentVolumeClaim";
@@ -158,7 +160,8 @@ fn declared_objects<'a>(
         .collect()
 }
 
-/// Finds the references in a spec that the user must approve.
+/// Finds the local files, environment variables and Kubernetes objects that the spec would give to third-party plugins. The user must
+/// approve each of them.
 pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> {
     let (spec, mut inputs) = (&loaded.file.spec, BTreeMap::new());
     let is_converted = loaded.path.is_some() && spec.has_foreign_texts();
@@ -183,8 +186,9 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
         input.is_foreign = !is_written || loaded.user_input(key, source).is_none();
         let digest = pins.find_map(|pin| pin.digest.as_ref());
         input.is_for_other_build = digest.is_some_and(|digest| *digest != plugin.digest);
-        // If the spec does not come from a file, treat the value like a flag in two cases. Either the user has typed the value, or an
-        // earlier revision has passed this check with the same plugin build.
+        // Decide whether the reference counts as a command-line flag, which needs no further approval. It does if the user typed the
+        // value. For a spec that does not come from a file, it also does if an earlier revision passed this check with the same plugin
+        // build.
         let is_checked = is_written && digest == Some(&plugin.digest);
         input.is_flag =
             is_typed(key, source) || (loaded.path.is_none() && (is_checked || !input.is_foreign));
@@ -209,7 +213,8 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
             }
         }
     }
-    // Also add the object names that a third-party converter produced, if they do not appear in the user's files.
+    // If a third-party plugin converted the spec from another tool's files, it may have invented names of Kubernetes objects. Require
+    // approval for each name that does not appear in the user's files.
     for (key, kind, name) in is_converted
         .then(|| named_objects(spec))
         .into_iter()
@@ -222,7 +227,8 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
     inputs.into_values().collect()
 }
 
-/// Other users can read the chain's state, so it stores only digests.
+/// Returns the first `length` characters of the digest of `text`. The chain's state stores digests instead of values, because other
+/// users can read the state.
 fn short_digest(text: &str, length: usize) -> String {
     digest_of(text.as_bytes()).chars().take(length).collect()
 }
@@ -234,7 +240,7 @@ fn id(input: &LocalInput) -> String {
     )
 }
 
-/// Returns the digest of each value at any depth that could be a name.
+/// Returns a short digest of each scalar value in `tree`. Skips multi-line strings, because they cannot be file paths or object names.
 fn values(tree: &Value) -> Vec<String> {
     match tree {
         Value::Array(items) => items.iter().flat_map(values).collect(),
@@ -254,7 +260,8 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// Adds the references and the plain values of a spec that has passed [`check`].
+    /// Records in the chain's state which values this spec passes to third-party plugins, either as references or as plain text. The
+    /// spec must have passed [`check`].
     pub(crate) fn record(resolved: &Resolved, head: &mut Head, last: Option<&Revision>) {
         let mut history: Self = head.parsed_mark("chain", MARK).unwrap_or_default();
         // If there is no history yet, also record the values of the last revision. An older release may have written that revision without
@@ -285,9 +292,11 @@ impl History {
     }
 }
 
-/// Returns a note for each reference. The note is a warning if the chain file has the reference for the first time.
+/// Checks that the user has approved each local file, environment variable and Kubernetes object that a plugin would receive. Returns a
+/// note for each such reference. The note is a warning if the reference is new in the chain file.
 ///
-/// # Errors Fails if a value is a reference that the user has neither chosen nor granted.
+/// # Errors
+/// Fails if the user has neither chosen a reference nor granted permission for it.
 pub(crate) fn check(
     resolved: &Resolved,
     (head, last): (&Head, Option<&Revision>),
@@ -315,7 +324,8 @@ pub(crate) fn check(
             .iter()
             .any(|(_, name, value)| name == key && values(value).contains(&digest));
         let is_same_build = last.is_some_and(|last| !settings::is_upgraded(last, service));
-        // Releases up to 0.4.0 kept no history. Their revisions store object names and file contents, but no secrets.
+        // Decide whether the user accepted this reference earlier. Releases up to 0.4.0 kept no history, so for their chains, infer the
+        // answer from the last revision. That revision stores object names and file contents, but no secrets.
         let was_accepted = match &history {
             Some(history) => history.accepted.contains(&id(input)),
             None if !kind.is_empty() => is_same_build && was_stored,

@@ -19,7 +19,8 @@ pub(crate) fn is_read_by(service: &ResolvedService) -> bool {
     service.plugin.descriptor.options.get(KEYWORD) == Some(&Value::Bool(true))
 }
 
-/// Returns the value of [`KEYWORD`] in the options of a call, if the plugin reads that key.
+/// Returns the main container's environment variables and memory limit as JSON. The host passes them to the plugin in the option
+/// [`KEYWORD`]. Returns `None` if the plugin does not request them.
 pub fn of(service: &ResolvedService) -> Option<Value> {
     if !is_read_by(service) {
         return None;

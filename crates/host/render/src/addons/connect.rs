@@ -1,7 +1,7 @@
-//! Gives add-ons the result of the stack's hook `connect`.
+//! Gives add-ons the chain's connection settings, such as endpoints and credentials. The stack's `connect` hook returns them.
 //!
-//! An add-on reads the public settings from its topology. Credentials never enter the plugin: the host provides every variable
-//! and file as a source of bindings.
+//! An add-on plugin reads the public settings from its `Topology` input. The plugin never sees the credentials. It can only ask the
+//! host to add them to a pod, as files or environment variables.
 
 use std::collections::BTreeMap;
 
@@ -54,8 +54,8 @@ fn readers(resolved: &Resolved) -> impl Iterator<Item = &ResolvedService> {
     addons.filter(|addon| reads_connect(&addon.plugin.descriptor))
 }
 
-/// Returns the services that provide connection settings to an add-on through their `connect` hooks. Excludes add-ons, because add-ons do
-/// not read each other's settings.
+/// Returns the services to ask for connection settings on behalf of `addon`. These are all services except the add-ons, because add-ons
+/// do not read each other's settings. Fails if no such service has a `connect` hook.
 fn providers(
     resolved: &Resolved,
     addon: &ResolvedService,
@@ -80,7 +80,8 @@ fn arguments(resolved: &Resolved, addon: &ResolvedService, credentials: bool) ->
     }
 }
 
-/// Returns `extra.connect` for each add-on that requests it, by the add-on's name.
+/// Returns the connection settings without credentials for each add-on that requests them, keyed by add-on name. The add-on plugin
+/// receives them in the field `extra.connect`.
 pub(crate) fn public_settings(
     resolved: &Resolved,
     scope: &OperationScope<'_>,
@@ -125,7 +126,8 @@ fn to_json(answer: &Answer, arguments: &Arguments) -> Value {
     })
 }
 
-/// Returns the settings that each add-on can bind, by the add-on's name. Reads keys only for add-ons that request credentials.
+/// Returns the connection settings that each add-on may mount into its pods, keyed by add-on name. Reads private keys only for add-ons
+/// that request credentials.
 pub(crate) async fn bindable_settings<S: Store>(
     store: &S,
     resolved: &Resolved,

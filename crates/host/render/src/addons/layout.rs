@@ -1,4 +1,4 @@
-//! Adds the add-ons to the input of the manifest layer.
+//! Adds the add-ons to `ChainLayout`, the chain description from which the `manifest` module builds Kubernetes objects.
 
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -99,7 +99,7 @@ fn changes_pod(part: &Part) -> bool {
     fragments.any(|fragment| matches!(fragment.place, Place::Pod))
 }
 
-/// Returns the permissions that the add-on needs, each with the action that needs it.
+/// Lists the permissions that the add-on needs. Each comes with a description for messages, such as "changing the pods of nodes".
 fn permissions(
     addon: &ResolvedService,
     has_sidecars: bool,
@@ -130,8 +130,8 @@ fn permissions(
         .collect()
 }
 
-/// Prefixes the add-on's volumes with its name, because all plugins of a chain share one set of volume names. Returns whether
-/// the add-on binds any other volume.
+/// Prefixes the add-on's volume names with the add-on's name, because all plugins of a chain share one set of volume names. Returns
+/// true if the add-on mounts a volume that it does not own, such as a node's data volume.
 fn rename_volumes(layout: &mut ChainLayout, parts: &mut [Part], owner: &Owner) -> bool {
     let mut renamed = BTreeMap::new();
     let services = layout
@@ -142,7 +142,7 @@ fn rename_volumes(layout: &mut ChainLayout, parts: &mut [Part], owner: &Owner) -
         let name = format!("{}-{}", owner.instance, volume.name);
         renamed.insert(std::mem::replace(&mut volume.name, name.clone()), name);
     }
-    // A prefixed name may equal the name of another plugin's volume.
+    // Check whether another plugin already has a volume with one of the prefixed names. That counts as using the other plugin's volume.
     let others = layout
         .services
         .iter()

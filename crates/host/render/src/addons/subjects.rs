@@ -1,4 +1,4 @@
-//! Creates the subjects of add-ons.
+//! Creates a `Subject` for each component of an add-on, such as its main pod or its database.
 
 use chain_model::addon::{subject_name, suffix};
 use chain_model::state::Head;
@@ -24,7 +24,8 @@ pub(crate) fn append(
     {
         for kind in own_kinds(&addon.plugin.descriptor) {
             let mut subject = new_subject(resolved, addon, kind, now_ms);
-            // Reject a name that another subject has, even a subject of another kind. Commands select subjects by name alone.
+            // Fail if another subject already has this name, even if that subject is of another kind. Commands select subjects by name
+            // alone.
             let collides = |other: &&Subject| {
                 (other.name == subject.name && other.kind != "chain")
                     || workload_name(other)
@@ -91,7 +92,8 @@ fn new_subject(resolved: &Resolved, addon: &ResolvedService, kind: &str, now_ms:
     }
 }
 
-/// Returns the kind of an add-on's workload. A pod without a PVC gets a Deployment, which can use a rolling update.
+/// Chooses the workload kind for an add-on's pod. A pod with a PVC gets a `StatefulSet`. Any other pod gets a Deployment, which can use
+/// a rolling update.
 fn workload_kind(plugin: &Descriptor, kind: &str) -> &'static str {
     let has_disk = plugin.volumes.iter().any(|volume| {
         matches!(volume.medium.as_str(), "" | "disk")

@@ -10,7 +10,8 @@ use super::recorded_entry;
 use crate::options::{LIST_FILE, properties};
 use crate::resolve::{Resolved, ResolvedService};
 
-/// Returns the option's `x-chain-change-hint`. The words after `run: ` become a command.
+/// Returns the advice to show when a user changes this option. The text comes from `x-chain-change-hint` in the option's schema. Any
+/// words after `run: ` are formatted as a command that the user can paste.
 pub(super) fn hint(chain: &str, name: &str, schema: &Value, value: &Value) -> Option<String> {
     let hint = schema.get("x-chain-change-hint")?.as_str()?;
     let value = value
@@ -31,8 +32,8 @@ pub(super) fn hint(chain: &str, name: &str, schema: &Value, value: &Value) -> Op
     })
 }
 
-/// Warns about two kinds of changes: a change to an option that has `x-chain-applies-to`, and the removal of entries from a list option.
-/// Returns each warning with the name of its plugin.
+/// Warns about option changes that may surprise the user. One case is an option with a limited effect, which its schema describes in
+/// `x-chain-applies-to`. The other case is a list option that loses entries. Returns each warning with the name of its plugin.
 pub(super) fn limited_effects(
     resolved: &Resolved,
     last: Option<&Revision>,

@@ -27,8 +27,8 @@ pub(super) fn changed_options(resolved: &Resolved, last: &Revision) -> BTreeMap<
     changed.collect()
 }
 
-/// Finds the changed options after an interrupted apply, by comparing with the last fully applied revision. Returns `None` if the last
-/// revision was fully applied.
+/// Finds the options that differ from the last fully applied revision. This is needed only after an interrupted `apply`, so the
+/// function returns `None` in all other cases.
 pub(super) async fn applied_options<S: Store>(
     store: &S,
     head: &Head,

@@ -1,4 +1,4 @@
-//! Checks that run before anything is written. They reject a command that conflicts with the chain's state, a change to a fixed option,
+//! Checks that run before anything is written. They reject commands that conflict with the chain's state, changes to immutable options,
 //! and secrets in public objects.
 
 use serde_json::Value;
@@ -39,7 +39,8 @@ pub(super) fn check_verb(
     }
 }
 
-/// Rejects a change to a fixed option. Only `provision` and `configure` read such an option, and they have already run.
+/// Fails if the user changes an immutable option. Plugins read such an option only in the `provision` and `configure` phases, which
+/// have already run for this chain.
 pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), ChainUpdateError> {
     let stack = std::iter::once((String::new(), &resolved.stack));
     let services = resolved
@@ -52,7 +53,7 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
         } else {
             recorded_entry(last, service)
         };
-        // A newly added service has no earlier options to compare with.
+        // Skip a newly added service, because it has no earlier options to compare with.
         let Some(recorded) = recorded else { continue };
         let old = recorded.get("options");
         for (name, property) in crate::options::properties(&service.plugin.descriptor.options) {
@@ -65,7 +66,8 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
                     .find_map(|name| old?.get(name)),
                 service.options.public.get(name),
             );
-            // Skip an option that an upgrade or a replacement of the plugin has just introduced, unless the user sets the option.
+            // Skip an option that is new because the plugin was upgraded or replaced. Still check the option if the user sets it
+            // explicitly.
             if was.is_none()
                 && !service.options.given.contains(name)
                 && (crate::settings::is_upgraded(last, service)
@@ -96,7 +98,7 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
     Ok(())
 }
 
-/// Returns the entry of a service in a revision's spec.
+/// Returns the settings that the given revision (`last`) stored for `service`, such as its plugin name and options.
 pub(crate) fn recorded_entry<'a>(
     last: &'a Revision,
     service: &crate::ResolvedService,
@@ -111,7 +113,8 @@ pub(crate) fn recorded_entry<'a>(
     all.and_then(|stored| recorded_instance(stored, role, instance))
 }
 
-/// Finds an instance in a role's stored entry. A role with one instance may be stored without a list.
+/// Finds the settings of one service instance. `stored` holds the settings of the whole role: either a list of instances or a single
+/// instance.
 fn recorded_instance<'a>(stored: &'a Value, role: &str, instance: &str) -> Option<&'a Value> {
     let Some(all) = stored.as_array() else {
         return Some(stored);
@@ -120,7 +123,8 @@ fn recorded_instance<'a>(stored: &'a Value, role: &str, instance: &str) -> Optio
     all.iter().find(|one| name(one).unwrap_or(role) == instance)
 }
 
-/// Builds the error for a changed fixed option, with the original value, the requested value and the flag that reverts it.
+/// Builds the error for a change to an immutable option. The error shows the original value, the requested value, and the flag that
+/// restores the original value.
 fn changed(
     plugin: &str,
     role: Option<&str>,

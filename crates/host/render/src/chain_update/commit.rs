@@ -1,4 +1,4 @@
-//! Describes the records that a [`Transaction`] stores for a rendered revision.
+//! Collects the records that a [`Transaction`] must store to save a new revision of the chain.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -53,7 +53,8 @@ impl Prepared {
         }
     }
 
-    /// Fails if this update would change a chain that a GitOps tool applies. Finishing pending work, such as hooks, is allowed.
+    /// Fails if this update would change a chain that Argo CD or Flux manages. An update that only finishes pending work, such as
+    /// plugin hooks, is allowed.
     pub fn check_not_from_git(&self) -> Result<(), ChainUpdateError> {
         let is_from_git = |stored: &StoredHead| stored.version.is_from_git();
         if self.changed && self.stored.as_ref().is_some_and(is_from_git) {
@@ -64,8 +65,8 @@ impl Prepared {
         Ok(())
     }
 
-    /// Returns the records to store. Fails if the chain may be changed only through Git. Also fails if an add-on's plugin is not installed,
-    /// so that a placeholder was used instead.
+    /// Returns the records to store. Fails if the chain may be changed only through Git. Also fails if the chain has an add-on whose
+    /// plugin is not installed.
     pub fn records<'a>(&'a self, resolved: &'a Resolved) -> Result<Commit<'a>, ChainUpdateError> {
         self.check_not_from_git()?;
         if let Some(build) = resolved.placeholders().next() {
@@ -83,7 +84,8 @@ impl Prepared {
             name: vault_name(&resolved.chain, &vault.subject, vault.version),
             vault,
         };
-        // A node port needs no further check, because the API server assigns each node port only once.
+        // Identify the unique values (claims) that need no further check for conflicts with other chains. These are the values that
+        // this chain already holds, and all node ports. The API server itself assigns each node port only once.
         let is_settled = |claim: &String| {
             is_node_port(claim) || (self.head.revision > 0 && self.head.claims.contains(claim))
         };
@@ -114,7 +116,7 @@ impl Prepared {
         })
     }
 
-    /// Takes the lock, and stores the new subjects and claims.
+    /// Takes the chain's lock. Then stores the new subjects, and reserves the values that no other chain may use, such as node ports.
     #[deprecated(note = "use `Transaction::claim`")]
     pub async fn claim<S: Store>(
         &self,
@@ -143,7 +145,8 @@ impl Prepared {
     }
 }
 
-/// Returns the state after a successful write. Releases the lock after a failed write.
+/// Handles the `result` of a write. On success, reads and returns the chain's new state. On failure, releases the lock and returns the
+/// error.
 async fn state_after<S: Store>(
     result: Result<(), CommitError>,
     transaction: &Transaction,

@@ -1,6 +1,6 @@
-//! Checks that the defaults of a third-party plugin stay within the same limits as the user's flags.
+//! Validates the default values of third-party plugins, such as images and volume sizes. The same limits apply as for user input.
 //!
-//! The option schema checks defaults and flags alike, and `resolve` checks the default number of nodes.
+//! Other code covers two more cases. The option schema validates option defaults, and `resolve` checks the default number of nodes.
 
 use chain_model::spec::image::invalid_image_reference;
 use chain_model::spec::names::invalid_quantity;

@@ -9,10 +9,11 @@ use crate::options::{PREVIOUS_DEFAULT, properties};
 use crate::resolve::Resolved;
 use chain_model::state::Revision;
 
-/// Keeps the old defaults for an existing chain after a plugin has changed them. Applies only to options that the user omits.
+/// Keeps an existing chain on the old default of an option, after a plugin update has changed that default. Applies only to options
+/// that the user omits.
 ///
-/// If the last revision has the old default, the option is set to that value. If the last revision lacks the option, the option also gets
-/// the old default, but is not added to the spec.
+/// If the last revision stored the old default, this function sets the option to that value. If the last revision lacks the option, the
+/// plugin also receives the old default, but the spec does not record it.
 ///
 /// Returns the updated copy of `resolved`, or `None` if no option is affected.
 pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
@@ -38,7 +39,8 @@ pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
                 .and_then(|options| options.get(name))
             {
                 Some(value) if value == previous => kept.push((place, previous)),
-                // A revision records every default. So if the option is missing, the plugin did not have it yet.
+                // The option is newer than the last revision, so use its old default. A revision stores the default of every option
+                // that exists at the time.
                 None if schema.get("default").is_some() => newer.push((place, previous)),
                 _ => {}
             }
@@ -59,8 +61,8 @@ pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
         changed.choose(&place, value);
     }
     changed.spec = spec;
-    // Restore `chosen`, the list of values that the host chose. The old defaults do not need to be in that list, because the next revision
-    // records them anyway.
+    // Remove the old defaults from `chosen`, the list of automatically selected values. They need no entry there, because the next
+    // revision stores them anyway.
     changed.chosen.clone_from(&resolved.chosen);
     Some(changed)
 }

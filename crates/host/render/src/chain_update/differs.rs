@@ -11,7 +11,7 @@ use chain_model::spec::shared_keys::{PREFIX, qualified};
 use chain_model::state::{Head, ObjectMetadata, Phase, PublicData, Revision};
 use chain_process::suggestion::suggest;
 
-/// The maximum number of differences to list. The rest are only counted.
+/// The maximum number of differences that the error message lists. The message only counts the rest.
 const NAMED: usize = 3;
 
 /// The keys of a spec that cannot change after the chain is created.
@@ -53,13 +53,14 @@ pub(super) fn differs_from(
     if let (Value::Object(was), Some(metadata)) = (&mut was, &last.metadata) {
         was.insert(METADATA.to_owned(), json!(metadata));
     } else if let Value::Object(is) = &mut is {
-        // Revisions of earlier versions have no metadata.
+        // Do not compare labels and annotations, because older versions of this program did not store them in revisions.
         is.remove(METADATA);
     }
     refuse(head, differences(&was, &is))
 }
 
-/// The key that holds labels and annotations in the compared tree. No kind of a stack can use this key.
+/// The JSON field under which labels and annotations are added to a spec before two specs are compared. Stacks cannot define a spec
+/// field with this name.
 const METADATA: &str = "metadata";
 
 fn tree(resolved: &Resolved) -> Value {
@@ -71,8 +72,8 @@ fn tree(resolved: &Resolved) -> Value {
     tree
 }
 
-/// Removes the parts of a spec that must not be compared: plugin builds and empty entries. Plugin builds are checked separately. An entry
-/// under a node's `services` may be empty because secret options are not recorded.
+/// Prepares a spec for comparison by removing its plugin builds and empty entries. Plugin builds are checked separately. An entry under
+/// a node's `services` can be empty if it had only secret options, which are never stored.
 fn without_empty(spec: &mut Value) {
     if let Value::Object(spec) = spec {
         spec.remove(&qualified("plugins"))
@@ -171,7 +172,8 @@ fn refuse(head: &Head, differences: Vec<Difference>) -> Result<(), ChainUpdateEr
     })
 }
 
-/// Lists the differences between two specs by their paths in the file: `nodes is 4, not 5`. A different stack is listed first.
+/// Lists the fields that differ between the stored spec (`was`) and the requested spec (`asked`). A difference in `stack` comes first.
+/// An error message later shows each difference in a form such as `nodes is 4, not 5`.
 fn differences(was: &Value, asked: &Value) -> Vec<Difference> {
     let mut all = Vec::new();
     if let (Value::Object(was), Value::Object(asked)) = (was, asked) {

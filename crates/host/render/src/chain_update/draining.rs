@@ -21,13 +21,13 @@ fn has_flag(object: &Value, name: &str) -> bool {
     object.get(name) == Some(&Value::Bool(true))
 }
 
-/// Whether the stack keeps the subject only until its replacement has taken over.
+/// Returns whether this subject is being replaced. Such a "draining" subject keeps running until its replacement has taken over.
 pub fn is_draining(record: &SubjectRecord) -> bool {
     let extra = record.extra.as_ref();
     extra.is_some_and(|extra| has_flag(extra, "draining"))
 }
 
-/// Whether an operation has found that a draining subject is no longer needed.
+/// Returns whether the replacement of this subject is complete, so that the old subject can be removed.
 pub fn is_drained(record: &SubjectRecord) -> bool {
     is_draining(record) && record.state.values().any(is_drained_state)
 }
@@ -41,13 +41,14 @@ fn forget(record: &mut SubjectRecord) {
     record.state.retain(|_, state| !is_drained_state(state));
 }
 
-/// Forgets the drained subjects, so that `expand` no longer keeps them.
+/// Deletes the stored `extra` data of each subject whose replacement is complete. The stack's next `expand` call then omits these
+/// subjects.
 pub(super) fn forget_drained(head: &mut Head) {
     let records = head.subjects.values_mut();
     records.filter(|record| is_drained(record)).for_each(forget);
 }
 
-/// Returns the `extra` of a subject, if the state record must store it.
+/// Returns the subject's plugin-defined data (`extra`) if it has a `digest` field. Only such data is saved in the chain's state.
 fn extra_to_record(subject: &Subject) -> Option<Value> {
     // Check the text before parsing it. Most subjects have no digest, and large chains have thousands of subjects.
     if subject.foreign || !subject.extra.contains(DIGEST) {
@@ -57,8 +58,8 @@ fn extra_to_record(subject: &Subject) -> Option<Value> {
     extra.get(DIGEST).is_some().then_some(extra)
 }
 
-/// Stores the `extra` of each subject in the state record, if that `extra` has a `digest`. If the digest has changed, marks the hook
-/// `after-ready` as due.
+/// Saves each subject's plugin-defined data (`extra`) in the chain's state, if the data has a `digest` field. If the digest has
+/// changed, also schedules the `after-ready` hook for that subject.
 pub(super) fn record_extras(head: &mut Head, subjects: &[Subject], resolved: &Resolved) {
     let services: Vec<ResolvedService> = resolved.all().cloned().collect();
     for subject in subjects {
@@ -82,11 +83,11 @@ pub(super) fn record_extras(head: &mut Head, subjects: &[Subject], resolved: &Re
         .for_each(forget);
 }
 
-/// Recovers the subjects' `extra` values, which older versions of this program did not store. To do so, expands the spec with the entries
-/// of the last revision.
+/// Recomputes each subject's plugin-defined data (`extra`), which older versions of this program did not store. To do so, calls the
+/// stack's `expand` with the lists from the last revision's spec.
 ///
-/// This is needed when the entries of the stack's kinds change. Without the values, the first replacement after an upgrade of this program
-/// would change the subject in place, instead of starting a new subject beside it.
+/// The data is needed when the user changes such a list. Without the data, the stack would update a changed subject in place, instead
+/// of starting a replacement beside it.
 pub(super) fn recover_extras(
     head: &mut Head,
     last: &Revision,
@@ -111,7 +112,7 @@ pub(super) fn recover_extras(
     }
     let mut earlier = resolved.clone();
     earlier.spec.kinds = kinds;
-    // The old entries may be invalid with the new services. In that case, none of the old subjects can be kept.
+    // Ignore errors, because the old spec entries may be invalid with the new services. None of the old subjects is then kept running.
     let subjects = expand(&earlier, Some(head), foreign, head.born_ms, runtime).unwrap_or_default();
     for subject in &subjects {
         if let Some(record) = head.subjects.get_mut(&subject.id) {

@@ -1,5 +1,6 @@
-//! Preserves the immutable fields in the entries of a subject kind, such as an organization's MSP ID. The stack's descriptor lists these
-//! fields under `fixed`. They keep their values from the last revision, even if the chain file changes them.
+//! Preserves immutable fields in the lists that a stack adds to the spec. An example is the MSP ID in a list of organizations. The
+//! stack's descriptor names these fields under `fixed`. They keep their values from the last revision, even if the chain file changes
+//! them.
 
 use chain_plugin_sdk::descriptor::Kind;
 use serde_json::{Map, Value};
@@ -8,8 +9,8 @@ use crate::resolve::Resolved;
 use chain_model::state::{Head, PublicData, Revision};
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// Resets each immutable field in the entries of the stack's kinds to its value in the last revision. Returns the updated spec and a note
-/// for each reset. Returns `None` if nothing differs.
+/// Reverts changes to immutable fields, such as an organization's MSP ID, to their values in the last revision. Returns the updated
+/// spec, and a note for each reverted field. Returns `None` if no such field changed.
 pub(super) fn keep_fixed_keys(
     resolved: &Resolved,
     head: &Head,
@@ -34,8 +35,8 @@ pub(super) fn keep_fixed_keys(
                 continue;
             };
             for key in fixed {
-                // Also compare with the fact that has the same name as the field. The fact holds the effective value, even if no chain file
-                // has ever set the field.
+                // Also accept the value that a plugin has published for this field (a fact with the same name). That is the value in
+                // effect, even if no chain file has ever set the field.
                 let facts = public.facts.get(&format!("{}/{name}", kind.name));
                 let fact = facts.and_then(|all| all.values().find_map(|facts| facts.get(key)));
                 let said = entry.get(key);
@@ -65,8 +66,8 @@ fn name(entry: &Map<String, Value>) -> Option<&str> {
     entry.get("name")?.as_str()
 }
 
-/// Finds an entry by name (`called`) in the spec of the last revision. Returns an empty entry if that spec has only a count instead of a
-/// list.
+/// Finds a list entry, such as an organization, in the spec of the last revision. `called` is the entry's name. If that spec has a
+/// count instead of a list, returns an empty map for an existing entry.
 fn last_entry(
     kind: &Kind,
     called: &str,

@@ -24,7 +24,7 @@ pub enum ChainUpdateError {
     /// The records of the chain cannot be read or written.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Another party's bundle is incompatible with the chain.
+    /// The file that another party exported (a bundle) is incompatible with this chain.
     #[error(transparent)]
     Party(#[from] PartyError),
     /// A Secret with connection settings cannot be rendered.
@@ -75,13 +75,13 @@ pub enum ChainUpdateError {
     Exists {
         /// The chain's name.
         chain: String,
-        /// The chain's state and the differences.
+        /// The part of the message that describes the chain's state, and how the chain differs from the given spec.
         how: String,
         /// A suggested fix.
         hint: String,
     },
-    /// The spec changes an immutable option of an existing chain. Also used if the spec introduces a value that is allowed only for chains
-    /// that already have it.
+    /// The spec makes a change that is not allowed. Either it changes an immutable option, or it adds an invalid value that is
+    /// tolerated only in chains that already have it.
     #[error("{message}{HINT}{hint}")]
     Fixed {
         /// A description of the rejected change.
@@ -115,13 +115,13 @@ pub enum ChainUpdateError {
         /// The subject that needs the Secret.
         subject: String,
     },
-    /// Another chain is being created at the same time and claims the same exclusive value.
+    /// Another chain is being created at the same time, and tries to reserve the same unique value, such as a chain ID.
     #[error(
         "{claim:?} is claimed by chain `{chain}` in namespace `{namespace}`, which is being created at the same \
          time{HINT}run the same command again"
     )]
     Claimed {
-        /// The value that both chains claim.
+        /// The unique value that both chains try to reserve.
         claim: String,
         /// The other chain's name.
         chain: String,

@@ -1,4 +1,5 @@
-//! Guards the switch from an external key back to a stored key. A node may switch only if a key Secret holds that key.
+//! Checks that a node can stop using an externally stored private key. This is possible only if one of the chain's Secrets has a copy
+//! of the key.
 
 use chain_model::state::Head;
 use chain_model::state::external_keys::list;
@@ -8,7 +9,8 @@ use super::ChainUpdateError;
 use crate::run::replace::ACTIVATE;
 use crate::run::{Outcome, Renewal};
 
-/// Records which external keys have no copy in a key Secret. Fails if the spec stops using such a key as an external key.
+/// Records which private keys exist only in external storage, with no copy in the chain's Secrets. Fails if the new spec no longer
+/// configures external storage for such a key.
 pub(super) fn check(
     head: &mut Head,
     outcome: &Outcome,
@@ -30,7 +32,8 @@ pub(super) fn check(
         let is_stored = declared.zip(sealed).is_some_and(|(declared, sealed)| {
             declared.items.iter().any(|item| sealed.contains_key(item))
         });
-        // If this run rotates the key, treat the new key as not stored. The key Secret then holds only the old, retired key.
+        // If this run rotates the private key, record that the key exists only externally. The chain's Secret then holds only the old
+        // key.
         let is_replaced = renew
             .get(&key.subject)
             .is_some_and(|entries| entries.contains(&format!("{ACTIVATE}{}", key.name)));

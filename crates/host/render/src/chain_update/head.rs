@@ -40,8 +40,8 @@ pub(super) fn creation_time(before: Option<&Head>, now_ms: u64) -> u64 {
         .map_or(now_ms, |head| head.born_ms)
 }
 
-/// Records the additional clusters in which subjects run or have run. A retired subject's key Secrets and volumes remain in its
-/// cluster.
+/// Updates the list of additional clusters in the chain's state. The list includes the clusters of removed subjects, because their key
+/// Secrets and volumes remain there.
 pub fn record_clusters(head: &mut Head, known: &BTreeMap<String, ClusterRecord>) {
     let used: BTreeSet<&str> = head
         .subjects
@@ -62,8 +62,9 @@ pub fn record_clusters(head: &mut Head, known: &BTreeMap<String, ClusterRecord>)
     }
 }
 
-/// Updates the subjects in the state record. Adds new subjects, restores retired subjects that are back in the spec, and retires subjects
-/// that the spec no longer has. Marks the hooks of these subjects as due. The hook `before-add` is due only if the chain already exists.
+/// Updates the subjects, such as nodes, in the chain's state to match the spec. Adds new subjects, marks removed subjects as `retired`,
+/// and reactivates retired subjects that are back in the spec. Also schedules the plugin hooks for these changes. The `before-add` hook
+/// is scheduled only if the chain already exists.
 pub(super) fn update_subjects(
     head: &mut Head,
     subjects: &[Subject],
@@ -77,8 +78,8 @@ pub(super) fn update_subjects(
     let exists = head.revision > 0;
     for (id, record) in &mut head.subjects {
         let retired = !wanted.contains(id.as_str());
-        // Detect a subject that was listed but never added, because such a subject needs no `before-remove` hook. This happens if a command
-        // is killed before it writes its revision.
+        // Detect a subject that the chain's state lists but that never joined the chain. This happens if a command is killed before it
+        // writes its revision. Such a subject needs no `before-remove` hook.
         let is_only_announced =
             (record.pending || record.due.contains("before-add")) && !public.facts.contains_key(id);
         if retired && !record.retired && !is_only_announced && has("before-remove", &record.kind) {
@@ -139,7 +140,7 @@ pub(super) fn update_subjects(
     }
 }
 
-/// Forgets the keys of purged add-ons, so that an add-on with the same name gets new keys.
+/// Removes the stored public data about the cryptographic keys of purged add-ons. A new add-on with the same name then gets new keys.
 pub(super) fn forget_purged(head: &Head, public: &mut PublicData) {
     let is_kept = |id: &String| {
         chain_model::addon::owner_of_id(id).is_none()

@@ -1,6 +1,6 @@
-//! Checks the external hosts that a change adds: the values of `host` that are not in the last revision.
+//! Checks the `host` values (external DNS names or IP addresses) that an update adds to the spec.
 //!
-//! Only new hosts are checked, because all commands must keep working on a stored chain, whatever its hosts are.
+//! Existing values are not checked, because all commands must keep working on an existing chain.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,8 @@ pub(super) fn added(spec: &Value, last: Option<&Value>) -> BTreeSet<String> {
     &now - &before
 }
 
-/// Collects the `host` values of nodes, clusters and stack kinds. A `host` key under `options` or `patches` has a different meaning.
+/// Searches a spec recursively, and adds every `host` value to `hosts`. Skips sections such as `options` and `patches`, where `host`
+/// has a different meaning.
 fn collect(value: &Value, hosts: &mut BTreeSet<String>) {
     match value {
         Value::Array(list) => list.iter().for_each(|entry| collect(entry, hosts)),

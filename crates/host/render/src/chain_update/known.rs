@@ -28,7 +28,8 @@ pub(super) async fn load_last_revision<S: Store>(
     Ok((Some(revision), public))
 }
 
-/// Returns the objects of the last revision, and of earlier revisions that may not have been pruned yet.
+/// Lists the Kubernetes objects that earlier updates may have left in the cluster. These are the objects of the last revision, and of
+/// any older revision that has not been pruned yet.
 pub(super) async fn unpruned_objects<S: Store>(
     store: &S,
     head: &Head,
@@ -45,9 +46,9 @@ pub(super) async fn unpruned_objects<S: Store>(
     Ok(all)
 }
 
-/// Reads the secrets that plugins need to generate or renew items. For each subject that is new or has an item to renew, reads the secrets
-/// of its ancestors. For example, a certificate authority's key is needed to sign the certificates of its nodes. Reads no key Secret if
-/// there is no such subject.
+/// Loads the secrets that plugins need to generate or renew keys and certificates. For example, a plugin needs an organization's CA key
+/// to sign the certificate of a new node. For each new or renewed subject, the function therefore loads the secrets of its ancestors.
+/// If there is no such subject, it reads no Secret.
 pub(super) async fn ancestor_secrets<S: Store>(
     store: &S,
     head: &Head,
@@ -85,7 +86,8 @@ pub(super) async fn ancestor_secrets<S: Store>(
     Ok(secrets)
 }
 
-/// Finds the key Secrets that an interrupted run wrote for the subjects that are marked as `pending`.
+/// Finds the Secrets with private keys that an interrupted run has already written. Searches only for subjects that are marked as
+/// `pending`.
 pub(super) async fn find_vaults<S: Store>(
     store: &S,
     resolved: &Resolved,
@@ -97,7 +99,8 @@ pub(super) async fn find_vaults<S: Store>(
     };
     let pending = before.subjects.iter().filter(|(_, record)| record.pending);
     let work = pending.map(|(id, record)| async move {
-        // Search for later versions of the key Secret too. If the whole state record was lost, such versions may hold renewed items.
+        // Read every version of the subject's key Secret, not only the first. If the chain's state was lost, later versions may hold
+        // renewed keys or certificates.
         let mut found = Vec::new();
         loop {
             let version = u32::try_from(record.vaults.len() + found.len())
@@ -125,7 +128,8 @@ pub(super) async fn find_vaults<S: Store>(
     Ok(all)
 }
 
-/// Refuses to rebuild lost records from rotated keys, because they would produce a different genesis block.
+/// Fails if the chain's revisions are lost and a private key has been rotated. Rebuilding the revisions from the new key would produce
+/// a different genesis block.
 pub(super) fn check_original_keys(
     last: Option<&Revision>,
     found: &[Vault],

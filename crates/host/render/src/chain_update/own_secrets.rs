@@ -1,6 +1,7 @@
 //! Loads the secrets that plugins read in `render`, such as a password that goes into a configuration file.
 //!
-//! Most plugins only bind their secrets, so none are loaded in advance. If a plugin asks for one, the run is repeated with it.
+//! Most plugins only mount their secrets and never read them, so no secret is loaded in advance. If a plugin tries to read a secret,
+//! the host loads the secret and runs the plugins again.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,8 +14,9 @@ use crate::run::{Known, Outcome, PipelineError};
 use crate::secrets::Secrets;
 use chain_model::state::Store;
 
-/// Calls `run` with `secrets`. If a third-party plugin asks for a secret that was not loaded, loads that plugin's secrets and calls `run`
-/// again. The secrets are loaded for all subjects at once, because a run stops at its first error and so reveals only some missing secrets.
+/// Runs the plugins (`run`), and loads secrets on demand. If a third-party plugin tries to read a secret that is not loaded, loads that
+/// plugin's secrets and calls `run` again. It loads them for all subjects at once, because a run stops at its first error and does not
+/// report every missing secret.
 pub(super) async fn run_with_secrets<S: Store>(
     store: &S,
     resolved: &Resolved,

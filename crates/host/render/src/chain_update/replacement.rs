@@ -1,7 +1,7 @@
-//! Checks that a plugin can use the data and keys of the plugin that it replaces.
+//! Checks that a new plugin can use the data and private keys of the plugin that it replaces.
 //!
-//! A stack lists the plugins that have a unique data format. Any plugin can declare the format that it uses. The revision
-//! records that declaration, because the plugin may be unavailable when it is replaced.
+//! A stack lists the plugins that have their own on-disk data format. A plugin can also declare its data format itself. Each revision
+//! stores the declared formats, because the old plugin may no longer be available when the user replaces it.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +35,8 @@ pub(super) struct Replacement<'a> {
     is_accepted: bool,
 }
 
-/// Returns the declared data formats, as settings of a revision.
+/// Returns the on-disk data format that each plugin declares. Each format is returned as a `Setting`, so that the revision can store
+/// it.
 pub(crate) fn declared_formats(resolved: &Resolved) -> impl Iterator<Item = (String, Setting)> {
     let services = resolved.all().chain(resolved.overrides.values());
     services.filter_map(|service| {
@@ -45,7 +46,7 @@ pub(crate) fn declared_formats(resolved: &Resolved) -> impl Iterator<Item = (Str
     })
 }
 
-/// Returns the plugin that a service had in the last revision, if the service now has another plugin.
+/// If the user has switched `service` to another plugin, returns the name of the previous plugin.
 pub(crate) fn replaced_plugin<'a>(
     last: &'a Revision,
     service: &ResolvedService,
@@ -59,10 +60,10 @@ fn is_named(service: &ResolvedService, name: &str) -> bool {
     plugin.name == name || plugin.aliases.iter().any(|alias| alias == name)
 }
 
-/// Returns the old and the new position in the list `nodes` for each node that stays in the chain.
+/// Returns (old index, new index) in `spec.nodes` for each node that stays in the chain.
 ///
-/// If the names in the list have changed, matches the nodes through the stack's subjects, because only the stack knows the name of an
-/// unnamed entry. If the stack returns no subjects, each node keeps its position.
+/// If the node names have changed, expands both specs into subjects and matches the nodes by subject ID. This is needed because only
+/// the stack knows the name of an unnamed node. If the stack returns no subjects, each node keeps its index.
 fn remaining_nodes(
     resolved: &Resolved,
     old_nodes: &Value,
@@ -124,7 +125,8 @@ pub(super) fn check<'a>(
     replacements.collect()
 }
 
-/// Like [`check`], for removed nodes that are added again and reuse their volumes.
+/// Checks the nodes that were removed earlier and are now added again. They reuse their old volumes, so their plugins must support the
+/// old data format. See also [`check`].
 pub(super) async fn check_returning<S: Store>(
     store: &S,
     resolved: &Resolved,
@@ -213,7 +215,7 @@ impl<'a> Replacement<'a> {
         }
     }
 
-    /// Returns the line for the plan.
+    /// Describes the plugin replacement in one line, for the list of planned changes that the user sees.
     pub(super) fn describe(&self) -> String {
         let (name, old, new) = (
             &self.service.instance,
@@ -228,8 +230,7 @@ impl<'a> Replacement<'a> {
         format!("replace the plugin of {name}: {old} -> {new}{format}")
     }
 
-    /// Checks whether the new plugin ignores a subject's stored key and generates a new key instead. If so, returns a description of both
-    /// keys.
+    /// Detects a new plugin that generates a new private key instead of using the stored key. Returns a message that names both keys.
     fn replaced_key(&self, stored: &PublicData, outcome: &Outcome) -> Option<String> {
         let service = self.service;
         outcome.vaults.iter().find_map(|vault| {
@@ -252,8 +253,8 @@ impl<'a> Replacement<'a> {
         })
     }
 
-    /// Checks the output of the new plugin. Fails if the plugin generates new keys although the existing data depends on the old keys. Adds
-    /// a warning if the data formats are unknown.
+    /// Checks that the new plugin's output is compatible with the existing data. Fails if the plugin generates new private keys, but
+    /// the data depends on the old keys. Adds a warning to `outcome` if a plugin does not declare its data format.
     pub(super) fn check_outcome(
         &self,
         stored: &PublicData,

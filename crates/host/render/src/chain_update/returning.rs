@@ -1,4 +1,4 @@
-//! The keys of subjects that were removed, and are added again.
+//! Decides which private keys a node gets when it is added again after a removal.
 
 use chain_model::state::{Head, PublicData};
 use chain_process::suggestion::suggest;
@@ -8,8 +8,8 @@ use crate::Resolved;
 use crate::run::RunInputs;
 use crate::run::replace::{ACTIVATE, GENERATE, keys_of};
 
-/// Handles the keys of subjects that are added again after a removal. Returns a copy of `inputs` that also requests the replacement of
-/// outdated keys. Also returns a warning for each node that reuses its old key.
+/// Handles the private keys of subjects, such as nodes, that are added again after a removal. Returns a copy of `inputs` that tells the
+/// plugins to replace outdated keys. Also returns a warning for each node that reuses its old key.
 pub(super) fn keys(
     resolved: &Resolved,
     before: Option<&Head>,

@@ -1,6 +1,7 @@
-//! Gives distinct selectors to Services that route to the same port of the same pods. AKS Automatic rejects identical selectors.
+//! Makes Service selectors unique. AKS Automatic rejects two Services that have the same selector and target the same port.
 //!
-//! This applies only to new chains, because earlier releases rely on the identical selector to find a node's external Service.
+//! Only new chains get unique selectors. Earlier releases of this program rely on the identical selectors to find a node's external
+//! Service.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +28,8 @@ pub(super) fn make_distinct(objects: &mut [Finished], head: &mut Head) {
             .filter_map(Finished::pod_labels)
             .collect::<Vec<_>>()
     });
-    // The ports in use, keyed by location, selector and added labels.
+    // Track the ports that earlier Services already use. The map key is the Service's location, its selector, and the labels added to
+    // that selector.
     let mut taken = BTreeMap::<_, BTreeSet<u64>>::new();
     let mut changed = Vec::new();
     for (index, object) in objects.iter().enumerate() {
@@ -68,7 +70,8 @@ pub(super) fn make_distinct(objects: &mut [Finished], head: &mut Head) {
         let selected: Vec<&Value> = pods.iter().filter(is_selected).collect();
         let mut service = service.clone().into_owned();
         for key in added {
-            // Add the label only if all selected pods have it. A plugin's own workload may lack it.
+            // Add the label to the selector only if all selected pods have the same value for it. A workload that a plugin defines
+            // itself may lack the label.
             if let Some(value) = selected.first().and_then(|labels| labels.get(key))
                 && selected.iter().all(|labels| labels.get(key) == Some(value))
             {

@@ -1,14 +1,14 @@
-//! Chooses the pods whose init container checks a shared PVC before its first write.
+//! Decides which pods check the folders on a shared PVC before they first write to it. The check runs in the init container.
 //!
-//! Adding the check changes the pod, so a node gets the check only when the node is new or moves to such a PVC. The node then keeps the
-//! check.
+//! Adding the check changes the pod template. So a node gets the check only when the node is new or moves to a shared PVC. The node
+//! then keeps the check permanently.
 
 use chain_model::state::{Head, Revision};
 
 use crate::manifest::input::ChainLayout;
 use crate::manifest::seed;
 
-/// The mark of a subject whose pod has the check.
+/// The name of a per-node flag in the chain's state. The flag records that the node's init container checks the shared PVC.
 const MARK: &str = "chain.dev/checks-claim";
 
 pub(super) fn add_checks(

@@ -37,12 +37,12 @@ use crate::{addons, cluster_addresses, release_images, stopped};
 /// Warnings, each with the name of its plugin.
 type Notes = Vec<(String, Diagnostic)>;
 
-/// The inputs that all stages share.
+/// The inputs that all stages of a chain update share.
 pub(super) struct Run<'a, S> {
     pub store: &'a S,
     pub settings: &'a RunSettings<'a>,
     pub verb: Verb,
-    /// The stored state, unless the chain is new.
+    /// The chain's state before this update, or `None` for a new chain.
     pub before: Option<&'a Head>,
     pub last: Option<&'a Revision>,
     /// Whether Argo CD or Flux applies the chain.
@@ -50,18 +50,18 @@ pub(super) struct Run<'a, S> {
     pub budget: Budget,
 }
 
-/// The subjects after the change, and which of them run.
+/// The chain's subjects (nodes, organizations and so on) after the update, and which of them are stopped.
 pub(super) struct Members {
     subjects: Vec<Subject>,
     /// The IDs of all subjects before the change, including other parties' subjects.
     known_ids: BTreeSet<String>,
     pub stopped: BTreeSet<String>,
     pub phase: Phase,
-    /// The spec as it is stored.
+    /// The new spec as JSON, in the form that the revision stores.
     pub spec: Value,
     pub added_hosts: BTreeSet<String>,
     pub changes: NodeChanges,
-    /// The lines of the plan about other parties.
+    /// Lines that tell the user about planned changes to other parties.
     pub party_lines: Vec<String>,
 }
 
@@ -78,7 +78,8 @@ impl<S: Store> Run<'_, S> {
         self.last.map(|last| &last.spec)
     }
 
-    /// Adds the values that the chain keeps from its last revision, and removes private keys from public options.
+    /// Fills in the spec with values that carry over from the last revision, such as earlier defaults and immutable fields. Also
+    /// removes private keys from options that are stored publicly.
     pub fn complete_spec<'r>(
         &self,
         resolved: &'r Resolved,
@@ -112,7 +113,8 @@ impl<S: Store> Run<'_, S> {
         Ok((resolved, notes))
     }
 
-    /// Refuses a spec that cannot follow the last revision. Returns the services that get another plugin.
+    /// Validates the new spec, and fails if it is incompatible with the last revision. Returns the services whose plugin is being
+    /// replaced.
     pub fn check_spec<'r>(
         &self,
         resolved: &'r Resolved,
@@ -144,7 +146,8 @@ impl<S: Store> Run<'_, S> {
         Ok(replacements)
     }
 
-    /// Adds or removes another party, expands the spec into subjects, and records them in `head`.
+    /// Computes the chain's members after the update. First adds or removes another party, if requested. Then expands the spec into
+    /// subjects, such as nodes, and records them in the chain's state (`head`).
     pub async fn update_members(
         &self,
         resolved: &Resolved,
@@ -233,7 +236,8 @@ impl<S: Store> Run<'_, S> {
         })
     }
 
-    /// Returns all subjects: the subjects from the spec, the subjects of other parties, and old subjects that are still draining.
+    /// Returns all subjects of the chain. Includes the subjects of other parties, and old subjects that keep running until their
+    /// replacements take over.
     fn expand(
         &self,
         resolved: &Resolved,
@@ -247,7 +251,8 @@ impl<S: Store> Run<'_, S> {
         load_plugins(resolved, runtime);
         if let Some(last) = self.last {
             draining::recover_extras(head, last, resolved, foreign.clone(), runtime);
-            // If the chain is applied from Git, Git determines its subjects.
+            // Drop the subjects whose replacement is complete. Skip this for a GitOps chain, because the files in Git determine its
+            // subjects.
             if !self.is_from_git {
                 draining::forget_drained(head);
             }
@@ -256,7 +261,7 @@ impl<S: Store> Run<'_, S> {
         Ok(expand(resolved, Some(head), foreign, created_ms, runtime)?)
     }
 
-    /// Reads the keys that the plugins need, and runs their phases. The outcome also gets the earlier `notes`.
+    /// Loads the private keys that the plugins need, and runs the plugins. The warnings in `notes` are added to the returned `Outcome`.
     pub async fn call_plugins(
         &self,
         resolved: &Resolved,
@@ -306,7 +311,7 @@ impl<S: Store> Run<'_, S> {
         Ok((outcome, known))
     }
 
-    /// Merges the output of the plugins into objects, and checks them.
+    /// Merges the output of the plugins into Kubernetes objects, and validates the objects.
     pub async fn assemble(
         &self,
         resolved: &Resolved,
@@ -396,7 +401,7 @@ impl<S: Store> Run<'_, S> {
         })
     }
 
-    /// Returns the revision, and whether it is new.
+    /// Builds the revision for this update. The returned flag is true if it differs from the last revision and must be stored.
     pub fn revision(
         &self,
         resolved: &Resolved,
@@ -437,15 +442,16 @@ impl<S: Store> Run<'_, S> {
         if is_new {
             revision.number = head.revision.saturating_add(1);
         }
-        // For an output folder, assume that a different plugin build changes the output. With a cluster, the engine detects such changes by
-        // comparing with the live objects, but a folder has no live objects.
+        // Record that the chain now requires this version of the program, if the generated objects may have changed. With
+        // `--output-dir` (`keep_files`), assume that every new revision changes them. A new plugin build may change the objects, and
+        // there are no live objects to compare with.
         if changes_output || (is_new && settings.keep_files) {
             head.require_this_host();
         }
         Ok((revision, is_new))
     }
 
-    /// Returns whether the stack's entries or options, or the other parties, differ from the last revision.
+    /// Returns whether this update changes the stack's options, `expose`, the other parties, or a list in the spec such as `nodes`.
     pub fn changes_entries(&self, resolved: &Resolved, revision: &Revision) -> bool {
         let kinds = resolved.stack.plugin.descriptor.kinds.iter();
         let keys = kinds.map(|kind| kind.key.as_str());
@@ -457,8 +463,8 @@ impl<S: Store> Run<'_, S> {
     }
 }
 
-/// Loads the built-in and installed plugins in parallel. Otherwise most calls of a phase would wait for the same plugin to load. Errors
-/// are ignored here, because the plugin's first call reports them.
+/// Loads the built-in and installed plugins in advance, in parallel. Without this step, most plugin calls would wait for the same
+/// plugin to load. Errors are ignored here, because the first call to the plugin reports them.
 fn load_plugins(resolved: &Resolved, runtime: &Runtime) {
     let plugins = resolved.all().map(|service| &service.plugin);
     let compiled = plugins.filter(|plugin| plugin.is_built_in() || plugin.is_installed());

@@ -1,4 +1,5 @@
-//! Refuses a volume size that lacks its unit. Some provisioners ignore sizes, so an existing chain may keep such a size.
+//! Rejects a volume size without a unit, such as `10`. An existing chain may keep such a size, because some storage provisioners ignore
+//! the size.
 
 use chain_model::spec::ChainSpec;
 use chain_model::spec::names::quantity;
@@ -6,7 +7,7 @@ use serde_json::Value;
 
 use super::ChainUpdateError;
 
-/// Whether a size is below one megabyte, as `10` (bytes) and `500m` (half a byte) are.
+/// Returns whether a size is below one megabyte. Examples are `10`, which means 10 bytes, and `500m`, which means half a byte.
 pub(crate) fn is_too_small(size: &str) -> bool {
     quantity(size).is_some_and(|bytes| bytes < 1e6)
 }

@@ -20,7 +20,7 @@ pub struct KeySource<'a, S> {
     pub store: &'a S,
     /// The chain's state, which lists its key Secrets.
     pub head: &'a Head,
-    /// Key Secrets that the state does not list yet.
+    /// Secrets with private keys that the chain's state does not list yet, such as the Secrets that this run has generated.
     pub unlisted: Vec<&'a Vault>,
 }
 
@@ -61,7 +61,8 @@ pub(super) struct LoadedKeys {
 }
 
 impl LoadedKeys {
-    /// Loads the missing secrets that the hook requested and may read. Returns false if there was nothing to load.
+    /// Loads the secrets that the plugin's `connect` hook failed to read in its last call. Skips secrets that the hook is not allowed
+    /// to read. Returns false if there was nothing to load.
     pub async fn load_missed<S: Store>(
         &mut self,
         source: &KeySource<'_, S>,

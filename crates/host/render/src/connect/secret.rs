@@ -1,4 +1,5 @@
-//! The Secrets of `spec.connectSecrets`, which give pods the settings of the hook `connect`.
+//! Builds the Secrets that the user lists in `spec.connectSecrets`. They give application pods the settings for connecting to the
+//! chain.
 
 use std::collections::BTreeMap;
 
@@ -21,20 +22,21 @@ use chain_model::state::{Head, Inventory, Revision, Store};
 use chain_process::suggestion::{Suggestion, suggest};
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// The label of such a Secret. Its value is the name of the entry.
+/// The label on a Secret with connection settings. Its value is the name of the Secret's entry in `spec.connectSecrets`.
 pub const LABEL: &str = "chain.dev/connect";
 
-/// Returns the name of the Secret for the entry `name`.
+/// Returns the Kubernetes name of the Secret for an entry in `spec.connectSecrets`. `name` is the entry's name.
 pub fn secret_name(chain: &str, name: &str) -> String {
     format!("{chain}-{name}")
 }
 
-/// Returns the key of a file in the Secret. A key cannot contain `/`, `@` or `+`.
+/// Converts a file path into a key for the Secret's `data`. Replaces `/`, `@` and `+`, which Kubernetes does not allow in such keys.
 pub fn file_key(path: &str) -> String {
     path.replace('/', "_").replace(['@', '+'], "-")
 }
 
-/// Returns the arguments with which the hook is called for a Secret. `dir` is where a pod must mount the Secret.
+/// Returns the arguments for the `connect` hook call that produces a Secret's contents. Their field `dir` is the path at which pods
+/// must mount the Secret.
 pub fn arguments(chain: &str, name: &str, entry: &ConnectSecret) -> Arguments {
     Arguments {
         location: Location::Cluster,
@@ -51,7 +53,7 @@ pub fn arguments(chain: &str, name: &str, entry: &ConnectSecret) -> Arguments {
 pub struct SecretError {
     name: String,
     reason: Box<ConnectError>,
-    /// The command that removes the entry. Set only if the chain already has the entry.
+    /// A command that removes the failing entry from `spec.connectSecrets`. It is `None` if the entry is not stored yet.
     remove: Option<Box<Suggestion>>,
 }
 
@@ -79,11 +81,11 @@ pub(crate) fn with_effective_entries(
     })
 }
 
-/// The Secrets of one revision.
+/// The Secrets with connection settings that were built for one revision.
 #[derive(Default)]
 pub(crate) struct Rendered {
     pub objects: Vec<Object>,
-    /// Existing Secrets that are neither updated nor pruned, because their keys cannot be read.
+    /// The existing Secrets to leave as they are. They cannot be rebuilt, because the chain's private keys cannot be read.
     pub unchanged: Inventory,
 }
 
@@ -131,7 +133,8 @@ pub(crate) async fn render<S: Store>(
                     .notes
                     .extend(notes.filter(|(_, note)| note.code == crate::undeclared::CODE));
             }
-            // A chain must remain operable, for example by `stop` and `doctor`, if its keys are lost or may not be read.
+            // The private keys are lost or access is denied. Keep the existing Secret and only warn, so that commands such as `stop`
+            // and `doctor` still work.
             Err(ConnectError::Keys(error)) if is_recorded => {
                 let id = object(resolved, name, &Answer::default()).id();
                 let cause = compose!("{error}");

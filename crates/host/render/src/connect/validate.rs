@@ -1,4 +1,5 @@
-//! Checks the answer of a `connect` hook. Its variables and files reach the user's shell and disk, outside the sandbox.
+//! Validates the connection settings that a plugin's `connect` hook returns. The variables and files leave the sandbox and reach the
+//! user's shell and disk, so they must be safe.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +11,7 @@ use chain_runtime::contract::Subject;
 /// The file in which the host saves the variables.
 pub const ENV_FILE: &str = "connect.env";
 
-/// The size limit of the answers, which leaves room for metadata in a Secret.
+/// The maximum total size of the connection settings. It leaves room for metadata within the size limit of a Secret.
 const MAX_BYTES: usize = 900 * 1024;
 const MAX_ENDPOINTS: usize = 64;
 const MAX_VARIABLES: usize = 256;
@@ -26,7 +27,8 @@ const RESERVED_NAMES: &str = "BASHOPTS BROWSER CC CDPATH CXX EDITOR ENV GOENV GO
 const RESERVED_PREFIXES: &str = "BASH_ CARGO_ CGO_ DYLD_ GIT_ GRADLE_ JAVA_ JDK_ KUBECTL_ LD_ MAKE MAVEN_ NPM_ OPENSSL_ PERL \
     PIP_ PYTHON RUBY RUSTC RUSTUP_ SSH_ SSL_ XDG_ YARN_";
 
-/// What is wrong with the answer of a hook. No message contains a value, which could be a key.
+/// An error in the connection settings that a plugin returned. The messages never include a variable's value or a file's content, which
+/// could be a private key.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum InvalidAnswer {
@@ -54,7 +56,7 @@ pub enum InvalidAnswer {
     SecretInSnippet(String),
 }
 
-/// Parses the table of a report.
+/// Parses the connection settings from the JSON text (`table`) that a `connect` hook returned.
 pub(super) fn parse(table: &str) -> Result<Answer, InvalidAnswer> {
     if table.len() > MAX_BYTES {
         return Err(InvalidAnswer::TooLarge);
@@ -65,7 +67,8 @@ pub(super) fn parse(table: &str) -> Result<Answer, InvalidAnswer> {
     })
 }
 
-/// Marks the variables and files that contain one of `secrets` as private, in case the plugin did not.
+/// Sets `private` on each variable and file that contains a secret, in case the plugin forgot to. Fails if a code snippet contains a
+/// secret.
 pub(super) fn protect<'a>(
     answer: &mut Answer,
     secrets: impl Iterator<Item = &'a [u8]>,
@@ -89,7 +92,7 @@ pub(super) fn protect<'a>(
     Ok(())
 }
 
-/// Checks the merged answers of all plugins so far.
+/// Validates connection settings: their size, their endpoints, and the names of their variables and files.
 pub(super) fn check(answer: &Answer, subjects: &[Subject]) -> Result<(), InvalidAnswer> {
     for (what, count, limit) in [
         ("endpoints", answer.endpoints.len(), MAX_ENDPOINTS),
@@ -127,7 +130,8 @@ pub(super) fn check(answer: &Answer, subjects: &[Subject]) -> Result<(), Invalid
     let paths: BTreeSet<&str> = answer.files.iter().map(|file| &*file.path).collect();
     for path in answer.files.iter().map(|file| &file.path) {
         let key = file_key(path);
-        // `envFrom` turns every key of a Secret into a variable.
+        // Reject unsafe paths. Also reject a file that is named like a reserved variable, because `envFrom` turns every key of a Secret
+        // into a variable.
         if !is_safe_path(path) || (is_variable_name(&key) && is_reserved(&key)) {
             return Err(InvalidAnswer::Path(path.clone()));
         }

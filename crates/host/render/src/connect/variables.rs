@@ -18,10 +18,10 @@ pub const SAFE_PREFIX: &str = "CHAIN_PLUGIN_";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Receiver {
-    /// Programs on this computer. The variables that the user has not accepted get a safe prefix.
+    /// Programs on the user's computer. If the user has not allowed a variable, its name gets the prefix `CHAIN_PLUGIN_`.
     Workstation,
-    /// A pod, which receives the settings through a Secret. The names in the Secret's data must not depend on which permissions were
-    /// granted by the last user who applied the chain.
+    /// A pod, which receives the settings through a Secret. Variables are never renamed, so that the Secret's keys do not depend on the
+    /// permissions of the user who last applied the chain.
     Pod,
 }
 
@@ -29,7 +29,7 @@ fn permission(name: &str) -> Option<String> {
     (!name.starts_with(SAFE_PREFIX)).then(|| format!("{PERMISSION}{name}"))
 }
 
-/// Returns the permissions that a template plugin requests through its section `connect`.
+/// Returns the `env:NAME` permissions that a template plugin needs for the environment variables in its `connect` section.
 pub fn of_template(plugin: &Plugin) -> Vec<String> {
     let names = template::connect_variables(plugin);
     names.iter().filter_map(|name| permission(name)).collect()
@@ -48,7 +48,7 @@ pub(super) fn restrict(
         permission(name).filter(|needed| !granted.is_some_and(|all| all.contains(needed)))
     };
     if receiver == Receiver::Pod {
-        // `envFrom` also turns the key of a file into a variable.
+        // Check file names as well as variable names, because `envFrom` turns every key of the Secret into an environment variable.
         let keys = answer
             .files
             .iter()

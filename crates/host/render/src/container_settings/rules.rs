@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use crate::resolve::ResolvedService;
 
-/// The keyword at the top level of `options` that maps the name of a variable to its rule.
+/// The schema keyword under which a plugin lists restrictions on environment variables, with a `Rule` for each variable name. The
+/// keyword is at the top level of the plugin's `options` schema.
 const KEYWORD: &str = "x-chain-variables";
 
 /// An internal map key in a role's `resources`. It lists the user's environment variables that override the plugin's variables.
@@ -21,10 +22,10 @@ const REPLACING: &str = "\0replacing";
 pub(super) struct Rule {
     /// Whether the user's value replaces the plugin's value.
     preset: bool,
-    /// The option that has the effect of the variable.
+    /// The plugin option that controls the same setting as this environment variable.
     pub option: Option<String>,
-    /// If set, the variable is restricted, and this text explains why. The user may then set only one of `values`, or the value of
-    /// `option`.
+    /// The reason why the variable is restricted, or `None` if any value is allowed. A restricted variable must equal one of `values`,
+    /// or the current value of the plugin option.
     reason: Option<String>,
     /// The values that always work.
     values: Vec<String>,
@@ -40,7 +41,8 @@ impl Rule {
         rule.unwrap_or_default()
     }
 
-    /// Returns why the node cannot run with this variable. A value from `valueFrom` is unknown, so it counts as harmful.
+    /// Checks the user's value for an environment variable. If the value would break the node, returns the reason. A `valueFrom`
+    /// reference cannot be checked, so it is treated as a bad value.
     pub fn objection(&self, service: &ResolvedService, variable: &Value) -> Option<&str> {
         let value = text(variable, &["value"]);
         let option = self.option.as_ref();
@@ -51,8 +53,8 @@ impl Rule {
         self.reason.as_deref().filter(|_| !is_harmless)
     }
 
-    /// Returns the path in an environment variable if the container lacks that path. The path exists if the image or a volume mount
-    /// provides it.
+    /// Checks an environment variable that holds a path. Returns the path if neither the image nor a volume mount is known to provide
+    /// it.
     pub fn missing_path<'a>(&self, variable: &'a Value, container: &Value) -> Option<&'a str> {
         let value = text(variable, &["value"]);
         let path = Path::new(value);
@@ -79,7 +81,8 @@ pub(crate) fn mark_presets(service: &ResolvedService) -> Value {
     resources
 }
 
-/// Removes the mark of [`mark_presets`], and returns the variables that override the plugin's variables.
+/// Removes the internal field that [`mark_presets`] added to `resources`, and returns its value. The value lists the user's environment
+/// variables that override the plugin's variables.
 pub(crate) fn take_presets(resources: &mut Value) -> Value {
     let fields = resources.as_object_mut();
     let presets = fields.and_then(|fields| fields.remove(REPLACING));

@@ -1,5 +1,5 @@
-//! Lists the names and sizes of the files next to a converted file, in the folders that the plugin's descriptor names. `convert` never
-//! reads their contents. A file is read only if an option refers to it.
+//! Lists the files that accompany a file being converted, such as a folder of certificates. The plugin's descriptor names the folders
+//! to list. The plugin receives only file names and sizes. The host reads a file's contents only if an option refers to the file.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -21,8 +21,9 @@ const DEEPEST: usize = 5;
 /// The prefix that marks a location as a search pattern, `**/PARENT/NAME`. The search runs only if no other location has files.
 const SEARCH: &str = "**/";
 
-/// Returns the listing as a file for the plugin, or `None` if the format declares no such folders. The first of `files` is the file
-/// being converted. Locations are relative to the folder of `path`. Fails if a folder exists but cannot be read.
+/// Lists the names and sizes of the files that accompany the file being converted, which is the first of `files`. The plugin's
+/// descriptor names the folders to list, relative to the parent of `path`. Returns the listing as an extra input file for the plugin,
+/// or `None` if the descriptor names no folders. Fails if a folder exists but cannot be read.
 pub fn listing(
     (plugin, format): Reader<'_>,
     path: &Path,
@@ -101,8 +102,8 @@ fn of(
     }))
 }
 
-/// Resolves the search pattern `**/PARENT/NAME` to an absolute path. Uses only two clues from the user's files. The first clue is a path
-/// with `NAME` in the text of a file. The second clue is a file that is located in `PARENT` or in a direct subfolder of `PARENT`.
+/// Finds the absolute path that a pattern `**/PARENT/NAME` refers to. Uses two clues from the user's files (`sources`). A file's text
+/// may mention a path that contains `NAME`. Or the file itself may be in `PARENT` or in a direct subfolder of `PARENT`.
 fn search(location: &str, sources: &[(&Path, &str)]) -> Option<String> {
     let (parent, name) = location.strip_prefix(SEARCH)?.split_once('/')?;
     let (mut named, mut enclosing) = (Vec::new(), Vec::new());
@@ -141,7 +142,7 @@ fn at<'a>(tree: &'a Node, pointer: &str) -> Option<&'a str> {
     Some(text).filter(|text| !text.trim().is_empty())
 }
 
-/// Whether the default path of a location exists in `folder`.
+/// Returns whether the relative path `usual` exists in `folder`. If the path ends with `*`, any subfolder with that prefix matches.
 pub fn exists(folder: &Path, usual: &str) -> bool {
     match usual.strip_suffix('*') {
         Some(prefix) => subfolders(folder, prefix).is_ok_and(|names| !names.is_empty()),
@@ -170,14 +171,14 @@ fn list_folders(folder: &Path, prefix: &str) -> Result<Option<BTreeMap<String, u
     let names = subfolders(folder, prefix)?;
     let mut files = BTreeMap::new();
     for name in &names {
-        // Do not list the databases in these folders, because running nodes may be using them.
+        // List only the top level of each folder. The subfolders hold databases, which running nodes may be using.
         walk(&folder.join(name), &format!("{name}/"), 0, &mut files)
             .map_err(|fault| Error::new(fault.kind(), format!("{name}: {fault}")))?;
     }
     Ok((!names.is_empty()).then_some(files))
 }
 
-/// Whether a relative path stays in its folder.
+/// Returns whether `path` is relative and has no `..`, so that it cannot point outside its base folder.
 pub fn below(path: &Path) -> bool {
     path.components()
         .all(|part| matches!(part, Component::Normal(_) | Component::CurDir))

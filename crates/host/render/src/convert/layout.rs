@@ -1,4 +1,5 @@
-//! Handles formats that consist of a folder. The descriptor names files in its subfolders, such as `config/genesis.json`.
+//! Handles tools that write a whole folder instead of one file. The plugin's descriptor names the files to read in that folder, such as
+//! `config/genesis.json`.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +11,7 @@ use super::{Reader, beside};
 pub struct NestedFile<'a> {
     /// The output folder.
     pub root: PathBuf,
-    /// The file's path in that folder, as the descriptor has it.
+    /// The file's path relative to the output folder, such as `config/genesis.json`.
     pub name: &'a str,
 }
 
@@ -24,8 +25,8 @@ pub fn is_detected_by_name(format: &Format) -> bool {
     !format.detect.is_empty() && nested_names(format).next().is_none()
 }
 
-/// Returns whether `root` is an output folder of this format. The descriptor lists paths that accompany the format's files, and the first
-/// such path must exist in `root`.
+/// Returns whether `root` looks like the output folder of the tool that writes this format. The plugin's descriptor lists the paths
+/// that such a folder contains. Only the first path is checked.
 fn is_root((plugin, format): Reader<'_>, root: &Path) -> bool {
     let mut locations = plugin.descriptor.beside.iter();
     let first = locations.find(|location| location.format == format.name);

@@ -10,7 +10,8 @@ fn name(item: &Value) -> Option<&str> {
     flag.or(Some(text))
 }
 
-/// Adds the service options of `partial` to `spec`. Returns the settings that `spec` overrides.
+/// Merges the service options from a converted file (`partial`) into `spec`. If both have a setting, `spec` wins. Returns the names of
+/// the settings that were ignored for that reason.
 pub fn merge(spec: &mut ChainSpec, partial: ChainSpec) -> Vec<String> {
     let is_same_stack = spec.stack.is_none() || spec.stack == partial.stack;
     spec.stack = spec.stack.take().or(partial.stack);

@@ -5,7 +5,8 @@ use crate::{Inputs, resolve};
 use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_runtime::{Catalog, Plugin, builtin::Code};
 
-/// Returns a catalog in which the stack claims a node port and a role's plugin claims a number.
+/// Returns a catalog with two test plugins. Each has an option that must be unique across chains: a node port for the stack, and a
+/// number for the other plugin.
 fn catalog() -> Catalog {
     let stack = json!({
         "name": "brook", "stack": "brook", "defaultRelease": "v1",
@@ -72,7 +73,7 @@ fn what_the_user_gives_is_told_from_what_is_open() {
         source(&option, "nodeport//30004", false),
         flag("--door", true)
     );
-    // The spec of an existing chain includes its defaults.
+    // The stored spec of an existing chain includes the defaults, so a default port does not count as set by the user.
     assert_eq!(
         source(&option, "nodeport//30004", true),
         flag("--expose-port", false)
@@ -102,12 +103,12 @@ fn what_is_chosen_stands_where_the_user_would_have_put_it_and_stays() {
     assert_eq!(spec["services"]["talker"]["options"]["number"], 1234);
     assert!(!source(&first, "brook-number/1234", false).1);
 
-    // A later file that omits the values resolves to the same chain.
+    // A later chain file that omits the automatically chosen values must produce the same spec.
     let mut later = resolved(json!({}));
     later.restore_chosen(&first.chosen);
     assert_eq!(serde_json::to_value(&later.spec).unwrap(), spec);
     assert_eq!(later.chosen, first.chosen);
-    // The stored spec also resolves to the same chain.
+    // Resolving the stored spec again must keep the same automatically chosen values.
     let mut stored = resolved(spec);
     stored.restore_chosen(&first.chosen);
     assert_eq!(stored.chosen, first.chosen);
@@ -151,13 +152,13 @@ fn a_chain_keeps_what_it_had_once_it_was_made() {
     let claims = ["nodeport//30004", "brook-number/7"];
     let settled = |claim: &str, head: &Head| is_settled(claim, Some(head));
     assert!(!is_settled("nodeport//30004", None));
-    // The first apply was interrupted. The cluster may have rejected the node ports, but the number is already part of the stored
-    // revision.
+    // Simulate an interrupted first `apply`. The node port may still change, because the cluster may have rejected it. The plugin's
+    // number is final, because it is part of the stored revision.
     let begun = head(1, 0, &claims);
     assert!(!settled("nodeport//30004", &begun) && settled("brook-number/7", &begun));
     let made = head(1, 1, &claims);
     assert!(settled("nodeport//30009", &made));
-    // Until now, the chain had no external access.
+    // A chain that had no external access has not reserved a node port yet, so the port may still change.
     assert!(!settled(
         "nodeport//30004",
         &head(1, 1, &["brook-number/7"])

@@ -28,7 +28,7 @@ pub(super) fn external_secret(chain: &str, secret: &Object) -> Value {
             "target": {
                 "name": secret.name(),
                 "immutable": is_immutable.unwrap_or(false),
-                // Running pods need the Secret, even if this `ExternalSecret` is deleted.
+                // Keep the Secret if this `ExternalSecret` is deleted, because running pods still need the Secret.
                 "creationPolicy": "Orphan",
                 "deletionPolicy": "Retain",
                 "template": {

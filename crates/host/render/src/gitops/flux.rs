@@ -16,8 +16,8 @@ impl GitOpsSource<'_> {
         let dash = if cluster.is_empty() { "" } else { "-" };
         let common = format!("chain-{}{dash}{cluster}", self.chain);
         let common = step_name(self.namespace, &common);
-        // The first Kustomization does not wait for its objects to become healthy. It has the objects outside the disruption groups, which
-        // may become healthy only after other nodes have started.
+        // Create the first Kustomization, which applies the objects that belong to no rollout step. It does not wait for them to become
+        // healthy, because they may depend on nodes that start later.
         let first = kustomization(&common, &format!("{folder}/chain"), false, &[]);
         let mut all = vec![plain(first)];
         let workloads = if self.is_running {

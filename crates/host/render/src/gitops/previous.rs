@@ -21,8 +21,8 @@ use chain_model::object::{get, list, text};
 use chain_model::state::labels::CHAIN;
 use chain_model::state::store::KEPT_REVISIONS;
 
-/// An annotation on a `ConfigMap` that only earlier revisions mount. Its value is the first revision that does not mount the
-/// `ConfigMap`.
+/// An annotation on an outdated `ConfigMap` that stays in the GitOps folder for old pods. Its value is the number of the first revision
+/// that no longer mounts the `ConfigMap`.
 const UNUSED_SINCE: &str = "chain.dev/unused-since-revision";
 
 /// A file of the folder cannot be read.
@@ -35,7 +35,7 @@ pub struct PreviousFolderError {
     cause: Box<dyn std::error::Error + Send + Sync>,
 }
 
-/// The objects that the folders had before this run.
+/// The Kubernetes objects that an earlier run wrote to the GitOps folders.
 #[derive(Debug, Default)]
 pub struct PreviousFolder {
     objects: Vec<Object>,
@@ -68,13 +68,14 @@ impl PreviousFolder {
         Ok(Self { objects })
     }
 
-    /// Whether the folders have a workload of a chain.
+    /// Returns whether the GitOps folders contain a workload of the chain with this name.
     pub fn describes(&self, chain: &str) -> bool {
         let mut workloads = self.objects.iter().filter(|object| is_workload(object));
         workloads.any(|object| text(&object.value, &["metadata", "labels", CHAIN]) == chain)
     }
 
-    /// Returns the folders' previous files in [`FIRST_START`](super::FIRST_START), which exist only for a new chain.
+    /// Regenerates the files in the subfolder [`FIRST_START`](super::FIRST_START) for the workloads of the earlier run. These files
+    /// exist only while a chain is new.
     #[doc(hidden)]
     pub fn first_start_files(&self) -> Result<Vec<OutputFile>, yaml::Error> {
         let workloads = self.objects.iter().filter(|object| is_workload(object));

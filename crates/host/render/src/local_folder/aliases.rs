@@ -6,8 +6,8 @@ use super::walk::{Entry, EntryKind, MAX_ENTRIES};
 /// The maximum number of symbolic links to follow in one name. The limit breaks cycles.
 const MAX_LINKS: usize = 8;
 
-/// Returns the sorted `entries`, followed by the entries that are reachable through symbolic links. Follows a link only if it leads to a
-/// path prefix in `wanted`, or is inside such a prefix.
+/// Returns `entries`, plus a copy of each entry for every other path that it has through a symbolic link to a directory. `entries` must
+/// be sorted. `wanted` lists the path prefixes of interest; links that are unrelated to these prefixes are not followed.
 pub(super) fn with_aliases(entries: &[Entry], wanted: &[String]) -> Result<Vec<Entry>, PackError> {
     let mut found = entries.to_vec();
     let mut pending: Vec<_> = entries

@@ -17,11 +17,11 @@ use crate::run::PipelineError;
 
 /// The maximum number of files that a message names.
 const MAX_NAMED: usize = 10;
-/// The number of bytes after a PEM header in which the key must start.
+/// The number of bytes to search for key data after a PEM header.
 const WINDOW: usize = 256;
 
-/// Searches for private keys in the folders that this command has read. Returns a warning if the chain already stores a key, or if the user
-/// allows the key. Fails for any other key.
+/// Fails if a local folder that the user passes contains a private key. Only warns if the folder is already stored with the chain, or
+/// if the user has explicitly allowed the file.
 pub(crate) fn check(
     resolved: &Resolved,
     public: &PublicData,
@@ -107,7 +107,8 @@ fn has_key(bytes: &[u8]) -> bool {
     is_der(bytes) || texts.any(|text| has_pem(text) || has_base64_pem(text) || has_literal(text))
 }
 
-/// Whether a file starts like a key in PKCS#8, PKCS#1 or SEC1: a sequence, a version, and the tag of the next field.
+/// Returns whether `bytes` start like a DER private key in PKCS#8, PKCS#1 or SEC1 format. Checks the ASN.1 sequence header, the
+/// version, and the tag of the next field.
 fn is_der(bytes: &[u8]) -> bool {
     let ([0x30, 0..=0x7f, body @ ..] | [0x30, 0x81, _, body @ ..] | [0x30, 0x82, _, _, body @ ..]) =
         bytes
@@ -121,7 +122,7 @@ fn is_base64(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/')
 }
 
-/// Whether key data follows a PEM header, in any quoting. Code that only mentions the header does not count.
+/// Returns whether `text` contains a PEM private key, even inside a string literal. A PEM header without key data does not count.
 fn has_pem(text: &str) -> bool {
     let is_data = |word: &[u8]| {
         word.len() >= 40
@@ -150,7 +151,8 @@ fn has_base64_pem(text: &str) -> bool {
     })
 }
 
-/// Whether the text assigns 256 bits in hex to a name such as `privateKey`, or a quoted phrase to `mnemonic`.
+/// Returns whether `text` contains a hard-coded secret. Detects 64 hex digits assigned to a name such as `privateKey`, and a quoted
+/// seed phrase assigned to `mnemonic`.
 fn has_literal(text: &str) -> bool {
     const SYNTAX: [char; 9] = [' ', '\t', '\r', '\n', ':', '=', '"', '\'', '`'];
     let text = text.to_ascii_lowercase().replace('_', "");

@@ -1,6 +1,7 @@
-//! Finds what the build of a Go package needs outside its folder: its module, local replacements and workspace modules.
+//! Finds the files outside a Go package's folder that are needed to build the package. These are the rest of its module, local
+//! `replace` targets, and workspace modules.
 //!
-//! A module that builds alone is packed like any other folder, so its digest does not depend on its surroundings.
+//! A self-contained module is packed like any other folder, so its digest does not depend on files outside the module.
 
 mod syntax;
 
@@ -18,7 +19,7 @@ use super::{MAX_READ_BYTES, PackError, read};
 const GO_MOD: &str = "go.mod";
 const GO_WORK: &str = "go.work";
 const VENDOR_LIST: &str = "vendor/modules.txt";
-/// The versions with which a module requires an unpublished module.
+/// The dummy version suffixes that `go.mod` files use to require a module that was never published.
 const PLACEHOLDERS: [&str; 2] = ["v0.0.0", ".0.0-00010101000000-000000000000"];
 
 /// A Go package and the local files that it needs. All paths are absolute.
@@ -33,7 +34,8 @@ pub(super) struct Project {
 }
 
 impl Project {
-    /// Returns `None` if the folder is not a Go package, or is a module that builds alone.
+    /// Finds the local files that are needed to build the Go package in `folder`. Returns `None` if the folder is not a Go package, or
+    /// is a self-contained module.
     pub(super) fn locate(folder: &Path) -> Result<Option<Self>, PackError> {
         let package = folder.canonicalize()?;
         let Some(module) = enclosing(&package, GO_MOD) else {
@@ -67,7 +69,8 @@ impl Project {
         names.map(|name| format!("{}/", name.display())).collect()
     }
 
-    /// Returns the text of [`chain_plugin_sdk::folder::GO_LAYOUT`].
+    /// Returns the contents of the file [`chain_plugin_sdk::folder::GO_LAYOUT`]. Its three lines are the package's path, the path of
+    /// the workspace or module, and the workspace mode (`auto` or `off`).
     pub(super) fn layout(&self) -> String {
         let (top, mode) = match &self.workspace {
             Some(workspace) => (workspace, "auto"),
@@ -106,7 +109,8 @@ impl Project {
             return Ok(Vec::new());
         }
         let mut manifests = vec![(workspace.clone(), work.clone())];
-        // Every workspace member takes part in version selection, but only the code of imported members is needed.
+        // Add `go.mod` and `go.sum` of every workspace module, because Go uses them all to select dependency versions. Source code is
+        // added later, only for imported modules.
         for target in values(&work, "use") {
             let folder = self.follow(&workspace, target)?;
             self.parts
@@ -128,7 +132,7 @@ impl Project {
         Ok(manifests)
     }
 
-    /// Adds the folders that replace required modules. Like Go, ignores the `replace` directives of those folders.
+    /// Adds the local folders that `replace` directives point to. As in Go, the `replace` directives inside those folders are ignored.
     fn add_replacements(&mut self, manifests: &[(PathBuf, String)]) -> Result<(), PackError> {
         let replaces: Vec<_> = manifests
             .iter()
@@ -191,7 +195,8 @@ fn needs_workspace(
     Ok(missing.values().any(|folder| folder != module))
 }
 
-/// Returns the `members` that a module imports. A package belongs to the module with the longest matching path.
+/// Returns the workspace modules (`members`) that the code in `module` imports. Each import belongs to the module with the longest
+/// matching path.
 fn imported(
     module: &Path,
     members: &BTreeMap<String, PathBuf>,
@@ -216,10 +221,10 @@ fn imported(
     Ok(found)
 }
 
-/// Returns the folders whose files belong to the Go program at `package`. Each folder is a prefix of entry names.
+/// Returns the folders that contain the files of the Go program in the folder `package`. Each folder is returned as a path prefix.
 ///
-/// The result always includes `package`. If `package` is a main package, the result also includes the module's root, unless the root is
-/// another program. If `package` is not a main package, the result includes the main packages below it.
+/// The result always includes `package`. For a `main` package, it also includes the module's root, unless the root is another program.
+/// For any other package, it also includes the `main` packages in subfolders.
 pub(super) fn program_folders(
     root: &Dir,
     entries: &[Entry],
@@ -244,7 +249,7 @@ pub(super) fn program_folders(
     folders
 }
 
-/// Returns the name and text of the Go files that `./...` matches in the module with this prefix.
+/// Returns the path and text of each Go file that `go build ./...` would include. `module` is the path prefix of the module's files.
 fn sources<'a>(
     root: &'a Dir,
     entries: &'a [Entry],
@@ -310,7 +315,8 @@ fn manifest(folder: &Path, name: &str) -> String {
     root.map(|root| text_of(&root, name)).unwrap_or_default()
 }
 
-/// Returns the text of a file. An unreadable file counts as empty, because packing reports the error if the file is needed.
+/// Returns the text of a file, or an empty string if the file cannot be read. If the file is needed, the packing step reports the read
+/// error later.
 fn text_of(root: &Dir, name: &str) -> String {
     if !root.is_file(name) {
         return String::new();

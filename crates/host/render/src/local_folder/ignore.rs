@@ -34,17 +34,18 @@ struct Rule {
     /// The prefix of the paths to which the rule applies.
     base: String,
     pattern: Pattern,
-    /// The line starts with `!`.
+    /// Whether the rule's line starts with `!`, which includes matching files instead of ignoring them.
     includes: bool,
-    /// The line ends with `/`.
+    /// Whether the rule's line ends with `/`, which makes it match only directories.
     only_directories: bool,
-    /// The pattern applies to the path from the root, not to the last name in it.
+    /// Whether the pattern is matched against the whole relative path. If false, it is matched against the file name only.
     anchored: bool,
     /// A file name. If set, the rule applies only in folders that contain a file with this name.
     beside: Option<String>,
 }
 
-/// The defaults, the plugin's patterns and the user's patterns. The last matching one decides.
+/// The ignore patterns for a folder, in order: the defaults, the plugin's patterns and the user's patterns. The last matching pattern
+/// wins.
 pub(super) struct IgnoreRules {
     root: Dir,
     rules: Vec<Rule>,
@@ -98,7 +99,7 @@ impl IgnoreRules {
         })
     }
 
-    /// Like `load`, but includes only `parts`. Each part that is a folder can have its own ignore file.
+    /// Like `load`, but ignores everything outside the paths in `parts`. Each folder in `parts` can have its own `.chainignore` file.
     pub(super) fn load_parts(
         root: &Dir,
         of_plugin: &[String],
@@ -122,7 +123,7 @@ impl IgnoreRules {
         })
     }
 
-    /// Returns whether an ignore file includes this exact path again, with a line `!PATH`.
+    /// Returns whether a `.chainignore` file explicitly includes this exact path with a line `!PATH`.
     pub(super) fn includes_by_path(&self, path: &str) -> bool {
         let mut rules = self.rules.iter();
         rules.any(|rule| {

@@ -11,7 +11,8 @@ use super::ignore::{IgnoreRules, matches, pattern};
 use super::walk::{MAX_DEPTH, MAX_ENTRIES};
 use super::{MAX_READ_BYTES, MAX_READ_FILES, PackError, read};
 
-/// The factor by which the text size limits are raised for a folder with keys. Such a folder is not stored.
+/// The size and file count limits are multiplied by this factor for a folder with private keys. The limits can be higher because such a
+/// folder is not stored.
 const FACTOR: usize = 8;
 
 /// Returns the text of the files that match `patterns`, by their paths in the folder. The text of a binary file is empty.
@@ -24,7 +25,7 @@ pub(crate) fn read_keys(
     for name in find(&root, patterns)? {
         let text = match decode_unicode(read(&root, &name, (FACTOR * MAX_READ_BYTES) as u64 + 1)?) {
             Ok(Ok(text)) => text,
-            // The comments around a PEM block may have any encoding.
+            // Tolerate invalid UTF-8 in a text file, because the comments around a PEM block may use any encoding.
             Ok(Err(bytes)) if !bytes.contains(&0) => String::from_utf8_lossy(&bytes).into_owned(),
             _ => String::new(),
         };

@@ -35,7 +35,8 @@ fn refusal(root: &TempDir, declared: &PathKey) -> String {
     pack(root.path(), declared).unwrap_err().to_string()
 }
 
-/// A different digest would redeploy every user's folder, so this test must catch any change of the compressor.
+/// Pins the digest of a packed folder, to catch any change in the compressor's output. A different digest would redeploy the folders of
+/// all users.
 #[test]
 fn the_digest_depends_only_on_names_and_content() {
     let text = "func main() {}\n".repeat(100);

@@ -22,7 +22,7 @@ pub(super) enum EntryKind {
         size: u64,
         executable: bool,
     },
-    /// `target` is a path from the root that contains no links.
+    /// A symbolic link. `target` is the fully resolved path, relative to the root folder.
     Link {
         target: String,
     },

@@ -14,7 +14,8 @@ use super::labels;
 use super::parsed::parse_workload;
 use super::problem::Problem;
 
-/// Adds the Services and network policies of all add-ons, and adapts the stack's objects to them.
+/// Adds the Services and network policies of all add-ons. Also adjusts the selectors and network policies of the stack to account for
+/// the add-ons' pods.
 pub fn add<'a>(
     layout: &'a ChainLayout,
     origin: &mut Origin<'a>,
@@ -63,7 +64,7 @@ pub fn add<'a>(
                 );
                 let cluster = String::new();
                 let object = Object { cluster, value };
-                // Skip the object if the add-on renders its own version of it.
+                // Add the generated object, unless the add-on's plugin has already rendered an object with the same ID.
                 if !is_of(&object, addon) {
                     origin.addons.insert(object.id(), addon);
                     if object.kind() == "Service" {
@@ -77,7 +78,8 @@ pub fn add<'a>(
     objects.extend(added);
 }
 
-/// Labels the PVCs of a subject that hold the data of an add-on, so that they can be found after its removal.
+/// Adds the add-on's label to each PVC in `claims` that holds an add-on's data. The label identifies the PVC after the add-on is
+/// removed.
 pub fn label_claims(layout: &ChainLayout, subject: &Subject, claims: &mut [Object]) {
     for service in layout
         .services
@@ -98,8 +100,8 @@ pub fn label_claims(layout: &ChainLayout, subject: &Subject, claims: &mut [Objec
     }
 }
 
-/// Checks that the main container of a sidecar add-on has a unique name in each node's pod. The add-on's operations can run commands in any
-/// container with that name.
+/// Checks that no other plugin's container has the same name as the main container of a sidecar add-on. The add-on may run commands in
+/// any container with that name, so a duplicate would give it access to another plugin's container.
 fn check_main_containers(layout: &ChainLayout, origin: &Origin<'_>, problems: &mut Vec<Problem>) {
     for service in layout
         .services
@@ -147,7 +149,7 @@ fn check_permissions(layout: &ChainLayout, addon: &AddonLayout, problems: &mut V
     allow_list::check_fragment(layout, &addon.plugin, &object, required.collect(), problems);
 }
 
-/// Narrows a selector that matches every pod of the chain to the pods of the stack.
+/// Changes the object's selector so that it does not match add-on pods. Applies only if the selector matches every pod of the chain.
 fn exclude_addon_pods(layout: &ChainLayout, object: &mut Object) {
     let matches_all = |selector: Option<&Value>| {
         let shared = [
@@ -156,7 +158,8 @@ fn exclude_addon_pods(layout: &ChainLayout, object: &mut Object) {
             "app.kubernetes.io/instance",
         ];
         let selector = selector.and_then(Value::as_object);
-        // The label value `addon` does not narrow the selector, because a stack may also have a kind with that name.
+        // Identify the labels that add-on pods can also have. This includes any label with the value `addon`, because a stack may also
+        // have a subject kind with that name.
         let is_shared = |(key, value): (&String, &Value)| {
             shared.contains(&key.as_str()) || *value == chain_model::addon::ADDON
         };
@@ -166,8 +169,8 @@ fn exclude_addon_pods(layout: &ChainLayout, object: &mut Object) {
         "NetworkPolicy" => "podSelector",
         "PodDisruptionBudget" => "selector",
         _ => {
-            // A Service's selector cannot exclude a label. Require the stack's name instead, because add-on pods have a different value
-            // for that label.
+            // A Service selector cannot exclude pods by label. Instead, require `app.kubernetes.io/name` to be the stack's name. Add-on
+            // pods have a different value for that label.
             if matches_all(get(&object.value, &["spec", "selector"])) {
                 let (at, stack) = (["spec", "selector"], json!(layout.stack));
                 set(&mut object.value, &at, "app.kubernetes.io/name", stack);
@@ -223,7 +226,7 @@ fn services(
     else {
         return all;
     };
-    // NodePorts are numbered across all pods of the add-on.
+    // Number the client ports of all the add-on's pods in one sequence, so that each gets a different `NodePort`.
     let of_all = addon
         .ports
         .values()

@@ -14,8 +14,8 @@ const REQUIRED: [&str; 3] = [
     "requiredDuringSchedulingIgnoredDuringExecution",
 ];
 
-/// Adds a node affinity to a workload, unless the workload already selects an architecture. `declared` has the
-/// `architectures` of all descriptors.
+/// Adds a node affinity so that the workload runs only on CPU architectures that its images support. Does nothing if the workload
+/// already selects an architecture. `declared` maps image name prefixes to their supported architectures.
 pub fn require(declared: &[(String, Vec<String>)], object: &mut Object) -> Result<(), Problem> {
     let pointer = pod_spec_pointer(object.kind());
     let Some(pod) = pointer.and_then(|pointer| object.value.pointer_mut(pointer)) else {
@@ -50,7 +50,7 @@ pub fn require(declared: &[(String, Vec<String>)], object: &mut Object) -> Resul
     if terms.is_empty() {
         terms.push(json!({}));
     }
-    // Add the condition to every term, because the terms are alternatives.
+    // Add the architecture condition to every node selector term, because Kubernetes combines the terms with OR.
     for term in &mut terms {
         let condition = json!({"key": ARCHITECTURE, "operator": "In", "values": supported});
         push(term, &[], "matchExpressions", condition);

@@ -23,9 +23,9 @@ use super::sources::AddressKey;
 
 /// The number of bytes per object. Encoded as base64, they still fit into 1 MiB.
 const PART_SIZE: usize = 750_000;
-/// The limit on the bytes to scan. It exceeds the tar archive of the largest allowed folder.
+/// The maximum number of decompressed bytes to scan for secrets. It is larger than the tar archive of the largest allowed folder.
 const MAX_SCANNED_BYTES: u64 = 512 << 20;
-/// The key in the first object that holds the input for `sha256sum -c`.
+/// The data key under which an archive's first `ConfigMap` or Secret stores the checksum, in the format of `sha256sum -c`.
 const CHECKSUM_KEY: &str = "sha256";
 
 /// What an archive contains.
@@ -33,13 +33,13 @@ const CHECKSUM_KEY: &str = "sha256";
 pub enum ArchiveKind {
     /// A public file.
     File,
-    /// A file whose parts are Secrets.
+    /// A secret file. Its compressed data is stored in Secrets instead of `ConfigMaps`.
     SecretFile,
-    /// A tar archive.
+    /// A folder, packed as a tar archive.
     Folder,
 }
 
-/// Compressed content.
+/// A large file or a folder, compressed and split across several `ConfigMaps` or Secrets.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Archive<'a> {
     /// A short hash of the kind and the content.
@@ -120,13 +120,13 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 pub struct Archives<'a> {
     by_address: BTreeMap<AddressKey<'a>, Arc<Archive<'a>>>,
     by_content: BTreeMap<(ArchiveKind, String), Arc<Archive<'a>>>,
-    /// The clusters and namespaces that need an archive, by its ID.
+    /// Maps each archive ID to the (cluster, namespace) pairs that need a copy of the archive.
     places: HashMap<String, BTreeSet<(&'a str, &'a str)>>,
 }
 
 impl<'a> Archives<'a> {
-    /// Returns the archive of the item at `address`. Records that the archive is needed in the given cluster and namespace (`place`). Also
-    /// returns how many bytes this call adds to the chain's objects.
+    /// Compresses `bytes` into an archive, or reuses an existing archive with the same content. Records that the archive is needed in
+    /// `place`, a (cluster, namespace) pair. Returns the archive, and the number of bytes that this call adds to the chain's objects.
     pub fn put(
         &mut self,
         chain: &str,
@@ -155,7 +155,8 @@ impl<'a> Archives<'a> {
         objects
     }
 
-    /// Finds secrets in public archives. The scan of the objects misses them, because the archives are compressed.
+    /// Decompresses the archives that are stored in `ConfigMaps`, and searches them for leaked secrets. The normal scan of objects
+    /// cannot see into compressed data.
     pub fn leaks(&self, secrets: &Scanner<'_>) -> Vec<Problem> {
         let mut seen = BTreeSet::new();
         let leaks = self

@@ -38,19 +38,20 @@ const PODS_PER_THREAD: usize = 2;
 /// The minimum number of objects per thread. A pod has at least five objects.
 const OBJECTS_PER_THREAD: usize = PODS_PER_THREAD * 5;
 
-/// The objects of a chain, with the plugins' notes and claims.
+/// The final Kubernetes objects of a chain, with the plugins' diagnostics and the values that the chain reserves.
 #[derive(Debug)]
 pub struct Assembled {
     /// The objects of all clusters, sorted by [`apply_order`].
     pub objects: Vec<Finished>,
     /// The plugins' diagnostics, each with its owner and subject.
     pub notes: Vec<(Owner, String, Diagnostic)>,
-    /// The names that this chain claims exclusively. No other chain may claim them.
+    /// The values that this chain reserves, such as node ports. No other chain may use them.
     pub claims: BTreeSet<String>,
 }
 
-/// Builds the final objects of a chain, or returns all problems in a deterministic order. The order of `parts` does not matter, because
-/// [`ChainLayout::services`] sets the container order. Only a Secret may contain any of the `secrets`.
+/// Builds the final Kubernetes objects of a chain from the plugins' output (`parts`). On failure, returns all problems in a
+/// deterministic order. Fails if a value from `secrets` appears in any object other than a Secret. The order of `parts` does not
+/// matter, because [`ChainLayout::services`] sets the container order.
 pub fn assemble(
     layout: &ChainLayout,
     parts: Vec<Part>,
@@ -183,25 +184,26 @@ struct Assembler<'a> {
     usual: &'a SubjectSettings,
     /// Declared volumes by name.
     volumes: BTreeMap<&'a str, &'a VolumeDecl>,
-    /// The volume that is stored at the root of a subject's folder on a shared PVC.
+    /// The name of the first declared disk volume. On a shared PVC, this volume is stored directly in each node's folder, not in a
+    /// subfolder.
     first_disk: Option<&'a str>,
     store: FileObjects<'a>,
     /// The planned pods, by workload.
     pods: HashMap<ObjectId, PlannedPod<'a>>,
-    /// The files that plugins mount into their own objects, such as Jobs, by plugin, cluster, namespace and name.
+    /// The mounts for workloads that plugins define themselves, such as Jobs. The map key is [plugin, cluster, namespace, object name].
     object_mounts: HashMap<[&'a str; 4], PodPlan<'a>>,
     origin: allow_list::Origin<'a>,
     problems: Vec<Problem>,
 }
 
-/// A subject's pod after the first pass. The objects that hold its files are not named yet.
+/// A pod whose mounts are planned but not yet written to its template. The `ConfigMaps` and Secrets with its files have no names yet.
 struct PlannedPod<'a> {
     name: &'a str,
     plan: PodPlan<'a>,
     parts: Vec<ParsedPart<'a>>,
 }
 
-/// The result of the first pass for one subject.
+/// The workload of one subject, such as a node, after its mounts are planned and before its pod template is built.
 struct PlannedWorkload<'a> {
     id: ObjectId,
     name: &'a str,
@@ -210,7 +212,8 @@ struct PlannedWorkload<'a> {
     objects: Vec<Object>,
 }
 
-/// Parses the parts of one subject. Returns `None` if the subject does not belong to this party.
+/// Parses the output of all plugins for one subject. Reports a problem and returns `None` if the subject is unknown or belongs to
+/// another party.
 fn parse_subject<'a>(
     layout: &'a ChainLayout,
     parts: &'a [Part],
@@ -250,7 +253,8 @@ impl<'a> Assembler<'a> {
         }
         let chain = &self.layout.chain;
         let named = names::check_label(chain, names::WORKLOAD_MAX).and_then(|()| {
-            // The records of chain NAME are named chain-NAME, so another chain's objects must not use that prefix.
+            // Reject chain names that start with `chain-`. The state of a chain `NAME` is stored in an object `chain-NAME`, so the
+            // object names could collide.
             if chain.starts_with("chain-") {
                 return Err(format!(
                     "name {chain} starts with chain-, which is reserved for chain state objects"
@@ -421,7 +425,8 @@ impl<'a> Assembler<'a> {
                 .configured
                 .get(&seed::script_address(&subject.id));
             let mut script = Cow::Borrowed(own.map_or(seed::SCRIPT.as_bytes(), Vec::as_slice));
-            // A backup never reads a shared PVC.
+            // Check whether the node uses an existing PVC of its own (`nodeClaims`). Such a node may have only one disk volume.
+            // It gets backup checkpoints, unlike a node on a shared PVC, because a backup never reads a shared PVC.
             let has_node_claim = crate::node_claims::is_used(self.layout, storage);
             let is_other_disk = |name: &&str| {
                 let is_disk = volumes

@@ -1,7 +1,8 @@
-//! Turns bindings into a plan for one pod: where each volume, file and variable goes, and which files are copied at startup.
+//! Plans the volumes, files and environment variables of one pod. The input is a list of bindings. A binding is a plugin's request to
+//! put a file or volume into a container.
 //!
-//! This is the first of two passes. It adds the content of every bound file to [`SharedFiles`] and records where the file is mounted.
-//! After all subjects are planned, the objects get their names, and [`super::mounts`] writes the pods.
+//! This is the first of two passes. It adds the content of every requested file to [`SharedFiles`], and records where the file is
+//! mounted. After all pods are planned, the `ConfigMaps` and Secrets get their names. [`super::mounts`] then writes the pod templates.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +26,7 @@ use chain_runtime::contract::{Binding, Change, Delivery, Ref, Source, Target};
 pub enum ContentLocation<'a> {
     /// In a `ConfigMap` or Secret that [`super::file_objects`] builds.
     Slot(Slot),
-    /// In a key Secret, given by Secret name and data key.
+    /// In a Secret that stores the chain's private keys. The fields are the Secret's name and the key in its `data`.
     Vault(&'a str, &'a str),
     /// In the volume that [`super::unpack`] fills.
     Unpacked {
@@ -45,7 +46,7 @@ pub struct VolumeUse<'a> {
     pub path: &'a str,
     /// The name of the declared volume.
     pub volume: &'a str,
-    /// The folder within the subject's part of the volume, or "" for the root.
+    /// The subfolder of the volume to mount, or "" for the whole volume. On a shared PVC, it is relative to the node's own folder.
     pub folder: &'a str,
 }
 
@@ -58,9 +59,10 @@ pub struct FileMount<'a> {
     pub container: &'a str,
     /// The file's path in the container.
     pub path: String,
-    /// The folder to mount as a whole, if the file is part of a tree or is live.
+    /// The folder to mount instead of the single file. It is set if the file is part of a directory tree, or must update while the pod
+    /// runs.
     pub folder: Option<String>,
-    /// Whether the service rereads the file. A live file must not be mounted with `subPath`.
+    /// Whether the file must update while the pod runs, because the service rereads it. Such a file must not be mounted with `subPath`.
     pub live: bool,
     /// The location of the file's content.
     pub content: ContentLocation<'a>,
@@ -88,7 +90,7 @@ pub struct InitStep<'a> {
     pub volume: &'a str,
     /// The sort rank. Folders have rank 0, so that they are created first.
     rank: u8,
-    /// The path within the subject's part of the volume.
+    /// The target path in the volume. On a shared PVC, it is relative to the node's own folder.
     pub path: String,
     /// The permission bits.
     pub mode: u32,
@@ -110,11 +112,11 @@ pub struct PodPlan<'a> {
     pub variables: Vec<Variable<'a>>,
     /// The container and path of each empty folder that is not on a volume.
     pub folders: BTreeSet<(&'a str, &'a str)>,
-    /// The steps of the init container, in the order of its manifest.
+    /// The folders to create and the files to copy, in the order in which the init container handles them.
     pub init_steps: Vec<InitStep<'a>>,
     /// The archives to unpack, by ID, each with its permission bits.
     pub archives: BTreeMap<String, (Arc<Archive<'a>>, u32)>,
-    /// The locations of the init container's script and manifest.
+    /// Where the init container's shell script and its list of steps (the manifest) are stored.
     pub script: Option<(ContentLocation<'a>, ContentLocation<'a>)>,
     /// The volumes that a backup can copy while the node runs.
     pub checkpoints: Vec<super::checkpoint::Checkpoint<'a>>,
@@ -122,7 +124,7 @@ pub struct PodPlan<'a> {
 
 /// The shared inputs and outputs for planning a subject's bindings.
 pub struct BindContext<'s, 'a> {
-    /// The files and items that can be bound.
+    /// The files, keys and certificates that plugins can mount.
     pub sources: &'a Sources<'a>,
     /// Collects the content of bound files, for all subjects.
     pub store: &'s SharedFiles<'a>,
@@ -132,7 +134,8 @@ pub struct BindContext<'s, 'a> {
     pub problems: &'s mut Vec<Problem>,
 }
 
-/// Returns the object that defines a binding's container, or `None` if the container is in the subject's pod.
+/// Returns the object name from a container reference of the form `OBJECT/CONTAINER`, such as the name of a Job. Returns `None` for a
+/// plain container name, which refers to the subject's own pod.
 pub fn object_of(binding: &Binding) -> Option<&str> {
     Some(binding.container.split_once('/')?.0)
 }
@@ -180,7 +183,7 @@ pub fn plan_bindings<'a>(
             let Source::File(of) = &binding.source else {
                 continue;
             };
-            // This problem was reported in the loop above.
+            // Skip an invalid binding. The loop above has already reported it.
             if check_binding(part, binding).is_err() {
                 continue;
             }
@@ -375,7 +378,8 @@ impl<'a> PodPlan<'a> {
                 Delivery::SeedStart => false,
                 Delivery::Mounted | Delivery::Live => {
                     let live = matches!(binding.delivery, Delivery::Live);
-                    // An unpacked file is mounted individually, even if it is part of a tree.
+                    // Decide whether to mount the file's whole folder. A file that is unpacked from an archive is always mounted alone,
+                    // even if it is part of a directory tree.
                     let folder = if matches!(content, ContentLocation::Unpacked { .. }) {
                         None
                     } else if tree {
@@ -473,7 +477,8 @@ impl<'a> PodPlan<'a> {
     }
 }
 
-/// Checks that a binding can deliver its content as an archive, which is unpacked once when the pod starts.
+/// Chooses the archive type for a folder or an oversized file. An archive is unpacked once, when the pod starts. So the function fails
+/// if the content must be an environment variable, or must update while the pod runs.
 fn archive_kind(
     role: &str,
     secret: bool,

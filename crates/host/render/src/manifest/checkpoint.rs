@@ -1,7 +1,8 @@
-//! Prepares a pod for the checkpoints that its plugins declare, see [`chain_plugin_sdk::checkpoint`].
+//! Prepares a pod for checkpoints. A checkpoint is a consistent copy of a volume's data, which a backup reads while the node runs. See
+//! [`chain_plugin_sdk::checkpoint`].
 //!
-//! `chain-init` creates a checkpoint on request, because it runs while the node is down. A `postStart` hook deletes the checkpoint
-//! if the backup does not. Pods without a declaration get neither.
+//! The init container `chain-init` creates a checkpoint on request, because it runs while the node is down. A `postStart` hook deletes
+//! the checkpoint if the backup does not. A pod gets these additions only if one of its plugins declares a checkpoint.
 
 use chain_model::object::{get, set, text};
 use chain_plugin_sdk::checkpoint::{ANNOTATION, Action, Rule};
@@ -18,7 +19,7 @@ const ROOM: &str = include_str!("checkpoint/room.sh");
 const MAX_RULES: usize = 64;
 const MAX_PATTERN: usize = 255;
 
-/// The declaration of one volume.
+/// The settings for creating a checkpoint (a consistent copy for backups) of one volume.
 #[derive(Debug)]
 pub struct Checkpoint<'a> {
     container: &'a str,
@@ -27,7 +28,7 @@ pub struct Checkpoint<'a> {
     call: String,
 }
 
-/// Reads the declarations of a pod's plugins.
+/// Reads the pod annotations in which plugins declare checkpoints. Reports a problem for each invalid annotation.
 pub fn declared<'a>(
     plan: &PodPlan<'a>,
     parts: &[ParsedPart<'a>],

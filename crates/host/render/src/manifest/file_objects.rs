@@ -27,7 +27,8 @@ const SPLIT_SIZE: usize = 900_000;
 /// The maximum object size that the API server accepts.
 const MAX_OBJECT_SIZE: usize = 1_048_576;
 
-/// The properties that the files in one object share. The sort order of groups determines the numbering of a pod's volumes.
+/// Identifies a set of files that can be stored in the same `ConfigMap` or Secret. The sort order of these groups determines how a
+/// pod's volumes are numbered.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Group<'a> {
     /// The cluster's name in the spec.
@@ -52,7 +53,7 @@ pub struct Slot {
     pub key: String,
 }
 
-/// The object that holds the file of a [`Slot`].
+/// The `ConfigMap` or Secret in which a file is stored.
 #[derive(Debug, Clone, Copy)]
 pub struct SlotLocation<'s, 'a> {
     /// The file's group.
@@ -81,7 +82,7 @@ pub struct FileObjects<'a> {
     groups: Vec<GroupFiles<'a>>,
     index: HashMap<Group<'a>, usize>,
     archives: Archives<'a>,
-    /// Whether each file near the size limit fits into one object.
+    /// Caches whether a file fits into one `ConfigMap` or Secret. Only files close to the size limit are cached.
     fitting: HashMap<AddressKey<'a>, bool>,
     /// The total size of the files in `groups`.
     bytes: usize,
@@ -116,7 +117,7 @@ impl<'a> FileObjects<'a> {
         let (_, role, instance, name) = of;
         let mut key = key_of(of);
         if let Some(files) = self.groups.get_mut(at) {
-            // Two different files can map to the same key. Append a hash to keep them apart.
+            // If a different file already has this data key, append a hash to the key to make it unique.
             if files.keys.get(&key).is_some_and(|there| there.of != of) {
                 key = hashed_key(role, instance, name);
             }
@@ -149,7 +150,7 @@ impl<'a> FileObjects<'a> {
         self.archives.leaks(secrets)
     }
 
-    /// Returns the object that holds a slot, or `None` before [`Self::finish`] has run.
+    /// Returns the `ConfigMap` or Secret that stores the file identified by `slot`. Returns `None` until [`Self::finish`] has run.
     pub fn location(&self, slot: &Slot) -> Option<SlotLocation<'_, 'a>> {
         let files = self.groups.get(slot.group)?;
         let chunk = files.keys.get(&slot.key)?.chunk;
@@ -161,12 +162,12 @@ impl<'a> FileObjects<'a> {
     }
 }
 
-/// A thread-safe [`FileObjects`] for planning pods in parallel. The result does not depend on thread order, because keys can collide
-/// only among the files of one workload, and a single thread adds those.
+/// A thread-safe wrapper around [`FileObjects`], for planning pods in parallel. The result does not depend on the order of the threads.
+/// Data keys can collide only among the files of one workload, and a single thread adds all of those files.
 pub struct SharedFiles<'a> {
     objects: Mutex<FileObjects<'a>>,
-    /// The memory budget. Each copy of a file is charged when it is planned. Check the budget before [`FileObjects::finish`] makes the
-    /// copies.
+    /// The memory budget. Each planned copy of a file is counted immediately. Callers must check the budget before
+    /// [`FileObjects::finish`] allocates the copies.
     pub budget: &'a Budget,
 }
 
@@ -193,7 +194,8 @@ impl<'a> SharedFiles<'a> {
         slot
     }
 
-    /// Whether a file fits into one object. A large file is encoded once, however many pods bind it.
+    /// Returns whether a file fits into one `ConfigMap` or Secret. Caches the result for large files, so that they are not encoded
+    /// again for each pod.
     pub fn fits(&self, of: AddressKey<'a>, secret: bool, bytes: &[u8]) -> bool {
         if bytes.len() <= MAX_OBJECT_SIZE / 2 || bytes.len() > MAX_OBJECT_SIZE {
             return bytes.len() <= MAX_OBJECT_SIZE;
@@ -220,7 +222,8 @@ impl<'a> SharedFiles<'a> {
     }
 }
 
-/// The key of a file in an object, unless another file has taken it.
+/// Returns the preferred data key for a file in a `ConfigMap` or Secret. The caller picks another key if a different file already uses
+/// this one.
 fn key_of((_, role, instance, name): AddressKey<'_>) -> String {
     let key = data_key(role, instance, name);
     if key.ends_with(name) && key.len() < 240 && !role.contains('.') && !instance.contains('.') {

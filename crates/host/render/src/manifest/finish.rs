@@ -27,7 +27,7 @@ pub struct Finisher<'a> {
 }
 
 impl<'a> Finisher<'a> {
-    /// Returns the problems that are known only after all objects are finished.
+    /// Returns an error for each patched container name that exists in no pod. Call this after all objects are finished.
     pub(super) fn final_problems(&self) -> Vec<Problem> {
         if self.layout.is_partial {
             Vec::new()
@@ -66,7 +66,8 @@ impl<'a> Finisher<'a> {
         }
     }
 
-    /// Finishes one object. `unmounted` is the object as its plugin rendered it, if the host has mounted files into it.
+    /// Applies the user's patches and the chain's labels to one object, and validates the result. If the host has added file mounts to
+    /// the object, `unmounted` is the version without them.
     pub fn finish(
         &self,
         id: &ObjectId,
@@ -125,7 +126,8 @@ impl<'a> Finisher<'a> {
         object.into()
     }
 
-    /// Names a Job after its content. A Job is immutable, so a change creates a new Job, and the old Job is pruned.
+    /// Appends a hash of the Job's spec and `options` to the Job's name. Jobs are immutable, so each change must create a new Job. The
+    /// old Job is then pruned.
     fn finish_job(&self, id: &ObjectId, job: &mut Value, options: Option<&Value>) {
         let Some(spec) = map_mut(job, &["spec"]) else {
             return;

@@ -22,12 +22,12 @@ impl From<Object> for Finished {
         let is_workload = matches!(rest.kind(), "StatefulSet" | "Deployment");
         let spec = rest.value.get_mut("spec").filter(|_| is_workload);
         let template = spec.and_then(|spec| spec.as_object_mut()?.remove("template"));
-        // Serializing a `Value` cannot fail, and is faster than its `Display`.
+        // Use `serde_json::to_string`, which is faster than `Display`. Serializing a `Value` cannot fail.
         let text = template
             .as_ref()
             .map(|template| serde_json::to_string(template).unwrap_or_default());
         Self {
-            // Copying the string drops its spare capacity.
+            // Copy the string into a `Box<str>` of the exact size, to free its unused capacity.
             template: text.as_deref().map(Box::from),
             rest,
         }
@@ -93,7 +93,8 @@ impl Finished {
 }
 
 fn with_template(mut object: Object, text: &str) -> Object {
-    // Parsing cannot hit the recursion limit, because the template is no deeper than the JSON fragments and patches that it came from.
+    // Parsing cannot fail on the recursion limit. The template is nested no deeper than the plugin output and patches that it was built
+    // from.
     let template: Value = serde_json::from_str(text).unwrap_or_default();
     set(&mut object.value, &["spec"], "template", template);
     object

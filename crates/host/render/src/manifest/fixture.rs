@@ -50,7 +50,7 @@ pub fn owner(role: &str) -> Owner {
     }
 }
 
-/// Returns an empty part. The plugin is named after the role.
+/// Returns empty plugin output for the given role and subject. The plugin has the same name as the role.
 pub fn part(role: &str, subject: &str) -> Part {
     Part {
         owner: owner(role),
@@ -144,7 +144,8 @@ pub fn layout(nodes: u32) -> ChainLayout {
     }
 }
 
-/// Returns parts that give each node a `net` and a `vote` container. Each container binds its own file and one chain-wide file.
+/// Returns plugin output that gives each node two containers, `net` and `vote`. Each container mounts one file of its own and one file
+/// that the whole chain shares.
 pub fn parts(nodes: u32) -> Vec<Part> {
     let mut parts = Vec::new();
     let mut all = part("vote", "chain");

@@ -1,4 +1,5 @@
-//! Mounts trees and live files as whole folders. Nothing else may be mounted inside such a folder.
+//! Mounts whole folders instead of single files. This is needed for directory trees, and for files that must update while the pod runs.
+//! Nothing else may be mounted inside such a folder.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use super::problem::Problem;
 use super::volume_source::{Items, VolumeSource, locate, source_json, volume_field};
 use chain_model::object::{list, set, text};
 
-/// Returns the container and path of each mount that the plugins' own fragments define.
+/// Returns (container name, mount path) for each `volumeMounts` entry that plugins have written directly into the pod template.
 pub fn fragment_mounts(template: &Value) -> Vec<(String, String)> {
     let mut mounts = Vec::new();
     for field in ["containers", "initContainers"] {

@@ -19,10 +19,10 @@ use super::problem::Problem;
 use chain_model::object::{Object, display, fill_missing, map_mut, override_with, set, text};
 use chain_model::state::ObjectId;
 
-/// All fragments of one object.
+/// The partial manifests (fragments) that plugins have rendered for one Kubernetes object.
 struct ObjectFragments<'a> {
     layers: Vec<(&'a Owner, Vec<Value>)>,
-    /// The workload of the subjects that rendered the fragments, if they all have the same workload.
+    /// The workload that this object belongs to. It is `None` unless all fragments were rendered for the same workload.
     workload: Option<&'a str>,
     subject: &'a Subject,
 }
@@ -34,7 +34,8 @@ pub struct FragmentsByObject<'a> {
 }
 
 impl<'a> FragmentsByObject<'a> {
-    /// Moves the object fragments out of a part. Parts must be added in container order.
+    /// Takes the partial Kubernetes objects from one plugin's output (`parsed`), and groups them by object ID. Call this for the
+    /// plugins in the order of their containers.
     pub fn add(
         &mut self,
         layout: &ChainLayout,
@@ -67,7 +68,8 @@ impl<'a> FragmentsByObject<'a> {
                     }
                 }
             }
-            // Only the user can exempt an object from `--remove-addon`.
+            // Remove the `KEEP` annotation from an add-on's object. The annotation stops `--remove-addon` from deleting the object, and
+            // only the user may set it.
             if layout.addon(&parsed.part.owner).is_some()
                 && let Some(Value::Object(annotations)) = body.pointer_mut("/metadata/annotations")
             {
@@ -238,7 +240,8 @@ fn namespace(layout: &ChainLayout, subject: &Subject, cluster: &str) -> Result<S
     }
 }
 
-/// Merges the few fields that plugins may set in an object of the host, and reports any other field as a problem.
+/// Merges a plugin's fields into an object that the host has built, such as a node's `StatefulSet`. Plugins may set only a few fields,
+/// such as `updateStrategy`. Any other field is reported as a problem.
 fn merge_into_host_object(
     host: &mut Object,
     fragment: Value,
@@ -374,7 +377,8 @@ fn add_host_fields(
     });
 }
 
-/// Applies the user's `expose` to a Service that a plugin marks with [`labels::EXPOSE`].
+/// Applies the user's external access settings, such as the Service type. Affects only a Service that has the annotation
+/// [`labels::EXPOSE`].
 fn expose(object: &mut Object, settings: &SubjectSettings) {
     let marked = object
         .value

@@ -60,7 +60,8 @@ pub fn image(plan: &PodPlan<'_>, template: &Value, settings: &SubjectSettings) -
         .unwrap_or_default()
 }
 
-/// Returns the image of the first container with a binding, or else the image of the first container.
+/// Returns the image of the first container in which the host mounts a file or volume. Falls back to the image of the pod's first
+/// container.
 fn first_image(plan: &PodPlan<'_>, template: &Value) -> Option<String> {
     let containers = list(template, &["spec", "containers"]);
     let bound = |container: &&Value| {

@@ -33,29 +33,30 @@ pub struct Part {
     pub rendered: Rendered,
 }
 
-/// Where a kept item is stored.
+/// Where a generated key, certificate or password (a kept item) is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeptPlace {
-    /// A secret item, mounted directly from a key Secret in the subject's cluster and namespace. The bytes are not included, so `apply`
-    /// does not need to read keys.
+    /// A secret value, such as a private key. Pods mount it directly from a Secret in the subject's namespace. This variant holds only
+    /// a reference, so `apply` does not need to read the value.
     Vault {
         /// The name of the key Secret.
         secret: String,
         /// The key in the Secret's data.
         key: String,
     },
-    /// A public item, copied into a `ConfigMap` of the workload that binds it.
+    /// A public value, such as a certificate. The host copies it into a `ConfigMap` for each workload that mounts it.
     PublicData(Vec<u8>),
 }
 
-/// Permission for one role to bind another role's secret item. Both plugins' descriptors and the user's lock must agree to it.
+/// Permission for one plugin role to mount a secret, such as a private key, that another role has created. Both plugins must declare
+/// this in their descriptors, and the user must approve it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Consent {
-    /// The role that created the item.
+    /// The role of the plugin that created the secret.
     pub maker: String,
-    /// The role that may bind the item.
+    /// The role of the plugin that may mount the secret.
     pub taker: String,
-    /// The item's name.
+    /// The name of the secret.
     pub item: String,
 }
 
@@ -89,14 +90,14 @@ pub struct Service {
     pub owner: Owner,
     /// The main container, which receives the user's [`RoleSettings`] for this role.
     pub container: Option<String>,
-    /// The volumes that the descriptor declares. On a shared PVC, one volume is stored at the root of the subject's folder. That volume is
-    /// the first disk volume that any service declares.
+    /// The volumes that the plugin declares. On a shared PVC, the first disk volume of the chain is stored directly in each node's
+    /// folder. The other volumes use subfolders.
     pub volumes: Vec<VolumeDecl>,
     /// The default resources of the main container, or null.
     pub resources: Value,
 }
 
-/// The settings that the host applies to one role in one subject's pod.
+/// The user's settings for one plugin's main container in one pod.
 #[derive(Debug, Clone, Default)]
 pub struct RoleSettings {
     /// The `resources` to merge over the main container's resources, or null.
@@ -140,13 +141,14 @@ pub struct SubjectSettings {
     /// Additional fields for the pod spec, or null: `nodeSelector`, `affinity`, `tolerations`, `priorityClassName` and
     /// `topologySpreadConstraints`. The constraints replace the default ones.
     pub placement: Value,
-    /// How strictly the subject's group is spread.
+    /// How strictly the scheduler must spread this pod and similar pods across zones and Kubernetes nodes.
     pub spread: chain_model::spec::Spread,
     /// The names of image pull Secrets in the subject's namespace.
     pub pull_secrets: Vec<String>,
     /// The `imagePullPolicy` of every container. Defaults to the policy that the plugin rendered.
     pub pull_policy: Option<String>,
-    /// The init container's image, which must include `sh`. Defaults to the image of the first container with a binding.
+    /// The init container's image, which must include `sh`. Defaults to the image of the first container in which the host mounts a
+    /// file or volume.
     pub seed_image: Option<String>,
     /// The settings for the subject's PVCs.
     pub storage: Storage,
@@ -207,7 +209,7 @@ pub struct AddonLayout {
     pub name: String,
     /// The name of the add-on's plugin.
     pub plugin: String,
-    /// The ports that other pods reach, by the kind of the subject that has them.
+    /// The add-on's ports that other pods can connect to, keyed by subject kind, such as `addon` or `addon.db`.
     pub ports: BTreeMap<String, Vec<Port>>,
     /// The ports of nodes that the add-on connects to.
     pub node_ports: BTreeSet<u16>,
@@ -217,7 +219,7 @@ pub struct AddonLayout {
     pub options: Value,
     /// Whether the add-on changes the pods of nodes.
     pub has_sidecars: bool,
-    /// The permissions that the add-on needs, each with the action that requires it.
+    /// The permissions that the add-on needs. Each comes with a description for messages, such as "changing the pods of nodes".
     pub permissions: Vec<(&'static str, &'static str)>,
 }
 
@@ -228,7 +230,7 @@ impl AddonLayout {
     }
 }
 
-/// The description of a chain that the manifest layer works from.
+/// The description of a chain from which the `manifest` module builds the Kubernetes objects.
 #[derive(Debug, Default)]
 pub struct ChainLayout {
     /// The chain's name.
@@ -259,33 +261,34 @@ pub struct ChainLayout {
     pub groups: Vec<DisruptionGroup>,
     /// The permissions that the user granted, by plugin. The key `patches` holds the permissions for patches.
     pub granted: BTreeMap<String, BTreeSet<String>>,
-    /// The storage location of each kept item.
+    /// Where each generated key, certificate or password is stored.
     pub kept: BTreeMap<ItemAddress, KeptPlace>,
     /// The contents of the files that `configure` returned.
     pub configured: BTreeMap<ItemAddress, Vec<u8>>,
-    /// The permissions for roles to bind other roles' secrets.
+    /// The permissions that let one plugin role mount the secrets of another role.
     pub consents: BTreeSet<Consent>,
     /// The namespace and name of each user-created Secret that the spec refers to, such as an Ingress certificate.
     pub secrets: BTreeSet<(String, String)>,
-    /// The existing objects that the user has given to a plugin in its options, as plugin, kind and name.
+    /// The existing Kubernetes objects that the user has named in a plugin's options, as (plugin, kind, name). The plugin may use these
+    /// objects.
     pub existing: BTreeSet<(String, &'static str, String)>,
     /// The name and ordinal of each removed subject with a pod. Their PVCs still exist.
     pub removed: Vec<(String, u32)>,
-    /// Whether placeholders replace the add-ons, so that some objects are missing.
+    /// True if an add-on's plugin is not installed and a placeholder is used instead. The add-on's objects are then missing.
     pub is_partial: bool,
     /// Whether the whole chain is stopped.
     pub is_stopped: bool,
-    /// The Secrets for applications. No object of the chain may refer to them.
+    /// The Secrets that give applications their connection settings. No object of the chain may refer to these Secrets.
     pub connect_secrets: Vec<chain_model::object::Object>,
-    /// The objects of schedules. No other object of the chain may refer to them.
+    /// The objects that the host creates to run scheduled tasks. No other object of the chain may refer to them.
     pub schedules: Vec<chain_model::object::Object>,
     /// Whether init containers get the resource limits of their pod.
     pub init_limits: bool,
     /// The clusters that run OpenShift; "" is the primary cluster.
     pub openshift: BTreeSet<String>,
-    /// The CPU architectures of images, by the start of the image reference.
+    /// The CPU architectures that images support, as (image name prefix, architectures).
     pub architectures: Vec<(String, Vec<String>)>,
-    /// Which objects replace Ingresses.
+    /// The settings for replacing Ingresses with Gateway API routes or OpenShift Routes.
     pub routes: chain_model::spec::Routes,
 }
 
@@ -303,7 +306,7 @@ impl ChainLayout {
         self.addons.iter().find(|addon| addon.name == name)
     }
 
-    /// Returns whether the user has given an existing object to a plugin.
+    /// Returns whether the user has allowed `plugin` to use an existing Kubernetes object, by naming the object in an option.
     pub(crate) fn is_given(&self, plugin: &str, kind: &'static str, name: &str) -> bool {
         self.existing
             .contains(&(plugin.to_owned(), kind, name.to_owned()))

@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::problem::Problem;
 use chain_model::object::{Object, text};
 
-/// Shorter secrets are ignored, because they would match by chance.
+/// The minimum length of a secret to search for. A shorter secret could match by chance.
 pub const MIN_SECRET_LENGTH: usize = 8;
 /// The number of leading bytes by which patterns are indexed.
 const PREFIX_LENGTH: usize = 8;
@@ -111,11 +111,12 @@ fn path_text(steps: &[Step<'_>]) -> String {
 /// The index of a secret, and one of its encodings.
 type Pattern = (usize, SecretEncoding);
 
-/// The patterns that share a prefix. There may be many, because all PEM keys and certificates start with the same bytes.
+/// The encoded secrets that start with the same bytes. There may be many, because all PEM keys and certificates have the same start.
 #[derive(Default)]
 struct Candidates {
     secrets: Vec<Pattern>,
-    /// The encoded secrets, sorted. They are computed only when the prefix is first seen, because a secret may be a whole database.
+    /// The full encoded secrets, sorted. They are computed only when a scan first finds their prefix, because a secret can be as large
+    /// as a whole database.
     texts: OnceLock<Vec<(Vec<u8>, Pattern)>>,
 }
 
@@ -176,7 +177,7 @@ impl<'a> Scanner<'a> {
             }
             scanner.secrets.push(Secret { name, bytes });
         }
-        // With one word per prefix, about one position in a thousand is a false positive.
+        // Size the Bloom filter at one 64-bit word per prefix. About one position in a thousand is then a false positive.
         let words = scanner.prefixes.len().next_power_of_two().max(1024);
         scanner.filter = vec![0; words];
         for prefix in scanner.prefixes.keys() {
@@ -188,8 +189,8 @@ impl<'a> Scanner<'a> {
         scanner
     }
 
-    /// Adds one encoding of a secret to the index, keyed by the first encoded bytes. The secret is the one that the caller appends to
-    /// `secrets` next.
+    /// Adds one encoding of a secret to the prefix index. `beginning` holds the first bytes of the secret. The caller must push the
+    /// secret to `self.secrets` afterward, because the index entry refers to the next free position there.
     fn add(&mut self, encoding: SecretEncoding, beginning: &[u8]) {
         let text = match encoding {
             SecretEncoding::Raw => beginning.to_vec(),

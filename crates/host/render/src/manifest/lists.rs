@@ -13,14 +13,14 @@ pub enum ListKind {
     Atomic,
     /// Entries are matched by these keys.
     Keyed(&'static [&'static str]),
-    /// Entries are matched by these keys, and each entry belongs entirely to one plugin.
+    /// List entries are matched by these fields. Only the plugin that added an entry may change it.
     Owned(&'static [&'static str]),
 }
 
 const NAME: &[&str] = &["name"];
 
-/// Returns the merge strategy of the list at `path` in an object of `kind`. The path consists of the map keys from the root, without
-/// list entries. For a standalone pod template, `kind` is `PodTemplate`.
+/// Returns the merge strategy for the list at `path` in an object of this `kind`. `path` has only field names and no list indexes, such
+/// as `["spec", "ports"]`. For a standalone pod template, `kind` is `PodTemplate`.
 pub fn list_kind_at(kind: &str, path: &[&str]) -> ListKind {
     use ListKind::{Atomic, Keyed};
     if let ["metadata", "ownerReferences"] = path {

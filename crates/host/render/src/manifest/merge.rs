@@ -30,7 +30,8 @@ struct Merge<'a> {
     kind: &'a str,
     object: &'a str,
     path: Vec<Step>,
-    /// Whether the fragments come from different plugins. If so, only the owner may change an entry of an owned list.
+    /// True when merging the output of different plugins. A plugin may then not change a list entry, such as a container, that another
+    /// plugin has added.
     across_plugins: bool,
     /// The plugin whose value is being added.
     plugin: &'a str,
@@ -55,8 +56,9 @@ enum MergeError {
     },
 }
 
-/// Merges layers into one value. `kind` determines how lists merge (`PodTemplate` for pod fragments), and `object` names the object in
-/// messages. On a conflict, keeps the first value and reports a problem, so that one run finds all problems.
+/// Merges the partial objects from several plugins (`layers`) into one object. `kind` determines how lists merge; use `PodTemplate` for
+/// a pod. `object` is the name to use in messages. On a conflict, keeps the first value, reports a problem and continues, so that one
+/// run finds all problems.
 pub fn combine(
     kind: &str,
     object: &str,
@@ -124,8 +126,8 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// Checks a value that is added without merging: each entry of a keyed list must have a unique key. The check is skipped when merging
-    /// across plugins, because each plugin's fragments have already passed it.
+    /// Checks the lists inside `value` for duplicate entries, such as two containers with the same name. Does nothing when merging
+    /// across plugins, because each plugin's output was already checked.
     fn check_fields(&mut self, value: &mut Value) {
         for (key, field) in value.as_object_mut().into_iter().flatten() {
             self.check_field(key, field);

@@ -1,8 +1,8 @@
-//! The second pass over bindings, which writes volumes, mounts, variables and the init container into the pod.
+//! Writes the planned volumes, mounts, environment variables and init container into a pod template.
 //!
-//! A single file is mounted read-only with `subPath`, which does not hide the other files that the image or a volume has in that
-//! folder. A `subPath` mount never updates, so a file that its service rereads is mounted as a folder, as is a tree. Nothing else may
-//! be mounted inside such a folder.
+//! A single file is mounted read-only with `subPath`, so that the other files in its folder stay visible. But a `subPath` mount never
+//! updates. So if a service rereads a file, the file's whole folder is mounted instead. A directory tree is also mounted as a folder.
+//! Nothing else may be mounted inside such a folder.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -24,7 +24,8 @@ pub struct WriteContext<'s, 'a> {
     pub store: &'s FileObjects<'a>,
     /// The declared volumes by name.
     pub volumes: &'s BTreeMap<&'a str, &'a VolumeDecl>,
-    /// The volume that is stored at the root of a subject's folder on a shared PVC.
+    /// The name of the first declared disk volume. On a shared PVC, this volume is stored directly in each node's folder, not in a
+    /// subfolder.
     pub first_disk: Option<&'a str>,
     /// The subject's settings.
     pub settings: &'s SubjectSettings,
@@ -41,7 +42,7 @@ struct Mount {
 
 /// Collects the volumes and mounts of one pod.
 struct PodVolumes<'s> {
-    /// The items that each volume projects: key -> (path, mode).
+    /// The files in each `ConfigMap` or Secret volume. Each inner map goes from a data key to the file's path and mode.
     files: BTreeMap<VolumeSource<'s>, Items>,
     /// The mounts, by container and path.
     mounts: BTreeMap<(String, String), Mount>,

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use sha2::{Digest, Sha256};
 
-/// The maximum length of a workload name. Kubernetes appends a hash to the name in a 63-character label. It accepts a longer name, but
-/// then never creates the pods.
+/// The maximum length of a workload name. Kubernetes appends a hash to the name and stores the result in a label, which is limited to
+/// 63 characters. Kubernetes accepts a longer workload name, but then never creates the pods.
 pub const WORKLOAD_MAX: usize = 52;
 
 /// Validates a DNS label: at most `max` lowercase letters, digits and `-`, starting and ending with a letter or digit.

@@ -7,8 +7,8 @@ use super::allow_list;
 
 /// The port of OpenShift's DNS pods. A network policy matches this port, not port 53 of their Service.
 const DNS_POD_PORT: u16 = 5353;
-/// Pods with these permissions keep their user and group IDs. On OpenShift, they need a security context constraint that does not assign
-/// IDs.
+/// The permissions that exempt a pod from the removal of its user and group IDs. On OpenShift, such a pod needs a security context
+/// constraint that does not assign IDs.
 const UNRESTRICTED: [&str; 3] = ["root", "privileged", "hostPath"];
 
 /// Adapts an object to OpenShift. In a workload, removes the user and group IDs, because OpenShift assigns them. In a network policy,

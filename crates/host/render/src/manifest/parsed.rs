@@ -1,4 +1,5 @@
-//! Parses the fragments of a part, and rejects direct references to objects that require a binding.
+//! Parses the partial manifests that a plugin has rendered. Rejects direct references to objects such as Secrets, because the plugin
+//! must ask the host to mount those.
 
 use serde_json::Value;
 
@@ -12,11 +13,11 @@ use chain_runtime::contract::Place;
 /// The name prefix of the volumes and containers that the host creates.
 pub const HOST_PREFIX: &str = "chain-";
 
-/// A part with its fragments parsed.
+/// The output of one plugin for one subject, with its partial manifests (fragments) parsed from JSON.
 #[derive(Debug)]
 pub struct ParsedPart<'a> {
     layout: &'a ChainLayout,
-    /// The original part.
+    /// The plugin's unparsed output.
     pub part: &'a Part,
     /// The subject that the part was rendered for.
     pub subject: &'a Subject,
@@ -29,7 +30,7 @@ pub struct ParsedPart<'a> {
 }
 
 impl<'a> ParsedPart<'a> {
-    /// Parses all fragments of a part.
+    /// Parses and validates the partial manifests in one plugin's output (`part`). Appends any errors to `problems`.
     pub fn new(
         layout: &'a ChainLayout,
         part: &'a Part,
@@ -123,7 +124,7 @@ impl<'a> ParsedPart<'a> {
         &self.part.owner.plugin
     }
 
-    /// Builds the problem for an invalid fragment.
+    /// Builds the error for an invalid manifest from this plugin. `why` describes what is wrong.
     pub fn unusable(&self, object: &str, why: &str) -> Problem {
         Problem::Fragment {
             object: object.to_owned(),

@@ -87,7 +87,8 @@ impl<'a> Patches<'a> {
             invalid = valid_pod::error(object).map(|why| (cause, why));
         }
         problems.extend(invalid.map(|((index, patch), why)| problem(index, patch, why)));
-        // Drop each container that a patch has added without an image. Such a patch entry is meant for an existing container in other pods.
+        // Remove any new container that has no image. A patch can match several workloads, and it may name a container that exists in
+        // only some of them.
         for pointer in container_lists() {
             if let Some(Value::Array(containers)) = object.pointer_mut(&pointer) {
                 containers.retain(|container| {
@@ -151,7 +152,8 @@ fn container_names(workload: &Value) -> Vec<String> {
         .collect()
 }
 
-/// Converts the file modes of volumes, such as `0440`, to numbers. YAML 1.2 reads them as text, but kubectl as octal numbers.
+/// Converts file modes in volumes from strings, such as `0440`, to numbers. The YAML 1.2 parser reads such modes as strings, but
+/// kubectl reads them as octal numbers.
 fn parse_modes(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(parse_modes),

@@ -15,8 +15,8 @@ use super::problem::Problem;
 use chain_model::object::{Object, fill_missing, list, map_mut, override_with, push, set, text};
 use chain_model::spec::env;
 
-/// An annotation that marks a pod in which the user has set the main container's resources. The pod's own resources override the resources
-/// of the service.
+/// An annotation for a pod in which the user has set the main container's resources individually. These resources override the
+/// resources that are set for the whole service.
 const OWN_RESOURCES: &str = "chain.dev/own-resources";
 
 /// The inputs for building a pod template.
@@ -181,8 +181,8 @@ pub fn harden_pod(template: &mut Value, account: Option<&str>) {
     fill_missing(template, defaults);
 }
 
-/// Overrides the default `runAsNonRoot: true` if the user is root, because the kubelet would refuse to start the pod. Running as root
-/// still needs a permission.
+/// Sets `runAsNonRoot: false` if `runAsUser` is 0. With the default `runAsNonRoot: true`, the kubelet would refuse to start the pod.
+/// Running as root still needs a permission.
 fn allow_root(context: &mut Value) {
     if context.get("runAsUser").is_some_and(|user| *user == 0) {
         fill_missing(context, json!({"runAsNonRoot": false}));
@@ -288,7 +288,8 @@ fn apply_role_settings(
             match existing.find(|other| other.get("name") == variable.get("name")) {
                 None => push(container, &[], "env", variable.clone()),
                 Some(own) if list(&presets, &[]).contains(variable) => own.clone_from(variable),
-                // The plugin's own variable takes precedence. `container_settings` reports the conflict.
+                // The plugin already sets this environment variable, so keep the plugin's value. The module `container_settings`
+                // reports the conflict.
                 Some(_) => {}
             }
         }

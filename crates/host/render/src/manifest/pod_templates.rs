@@ -4,7 +4,8 @@ use chain_model::object::{get, pod_spec_pointer, text};
 use plugin_yaml::json_pointer::escape;
 use serde_json::Value;
 
-/// Returns the JSON pointer of each pod template. In an unknown kind, that is every nested map with `spec.containers`.
+/// Returns the JSON pointer of each pod template in `object`. For an unknown kind, any nested map with `spec.containers` counts as a
+/// pod template.
 pub fn pointers(object: &Value) -> Vec<String> {
     let mut found = Vec::new();
     let is_custom = text(object, &["apiVersion"]).contains('.');
@@ -40,7 +41,7 @@ fn search(value: &Value, pointer: &str, found: &mut Vec<String>) {
     }
 }
 
-/// Returns each pod template with the prefix of its fields in messages, such as `spec.template.`.
+/// Returns each pod template in `object`, together with its path for error messages, such as `spec.template.`.
 pub fn all(object: &Value) -> impl Iterator<Item = (String, &Value)> {
     pointers(object).into_iter().filter_map(|pointer| {
         let prefix = pointer
@@ -52,7 +53,7 @@ pub fn all(object: &Value) -> impl Iterator<Item = (String, &Value)> {
     })
 }
 
-/// Changes each pod template.
+/// Calls `change` on each pod template in `object`.
 pub fn edit(object: &mut Value, mut change: impl FnMut(&mut Value)) {
     for pointer in pointers(object) {
         if let Some(template) = object.pointer_mut(&pointer) {

@@ -20,7 +20,7 @@ pub enum Problem {
         object: String,
         /// The path of the field.
         path: String,
-        /// The plugin whose container comes first.
+        /// The first of the two plugins, in the order of their containers.
         first: String,
         /// The first plugin's value, as JSON.
         first_value: String,
@@ -41,7 +41,8 @@ pub enum Problem {
         /// The plugin that tries to change the entry.
         plugin: String,
     },
-    /// A raw fragment refers to an object or volume that only a binding may refer to.
+    /// A plugin's manifest refers directly to a Secret, a volume or a similar object. The plugin must ask the host to mount it instead
+    /// (a binding).
     #[error("{object}: {path}: plugin {plugin} cannot refer directly to {what}")]
     NeedsBinding {
         /// The object that contains the reference.
@@ -53,7 +54,7 @@ pub enum Problem {
         /// The target of the reference, such as `a Secret`.
         what: String,
     },
-    /// A fragment is invalid.
+    /// A plugin rendered an invalid manifest.
     #[error("{object}: plugin {plugin} rendered an invalid manifest: {why}")]
     Fragment {
         /// The object, or the subject when the object has no name.
@@ -75,7 +76,7 @@ pub enum Problem {
         /// A description of the problem.
         why: String,
     },
-    /// A binding is invalid.
+    /// A plugin made an invalid request to mount a file or volume, or to set an environment variable.
     #[error(
         "{subject}: plugin {plugin} mounts {source_name} at {target} in container {container}: {why}"
     )]
@@ -171,7 +172,7 @@ fn permission_suffix(permission: Option<&String>) -> String {
 fn grant_hint(plugin: &str, permission: &str, files: &BTreeMap<String, String>) -> Option<String> {
     match plugin {
         "" => None,
-        // The user's own patches need the permission, so `plugin grant` does not apply.
+        // For the user's own patches, suggest `--grant`. The command `plugin grant` works only for plugins.
         "patches" => Some(format!(
             "run the command again with `--grant patches={permission}`"
         )),
@@ -222,7 +223,8 @@ impl Problem {
     }
 }
 
-/// Like [`chain_process::parallel::map`], for work that finds problems. The problems are added in the order of the entries.
+/// Runs `work` on each entry in parallel, like [`chain_process::parallel::map`]. Collects the problems that each call reports, and
+/// appends them to `problems` in the order of the entries.
 pub(super) fn in_parallel<T: Send, R: Send>(
     entries: impl IntoIterator<Item = T>,
     per_thread: usize,

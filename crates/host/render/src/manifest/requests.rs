@@ -4,7 +4,7 @@ use chain_model::object::{get, list, set, text};
 use chain_model::spec::names::quantity;
 use serde_json::Value;
 
-/// Returns the `requests` or the `limits` in `resources`, each with the name of its resource.
+/// Returns the (resource name, quantity) pairs under `resources[kind]`. `kind` is `requests` or `limits`.
 pub(crate) fn amounts<'a>(
     resources: &'a Value,
     kind: &str,
@@ -16,14 +16,14 @@ pub(crate) fn amounts<'a>(
         .flatten()
 }
 
-/// Returns an amount as it was written, without quotes.
+/// Returns a resource quantity, such as `500m`, as text without JSON quotes.
 pub(crate) fn written(amount: &Value) -> String {
     amount
         .as_str()
         .map_or_else(|| amount.to_string(), str::to_owned)
 }
 
-/// Returns the value of an amount, or `None` if it is not a quantity.
+/// Parses a resource quantity, such as `500m`, into a number. Returns `None` if the quantity is invalid.
 pub(crate) fn number(amount: &Value) -> Option<f64> {
     quantity(&written(amount))
 }

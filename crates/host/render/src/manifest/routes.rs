@@ -147,8 +147,8 @@ fn convert(
     Ok(routes)
 }
 
-/// Removes the annotations for TLS passthrough, and returns whether one was on. Refuses other annotations for ingress
-/// controllers, because a route would silently lose their effect, such as authentication.
+/// Removes the TLS passthrough annotations from `metadata`, and returns whether passthrough was enabled. Fails on any other ingress
+/// controller annotation, such as one for authentication, because a route would silently ignore it.
 fn take_passthrough(metadata: &mut Value) -> Result<bool, RouteError> {
     let annotations = map_mut(metadata, &[]).and_then(|fields| fields.remove("annotations"));
     let mut passthrough = false;
@@ -270,8 +270,8 @@ impl Path<'_> {
         if self.host.is_empty() {
             return Err(RouteError::HostRequired);
         }
-        // Prefer the name of the Service's port, and then its target port. An OpenShift Route selects a port of the Service's endpoints.
-        // That port has the same name as the Service's port, but the same number as the pod's port.
+        // Choose the Route's `targetPort`. Prefer the name of the Service port, and then its `targetPort`. An OpenShift Route looks up
+        // the port in the Service's endpoints. They use the name of the Service port, but the number of the pod's port.
         let target = ["name", "targetPort", "port"]
             .into_iter()
             .find_map(|key| self.port.get(key));

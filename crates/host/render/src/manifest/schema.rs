@@ -219,7 +219,7 @@ impl Table<'_> {
     }
 }
 
-/// Returns a description of the scalar type `kind` if `value` does not match it.
+/// Checks `value` against the scalar type `kind`. On a mismatch, returns the expected type for the error message, such as "a string".
 fn unmet(kind: &str, value: &Value) -> Option<&'static str> {
     let is_int32 = || {
         value

@@ -1,6 +1,8 @@
-//! The init container `chain-init`. All pods share one script, and a per-pod manifest lists the steps to run.
+//! Configures the init container `chain-init`. All pods run the same script, `seed.sh`. Each pod has its own list of steps, called the
+//! manifest.
 //!
-//! The script ensures that only one pod uses an identity, prepares the volumes, and rejects volumes of another chain. See `seed.sh`.
+//! The script ensures that only one pod runs with a node's identity. It also prepares the volumes, and rejects volumes that belong to
+//! another chain.
 
 use std::collections::BTreeMap;
 
@@ -18,10 +20,11 @@ pub const CHECKING_SCRIPT: &str = concat!(include_str!("seed_check.sh"), include
 pub const CONTAINER: &str = "chain-init";
 /// The mount path of the script.
 pub const SCRIPT_PATH: &str = "/chain/seed.sh";
-/// The mount path of the manifest.
+/// The mount path of the file that lists the init script's steps.
 pub const MANIFEST_PATH: &str = "/chain/manifest";
 
-/// Returns the address of a subject's own init script, which replaces [`SCRIPT`]. The layout stores that script among its configured files.
+/// Returns the key in `ChainLayout::configured` for a subject's custom init script. If such a script exists, the pod runs it instead of
+/// [`SCRIPT`].
 pub(crate) fn script_address(subject: &str) -> ItemAddress {
     ItemAddress::new(subject, "chain", "chain", "seed.sh")
 }
@@ -32,7 +35,7 @@ pub fn volume_path(volume: &str) -> String {
     format!("/chain/volumes/{volume}")
 }
 
-/// Returns the mount path of the source file for the copy step with this number.
+/// Returns the path in the init container of a file that must be copied to a volume. `number` is the index of the copy step.
 pub fn source_path(number: usize) -> String {
     format!("/chain/sources/{number}")
 }
@@ -56,7 +59,8 @@ pub fn claim_folder(
     }
 }
 
-/// Builds a pod's manifest for `seed.sh`. Copy steps are numbered in the order of `PodPlan::init_steps`.
+/// Builds the list of steps that `seed.sh` runs for a pod, as tab-separated lines. Copy steps are numbered in the order of
+/// `PodPlan::init_steps`.
 pub fn manifest(
     layout: &ChainLayout,
     plan: &PodPlan<'_>,

@@ -7,9 +7,9 @@ use super::input::ChainLayout;
 
 const FIELD: &str = "loadBalancerSourceRanges";
 
-/// Applies `patch` to an object. Before the patch, a Service gets the source ranges of its subject or chain, which replace any ranges
-/// from a plugin. After the patch, the ranges are kept only if the Service is a load balancer. So a patch can change both the type and
-/// the ranges.
+/// Runs `patch` on an object, and manages a Service's `loadBalancerSourceRanges` around that call. Before the call, sets the ranges
+/// that the user configured, replacing any ranges from a plugin. After the call, removes the ranges unless the Service is a load
+/// balancer. This order lets a patch change both the Service type and the ranges.
 pub fn around_patches(
     layout: &ChainLayout,
     subject: Option<&str>,

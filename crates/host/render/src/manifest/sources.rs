@@ -1,7 +1,7 @@
-//! Resolves the sources of bindings (rendered files, kept items and configured files), and controls access to them.
+//! Looks up the files, keys and certificates that plugins ask to mount, and controls access to them.
 //!
-//! Any plugin may bind a public item. A plugin may bind its own secrets in the pod of the same subject or of a descendant. Another
-//! plugin needs the consent of both descriptors and the user.
+//! Any plugin may mount public content. A plugin may mount its own secret in the pod of the secret's subject, or of a descendant of
+//! that subject. To mount another plugin's secret, both plugins must declare this in their descriptors, and the user must approve it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -14,7 +14,7 @@ use chain_runtime::contract::{Content, Ref};
 /// A borrowed form of [`ItemAddress`](chain_model::state::ItemAddress): subject, role, instance and name.
 pub type AddressKey<'a> = (&'a str, &'a str, &'a str, &'a str);
 
-/// The content of an item.
+/// The content of a file, key or folder that a plugin can mount.
 #[derive(Debug, Clone, Copy)]
 pub enum ItemContent<'a> {
     /// Bytes to be put into a `ConfigMap`, or into a Secret.
@@ -24,7 +24,7 @@ pub enum ItemContent<'a> {
         /// Whether the contents go into a Secret.
         secret: bool,
     },
-    /// An item in a key Secret in the subject's namespace.
+    /// A value, such as a private key, that is already stored in a Secret in the subject's namespace.
     Vault {
         /// The name of the Secret.
         secret: &'a str,
@@ -57,7 +57,7 @@ impl Item<'_> {
 
 enum Entry<'a> {
     Item(Item<'a>),
-    /// A rendered file whose content is a kept item.
+    /// A rendered file that takes its content from a stored key, certificate or password.
     Kept {
         of: &'a Ref,
         mode: u32,
@@ -66,7 +66,7 @@ enum Entry<'a> {
     },
 }
 
-/// Everything that a binding may refer to, by address.
+/// An index of all files, keys and certificates that plugins can ask to mount.
 pub struct Sources<'a> {
     layout: &'a ChainLayout,
     subjects: &'a HashMap<&'a str, &'a Subject>,
@@ -74,8 +74,8 @@ pub struct Sources<'a> {
 }
 
 impl<'a> Sources<'a> {
-    /// Indexes all rendered files, kept items and configured files. If names are equal, a rendered file overrides a kept item, and a kept
-    /// item overrides a configured file. Reports a problem if a plugin renders the same name twice.
+    /// Builds the index of mountable content. If names collide, a file from `render` has the highest priority. Stored keys and
+    /// certificates come next, and files from `configure` come last. Reports a problem if a plugin renders the same name twice.
     pub fn new(
         layout: &'a ChainLayout,
         subjects: &'a HashMap<&'a str, &'a Subject>,
@@ -167,9 +167,9 @@ impl<'a> Sources<'a> {
         }
     }
 
-    /// Resolves a reference (`of`) that a plugin (`taker`) wants to mount in the pod of a subject (`at`). Normally returns one item. If the
-    /// referenced name ends in `/`, returns all items under that name, with their relative paths. Fails if the item is missing or access is
-    /// denied.
+    /// Looks up the content that a plugin wants to mount. The parameter `of` names the content, `taker` is the plugin, and `at` is the
+    /// subject that owns the pod. Normally returns one item. If the name ends in `/`, returns all items under that name, with their
+    /// relative paths. Fails if the item is missing or access is denied.
     pub fn resolve(
         &'a self,
         of: &'a Ref,
@@ -240,7 +240,8 @@ impl<'a> Sources<'a> {
                     },
                     other => other,
                 };
-                // An item in a key Secret keeps its address. A copied item takes the rendered file's name.
+                // Choose the item's address. Content in a key Secret is mounted directly, so it keeps its original address. Other
+                // content is copied, and gets the address of the rendered file.
                 let key = if matches!(content, ItemContent::Vault { .. }) {
                     *kept_key
                 } else {
@@ -287,7 +288,7 @@ impl<'a> Sources<'a> {
             ));
         }
         let own = taker.role == role && taker.instance == instance;
-        // The pods of an add-on share its keys.
+        // Allow an add-on to mount its own secrets in any of its pods.
         let is_shared =
             own && home.is_some_and(|home| chain_runtime::addon::addon_of(home).is_some());
         if !is_shared && !self.is_self_or_ancestor(subject, at) {
@@ -313,7 +314,8 @@ impl<'a> Sources<'a> {
     /// Returns whether `subject` is the ID of the pod's subject (`at`), or the ID of one of its ancestors.
     fn is_self_or_ancestor(&self, subject: &str, at: &Subject) -> bool {
         let mut at = at;
-        // The limit exceeds the depth of any real tree, and guards against a cycle of parents.
+        // Walk up at most 32 ancestors. No real chain is nested that deeply, and the limit prevents an endless loop if the parents form
+        // a cycle.
         for _ in 0..32 {
             if at.id == subject {
                 return true;

@@ -1,10 +1,10 @@
 //! Spreads each group of pods across zones and Kubernetes nodes.
 //!
-//! The preference for zones is a pod anti-affinity. A topology spread constraint would make the scheduler ignore every
-//! Kubernetes node without a zone label, and so disable all spreading in a cluster without zones.
+//! The preference for different zones is expressed as pod anti-affinity. A topology spread constraint would make the scheduler ignore
+//! every Kubernetes node without a zone label. That would disable all spreading in a cluster without zones.
 //!
-//! A pod with a PVC has no required rule, because the scheduler applies such a rule even if the volume cannot move. The pod gets the
-//! annotation [`SPREAD_ACROSS`] instead, and the engine enforces the spread when it first binds the PVC.
+//! A pod with a PVC gets no mandatory scheduling rule, because the scheduler would enforce the rule even if the volume cannot move. The
+//! pod gets the annotation [`SPREAD_ACROSS`] instead. The engine then enforces the spread once, when the PVC is first bound.
 
 use chain_model::object::{get, list, push, set, text};
 use chain_model::spec::Spread;
@@ -77,7 +77,8 @@ pub(super) fn apply(
             push(template, &["spec"], CONSTRAINTS, constraint);
         }
         let mut term = json!({"labelSelector": selector, "topologyKey": key});
-        // A spread constraint counts only the pods of one namespace.
+        // If the group spans several namespaces, list them in an anti-affinity rule. A topology spread constraint counts only the pods
+        // of one namespace.
         if namespaces.len() > 1 {
             set(&mut term, &[], "namespaces", json!(namespaces));
         } else if is_required || key == HOST {

@@ -7,7 +7,8 @@ use std::collections::HashSet;
 use super::input::Part;
 use chain_runtime::contract::Content;
 
-/// Empties the files that nothing refers to. The entries are kept, so that invalid names are still reported.
+/// Frees the contents of rendered files that no pod mounts. Keeps the empty file entries, so that invalid file names are still
+/// reported.
 pub fn free(parts: &mut [Part]) {
     let references = parts.iter().flat_map(|part| part.rendered.references());
     let names: HashSet<String> = references.map(|reference| reference.name.clone()).collect();

@@ -27,7 +27,8 @@ pub fn volume_name(secret: bool) -> &'static str {
     }
 }
 
-/// Adds the volumes with the parts of the pod's archives, and makes `chain-unpack` the first init container.
+/// Adds the init container `chain-unpack` to a pod that mounts archives, before all other init containers. Also adds the volumes that
+/// hold the compressed data.
 pub fn add_to_pod(plan: &PodPlan<'_>, settings: &SubjectSettings, template: &mut Value) {
     if plan.archives.is_empty() {
         return;

@@ -1,4 +1,4 @@
-//! Maps bound content to pod volumes, which are backed by file objects or key Secrets.
+//! Determines which pod volume provides a mounted file. The volume is backed by a `ConfigMap`, a Secret or an `emptyDir`.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use super::file_objects::{FileObjects, Group};
 /// The source of a volume that the host adds to a pod. Volumes are numbered in this type's sort order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum VolumeSource<'s> {
-    /// A file object: its group, its index within the group, and its name.
+    /// A `ConfigMap` or Secret that the host built to hold files. The fields are the file group, the object's index in that group, and
+    /// the object's name.
     Object(&'s Group<'s>, usize, &'s str),
     /// A key Secret, by name.
     Vault(&'s str),
@@ -18,7 +19,7 @@ pub enum VolumeSource<'s> {
     Unpacked(bool),
 }
 
-/// The path and mode of each key that a volume projects from an object.
+/// The `items` of a `ConfigMap` or Secret volume. Maps each data key to the file's path and mode.
 pub type Items = BTreeMap<String, (String, u32)>;
 
 impl std::hash::Hash for VolumeSource<'_> {

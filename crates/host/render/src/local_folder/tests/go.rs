@@ -4,7 +4,7 @@ use super::*;
 
 const MAIN: &str = "/* package doc */\npackage main // comment\nimport (\n\t\"x.io/app/util\"\n\tl \"x.io/lib/sub\"\n)\n";
 
-/// The module `app` with these directives, in a workspace with three other modules.
+/// Creates a Go workspace with the module `app` and three other modules. `directives` is appended to the `go.mod` of `app`.
 fn workspace(directives: &str) -> TempDir {
     folder(&[
         (

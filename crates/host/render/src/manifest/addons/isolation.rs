@@ -1,7 +1,8 @@
-//! Limits each add-on to its own pods. The user's patches are applied later, and are not limited.
+//! Prevents an add-on's Kubernetes objects from affecting the pods of other plugins. The user's patches are applied later, and are not
+//! restricted.
 //!
-//! Every pod of an add-on gets the add-on's label, and every selector of the add-on requires that label. Also, the labels that an add-on
-//! chooses must not change which pods the selectors of other plugins match.
+//! Every pod of an add-on gets the add-on's label, and every selector of the add-on requires that label. Also, the labels that an
+//! add-on adds must not change which pods the selectors of other plugins match.
 
 use std::collections::HashMap;
 
@@ -22,9 +23,9 @@ type Labels = Map<String, Value>;
 pub struct Pod<'a> {
     object: ObjectId,
     labels: Labels,
-    /// The labels that add-ons have chosen, each with the plugin.
+    /// The label keys that add-ons have added to this pod, each with the name of the add-on's plugin.
     chosen: Vec<(String, &'a str)>,
-    /// The names and numbers of the ports in a subject's pod, each with the plugin of its container.
+    /// The names and numbers of the pod's container ports. Each is paired with the plugin that owns the container.
     ports: Vec<(Value, &'a str)>,
 }
 
@@ -36,7 +37,8 @@ fn labels_of(template: &Value) -> Labels {
 }
 
 impl<'a> Pod<'a> {
-    /// Describes the pod of a subject. In `parts`, the output of add-ons comes after the output of all other plugins.
+    /// Collects the labels and ports of a subject's pod from the plugins' output (`parts`). In `parts`, add-ons must come after all
+    /// other plugins.
     pub fn of_subject(
         layout: &ChainLayout,
         object: &ObjectId,
@@ -79,7 +81,7 @@ impl<'a> Pod<'a> {
         pod
     }
 
-    /// Returns whether a Service reaches only the sidecars of `plugin` in this pod.
+    /// Returns whether every target port of `service` belongs to a container that `plugin` has added to this pod.
     fn serves_from_sidecars(&self, service: &Value, plugin: &str) -> bool {
         list(service, &["spec", "ports"]).iter().all(|port| {
             let target = port.get("targetPort").or(port.get("port"));
@@ -98,7 +100,7 @@ impl<'a> Pod<'a> {
 struct Selector<'a>(&'a Value);
 
 impl<'a> Selector<'a> {
-    /// Returns the selector of the pods that an object acts on.
+    /// Returns the pod selector of a Service, workload, network policy or disruption budget.
     fn of(object: &'a Object) -> Option<Self> {
         let field = match object.kind() {
             "NetworkPolicy" => "podSelector",
@@ -112,7 +114,7 @@ impl<'a> Selector<'a> {
         get(&object.value, &["spec", field]).map(Self)
     }
 
-    /// Returns the selectors of the pods that a network policy admits.
+    /// Returns the pod selectors in the `from` and `to` lists of a network policy.
     fn of_peers(policy: &'a Object) -> impl Iterator<Item = Self> {
         let rules = ["ingress", "egress"]
             .into_iter()
@@ -161,7 +163,8 @@ impl<'a> Selector<'a> {
     }
 }
 
-/// Labels the pods of add-ons and narrows their selectors. `pods` holds the subjects' pods. Returns the problems that it finds.
+/// Restricts each add-on to its own pods. Adds the add-on's label to its pod templates and to its selectors. `pods` describes the pods
+/// of the chain's subjects, such as nodes. Returns all violations.
 pub fn enforce<'a>(
     layout: &ChainLayout,
     origin: &Origin<'a>,
@@ -213,8 +216,8 @@ pub fn enforce<'a>(
     problems
 }
 
-/// Labels an object or a pod template as belonging to the add-on, and rejects reserved labels. Returns the remaining labels, each with
-/// the plugin's name.
+/// Adds the chain's label and the add-on's label to an object or pod template (`target`). Reports a problem if the add-on has set a
+/// reserved label. Returns the keys of the add-on's other labels, each with the plugin's name.
 fn add_labels<'a>(
     layout: &ChainLayout,
     addon: &'a AddonLayout,
@@ -244,8 +247,8 @@ fn add_labels<'a>(
         .collect()
 }
 
-/// Returns whether an add-on's object has a name that belongs to another subject. A Service would then take over that subject's address. A
-/// PVC would take over the leftover PVC of a removed subject.
+/// Returns whether an add-on's Service or PVC uses a name that belongs to another subject, such as a node. Such a Service would take
+/// over the node's address. Such a PVC would take over the data of a removed node.
 fn is_name_of_stack(layout: &ChainLayout, addon: &AddonLayout, id: &ObjectId) -> bool {
     match id.kind.as_str() {
         "Service" => {
@@ -285,7 +288,7 @@ fn narrow_selector(
         "Service" => Some(&["spec", "selector"]),
         "NetworkPolicy" => Some(&["spec", "podSelector", "matchLabels"]),
         "PodDisruptionBudget" => Some(&["spec", "selector", "matchLabels"]),
-        // The selector of a workload is immutable.
+        // Leave the selector of a workload unchanged, because Kubernetes does not allow changing it.
         _ => None,
     };
     if let Some(other) = foreign.iter().map(|pod| &pod.object).min() {
@@ -312,7 +315,7 @@ fn narrow_selector(
     None
 }
 
-/// Refuses labels that would make a pod start or stop matching another plugin's selector.
+/// Checks the pod labels that add-ons have added. Reports a label if it changes whether another plugin's selector matches the pod.
 fn check_chosen_labels(origin: &Origin<'_>, pods: &[Pod<'_>], objects: &[Object]) -> Vec<Problem> {
     let mut by_key: HashMap<&str, Vec<(&Object, Option<&str>, Selector<'_>)>> = HashMap::new();
     for object in objects {

@@ -12,7 +12,8 @@ use super::protocol;
 use crate::manifest::input::{AddonLayout, ChainLayout};
 use crate::manifest::labels;
 
-/// Selects the chain's pods. A chain may use several namespaces.
+/// Returns a network policy peer that matches all pods of the chain. It matches every namespace, because a chain may use several
+/// namespaces.
 fn chain_pods(layout: &ChainLayout) -> Value {
     json!({"namespaceSelector": {}, "podSelector": {"matchLabels": {labels::CHAIN: layout.chain}}})
 }
@@ -45,7 +46,8 @@ fn ingress(ports: &[Port], trusted: &[Value]) -> Vec<Value> {
         .collect()
 }
 
-/// Adds the rules that add-ons need to a policy of the stack. Returns whether the policy limits egress.
+/// Adds rules to one of the stack's network policies, to allow the traffic that add-ons need. Returns whether the policy restricts
+/// egress.
 pub(super) fn admit_addons(layout: &ChainLayout, policy: &mut Value) -> bool {
     let types = list(policy, &["spec", "policyTypes"]);
     let (limits_ingress, limits_egress) = if types.is_empty() {
@@ -79,7 +81,8 @@ pub(super) fn admit_addons(layout: &ChainLayout, policy: &mut Value) -> bool {
     limits_egress
 }
 
-/// Returns the policy of the add-on's pod `name`. It limits egress only if the stack does.
+/// Builds the network policy for one pod of an add-on. `name` is the pod's workload. The policy restricts egress only if the stack's
+/// policies do (`limits_egress`).
 pub(super) fn of_pod(
     layout: &ChainLayout,
     addon: &AddonLayout,
@@ -100,7 +103,8 @@ pub(super) fn of_pod(
             "policyTypes": ["Ingress"],
         },
     });
-    // In Istio's ambient mode, pods connect through a tunnel, and probes come from fixed addresses. Linkerd's tunnel is port 4143.
+    // Allow service mesh traffic. In Istio's ambient mode, pods connect through a tunnel on port 15008, and probes come from fixed
+    // addresses. Linkerd's tunnel uses port 4143.
     let istio = [
         json!({"from": [trusted], "ports": [{"port": 15008, "protocol": "TCP"}, {"port": 4143, "protocol": "TCP"}]}),
         json!({"from": [

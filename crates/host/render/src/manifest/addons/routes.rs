@@ -49,7 +49,8 @@ pub(super) fn check(origin: &Origin<'_>, objects: &[Object]) -> Vec<Problem> {
     problems
 }
 
-/// Returns whether one address takes requests away from another. The more specific rule receives a request.
+/// Returns whether a route for the first host and path would capture requests that are meant for the second host and path. Ingress
+/// controllers send each request to the most specific matching route.
 fn takes_from((host, path): Address<'_>, (other_host, other_path): Address<'_>) -> bool {
     let has_host = host == other_host
         || other_host

@@ -33,7 +33,7 @@ use super::problem::Problem;
 use chain_model::object::Object;
 use chain_model::state::ObjectId;
 
-/// A part of an object that is not on the allowlist.
+/// A field of a Kubernetes object that is not on the allowlist, and the permission that the field requires.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Requirement {
     /// The path of the field.
@@ -52,13 +52,13 @@ pub const PATCHES: &str = "patches";
 pub struct Origin<'a> {
     /// The plugins that contributed fragments to each object.
     pub plugins: HashMap<ObjectId, BTreeSet<&'a str>>,
-    /// The objects that belong to an add-on alone.
+    /// Maps each object that only an add-on has rendered to that add-on.
     pub addons: HashMap<ObjectId, &'a AddonLayout>,
-    /// The subject of each Service.
+    /// Maps each Service to the ID of the subject, such as a node, that the Service belongs to.
     pub services: HashMap<ObjectId, &'a str>,
-    /// The containers of each workload, with their owners.
+    /// The containers of each workload, as (container name, plugin name).
     pub containers: HashMap<ObjectId, Vec<(String, &'a str)>>,
-    /// The workloads that the host built from bindings. They may refer to any object of the chain.
+    /// The workloads that the host itself built, such as a node's `StatefulSet`. They may refer to any object of the chain.
     pub from_bindings: HashSet<ObjectId>,
     /// Routes that the host made from Ingresses. Their kinds need no permission.
     pub routes: HashSet<ObjectId>,
@@ -73,8 +73,8 @@ impl Origin<'_> {
     }
 }
 
-/// Copies of an object from before the host and the patches changed it. Comparing the copies shows who added a field. A copy is `None` if
-/// the corresponding step did not change the object.
+/// Earlier versions of an object, used to find out whether a plugin, the host or a patch added a field. A version is `None` if the
+/// corresponding step did not change the object.
 pub struct Earlier {
     /// The object before the host mounted files into it.
     pub unmounted: Option<Object>,
@@ -82,7 +82,8 @@ pub struct Earlier {
     pub unpatched: Option<Object>,
 }
 
-/// Checks the requirements of a plugin's fragment against its permissions, before the fragment is merged.
+/// Checks a plugin's partial object (a fragment) before it is merged. `found` lists the fragment's restricted fields. Reports a problem
+/// for each field that the plugin has no permission to use.
 pub fn check_fragment(
     layout: &ChainLayout,
     plugin: &str,
@@ -104,7 +105,7 @@ pub struct FinalCheck<'a> {
     references: references::AllowedReferences<'a>,
     /// The cluster and name of each namespace of the chain.
     namespaces: HashSet<(&'a str, &'a str)>,
-    /// The object and path of each problem that was already reported for a fragment.
+    /// The (object, field path) pairs that the earlier check of each plugin's output has already reported.
     reported: HashSet<(String, String)>,
 }
 
@@ -138,8 +139,8 @@ impl<'a> FinalCheck<'a> {
         problems: &mut Vec<Problem>,
     ) {
         let Self { layout, origin, .. } = *self;
-        // Check whether this is an object that the host created for a schedule. A plugin's object cannot match, because an object with the
-        // same ID is refused as a duplicate.
+        // Handle an object that the host created for a schedule: check only the fields that patches have added. A plugin cannot imitate
+        // such an object, because a second object with the same ID is rejected as a duplicate.
         let is_same = |own: &&Object| own.name() == id.name && own.id() == *id;
         if let Some(original) = layout.schedules.iter().find(is_same) {
             let added = schedules::added_requirements(original, object);
@@ -186,7 +187,7 @@ impl<'a> FinalCheck<'a> {
     }
 }
 
-/// Returns whether the field of an object at `path` needs a permission.
+/// Returns whether the field at `path` in `object` requires the given `permission`.
 #[doc(hidden)]
 pub fn uses_permission(kind: &str, object: &Value, path: &str, permission: &str) -> bool {
     let mut found = Vec::new();

@@ -23,7 +23,8 @@ const INSPECTED_KINDS: [&str; 6] = [
 /// The prefix of the permission to write a file. A final `*` matches any suffix.
 pub const FILE_PERMISSION: &str = "file:";
 
-/// Explains a permission whose effect the host cannot limit.
+/// Returns a warning text for a dangerous permission, such as `rbac`, whose effects the host cannot restrict. Returns `None` for other
+/// permissions.
 pub fn unchecked_effect(permission: &str) -> Option<&'static str> {
     match permission.strip_prefix("kind:") {
         Some(kind) if !INSPECTED_KINDS.contains(&kind) => Some(
@@ -42,7 +43,8 @@ pub fn unchecked_effect(permission: &str) -> Option<&'static str> {
     }
 }
 
-/// Appends a requirement for everything in an object or fragment that is not on the allowlist.
+/// Checks a complete or partial object against the allowlist. Appends a `Requirement` to `out` for each kind or field that is not on
+/// the list.
 pub fn requirements(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
     let (group, _) = split_api_version(text(value, &["apiVersion"]));
     match (group, kind) {
@@ -172,12 +174,13 @@ pub fn check_identity(
     out: &mut Vec<Requirement>,
 ) {
     let name = object.name();
-    // Names that start with `chain-` belong to the state record, key Secrets and revisions, which are never applied from here.
+    // Check that the name starts with the chain's name. This excludes the prefix `chain-`, which is reserved for the chain's state, key
+    // Secrets and revisions. Those objects are stored separately.
     let own = name
         .strip_prefix(&*layout.chain)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with(['-', '.']));
-    // The stack chooses the name of an endpoint's Service, because that DNS name may appear in certificates and in other parties'
-    // files.
+    // Allow any name for the Service of a subject's endpoint. The stack chooses that DNS name, because it may appear in certificates
+    // and in other parties' files.
     let is_endpoint = || {
         object.kind() == "Service"
             && layout.subjects.iter().any(|subject| {
@@ -194,7 +197,8 @@ pub fn check_identity(
         let what = format!("a name that does not start with {}-", layout.chain);
         forbid(out, "metadata.name", &what);
     }
-    // A plugin may mount the Secrets that it renders.
+    // Reject a Secret that is named like a key Secret. A plugin may mount any Secret that it renders, so it could otherwise read
+    // private keys.
     if object.kind() == "Secret" && crate::shape::is_vault_name(name) {
         forbid(out, "metadata.name", "the name of a key Secret");
     }

@@ -285,7 +285,7 @@ fn security(context: &Value, path: &str, more: &[&str], out: &mut Vec<Requiremen
             "privileged",
         );
     }
-    // A privileged container can escalate anyway.
+    // Require the `escalation` permission, unless the container is privileged. A privileged container can escalate anyway.
     if is_true(context, "allowPrivilegeEscalation") && !is_true(context, "privileged") {
         let at = format!("{path}.allowPrivilegeEscalation");
         require(out, at, "privilege escalation", "escalation");

@@ -1,5 +1,5 @@
-//! Checks the references in objects. Every Secret, `ConfigMap`, PVC, service account and Service must belong to the plugin, or be named
-//! by the user.
+//! Checks references from one Kubernetes object to another. A plugin may refer only to Secrets, `ConfigMaps`, PVCs, service accounts
+//! and Services that it owns or that the user has named.
 
 use std::collections::HashSet;
 
@@ -187,7 +187,7 @@ fn in_ingress<'a>(value: &'a Value, out: &mut Vec<Reference<'a>>) {
     }
 }
 
-/// Adds the Services and Secrets that a part of a route's spec refers to, at any depth.
+/// Searches a route's spec recursively, and appends each referenced Service and Secret to `out`.
 fn in_route<'a>(field: &str, value: &'a Value, out: &mut Vec<Reference<'a>>) {
     let name = text(value, &["name"]);
     match field {
@@ -205,7 +205,8 @@ fn in_route<'a>(field: &str, value: &'a Value, out: &mut Vec<Reference<'a>>) {
     }
 }
 
-/// Adds the other ways in which an object of an add-on can send traffic to a Service, or receive the traffic of a Service.
+/// Appends the Service that an add-on's object refers to indirectly. Endpoints and `EndpointSlice` objects receive a Service's traffic.
+/// An Ingress can send traffic to a Service through its `default-backend` annotation.
 fn in_addon_object<'a>(object: &'a Object, out: &mut Vec<Reference<'a>>) {
     let metadata = |field, key| text(&object.value, &["metadata", field, key]);
     let service = match object.kind() {
@@ -251,8 +252,9 @@ impl<'a> AllowedReferences<'a> {
 
     /// Rejects references to objects outside the chain.
     ///
-    /// Only a workload that the host built from bindings may refer to any object of the chain. Other workloads may refer only to objects of
-    /// the plugins that rendered them. So a plugin can access a key Secret only through a binding.
+    /// A workload that the host built, such as a node's `StatefulSet`, may refer to any object of the chain. A workload that a plugin
+    /// rendered may refer only to that plugin's objects. So a plugin can use a Secret with private keys only by asking the host to
+    /// mount it (a binding).
     pub fn check(
         &self,
         object: &Object,
@@ -286,16 +288,17 @@ impl<'a> AllowedReferences<'a> {
                 is_new(&unpatched) && matches!(one.kind, "Secret" | "ConfigMap" | "ServiceAccount");
             let is_by_host = is_new(&unmounted) && !is_new(&unpatched);
             let is_given = |plugin: &&str| self.layout.is_given(plugin, one.kind, one.name);
-            // Allow several plugins here only for a subject's pod, because each plugin's fragments of that pod were already checked
-            // separately.
+            // Find the plugins whose user-approved references count for this object. If several plugins contributed to the object, they
+            // count only for a workload that the host built. In that case, each plugin's contribution was already checked separately.
             let plugins = origin
                 .plugins
                 .get(id)
                 .filter(|plugins| from_bindings || plugins.len() == 1);
             let is_named =
                 is_by_user || plugins.is_some_and(|plugins| plugins.iter().any(is_given));
-            // Never allow a key Secret just because the user named it. The Secret could belong to another chain, and two chains would then
-            // run with the same keys.
+            // Allow the reference if the host added it or the user named the object. The exception is a Secret with a chain's private
+            // keys: naming it is not enough. The Secret could belong to another chain, and two chains would then run with the same
+            // keys.
             if is_by_host || (is_named && !crate::shape::is_vault_name(one.name)) {
                 continue;
             }
@@ -364,7 +367,8 @@ fn shares_plugin(reference: &Reference<'_>, holder: &ObjectId, origin: &Origin<'
     else {
         return false;
     };
-    // Any plugin can add a label to another plugin's object, so contributing to an object does not grant access to it.
+    // Allow a `ConfigMap` if one of the referring plugins contributed to it. For other kinds, one plugin must be the only author of
+    // both objects. Contributing is not enough there, because any plugin can add a label to another plugin's object.
     if reference.kind == "ConfigMap" {
         !users.is_disjoint(owners)
     } else {

@@ -4,7 +4,8 @@ use chain_model::object::Object;
 
 use super::{Requirement, forbid, requirements};
 
-/// Returns the permission requirements that patches have added: those that `patched` has and `original` does not have.
+/// Compares an object before and after the user's patches. Returns the added fields that need a permission. Changes to RBAC fields are
+/// never allowed.
 pub(super) fn added_requirements(original: &Object, patched: &Object) -> Vec<Requirement> {
     let of = |object: &Object| {
         let mut found = Vec::new();

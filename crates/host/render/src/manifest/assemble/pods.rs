@@ -53,7 +53,8 @@ impl<'a> Assembler<'a> {
         }
     }
 
-    /// Mounts files into an object, which only one plugin may have rendered. Returns a copy of the object from before the change.
+    /// Adds the requested file mounts to a workload that a plugin defines itself, such as a Job. Reports a problem if several plugins
+    /// contributed to the workload. Returns a copy of the object from before the change.
     pub(super) fn mount_into(
         &self,
         id: &ObjectId,

@@ -54,7 +54,7 @@ fn links(path: &Path) -> u64 {
     fs::metadata(path).map_or(0, |file| file.nlink())
 }
 
-/// Replaces `df` with a volume of 8 GiB that has this many KiB free.
+/// Returns a shell function that mocks `df`. It reports an 8 GiB volume with the given free space.
 fn free(kibibytes: u64) -> String {
     format!("df() {{ echo 'disk 8388608 1 {kibibytes} 1% /data'; }}")
 }

@@ -1,4 +1,4 @@
-//! Checks the API server's rules that a patched pod can break even if each field has the right type.
+//! Validates a pod after it is patched. Finds errors that a type check misses, such as a mount of a missing volume.
 
 use chain_model::object::{list, text};
 use serde_json::{Map, Value};

@@ -1,4 +1,4 @@
-//! The host's own copies count toward the budget of a render.
+//! Tests that the host's copies of mounted files count toward the memory limit for rendering.
 
 use super::*;
 use crate::budget::Budget;
@@ -26,7 +26,7 @@ fn assemble_copies(bytes: &[u8], limit: u64) -> Result<(), Vec<Problem>> {
 
 #[test]
 fn each_namespace_is_charged_for_its_copy_of_a_file() {
-    // The larger file becomes an archive.
+    // Test two file sizes. The larger file does not fit into one `ConfigMap`, so it is stored as a compressed archive.
     for size in [400_000, 1_100_000] {
         let bytes = super::large_files::incompressible(size);
         assemble_copies(&bytes, 21 * size as u64).unwrap();

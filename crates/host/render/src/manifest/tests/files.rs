@@ -86,7 +86,7 @@ fn a_live_file_is_mounted_as_a_folder_of_its_own() {
         pod_volume(set, at["name"].as_str().unwrap())["configMap"],
         json!({"name": "c-0-live", "items": [{"key": "net.peers.json", "path": "peers.json", "mode": 0o644}]})
     );
-    // A live file may be in a dedicated subfolder of a volume, but not in the volume's root.
+    // A file that must update while the pod runs (a live file) may be in its own subfolder of a volume, but not in the volume's root.
     done(&layout(1), live("/data/peers/peers.json"));
     let problems = messages(&layout(1), live("/data/peers.json"));
     assert!(problems[0].contains("the file shares directory /data with the mount /data, so it would be mounted with subPath and never update"), "{problems:?}");

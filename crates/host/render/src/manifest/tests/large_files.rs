@@ -18,7 +18,7 @@ pub fn incompressible(size: usize) -> Vec<u8> {
     blocks.take(size).collect()
 }
 
-/// One node that binds a file with these bytes at `path`.
+/// Returns the plugin output for a one-node chain. The node mounts a file with these bytes at `path`.
 fn with_file(bytes: &[u8], secret: bool, path: &str, delivery: Delivery) -> Vec<Part> {
     one(|part| {
         part.rendered.files.push(File {

@@ -89,7 +89,7 @@ fn pod_volume<'a>(set: &'a Value, name: &str) -> &'a Value {
         .unwrap_or(&Value::Null)
 }
 
-/// Returns the parts of a one-node chain, after `more` has modified the part of `net`.
+/// Returns the plugin output for a one-node chain. The callback `more` can modify the output of the plugin `net`.
 fn one(more: impl FnOnce(&mut Part)) -> Vec<Part> {
     let mut all = parts(1);
     let net = all.iter_mut().find(|p| p.owner.role == "net").unwrap();

@@ -26,7 +26,7 @@ const POD_KINDS: [&str; 8] = [
     "v1 Pod",
     "example.com/v1 Rollout",
 ];
-/// Objects of the stack, of a removed node, and of the user.
+/// The names of objects that the tested plugin must not access. They belong to the stack, to a removed node, or to the user.
 const FOREIGN: [&str; 7] = [
     "c-0", "c-0-data", "c-rpc", "c-token", "c-7-data", KEYS, "users",
 ];
@@ -52,8 +52,8 @@ fn ingress(name: &str, host: &str, service: &str) -> Value {
     )
 }
 
-/// Returns a chain with one node. The last of the returned parts adds a harmless container from the plugin `x`. That plugin may render
-/// every object kind that has pods.
+/// Returns the layout and plugin output for a one-node chain. The last output adds a harmless container from the tested plugin `x`.
+/// That plugin has permission to render every workload kind.
 fn chain_with(actor: Actor) -> (ChainLayout, Vec<Part>) {
     let mut layout = f::layout(1);
     let keys = KeptPlace::Vault {
@@ -269,7 +269,8 @@ fn violation(
     } else {
         let is_sidecar_port =
             actor == Actor::Sidecar && object.value["spec"]["ports"] == json!([{"port": 80}]);
-        // A service runs in the node's pod, so it has that pod's account and volumes.
+        // List the PVCs and service accounts that the tested plugin must not use. A plugin that is not an add-on runs in the node's
+        // pod, so it may use the node's PVC and service account.
         let (claims, accounts): (&[&str], &[&str]) = if is_addon {
             (&["c-0-data", "c-7-data", "users"], &["c-0", "users"])
         } else {

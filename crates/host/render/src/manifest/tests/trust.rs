@@ -153,7 +153,7 @@ fn names_and_namespaces_are_the_chains() {
             "configmap/executor-c-0: metadata.name: plugin net: a name that does not start with c- is never allowed"
         ]
     );
-    // These are the names of the state record and a key Secret.
+    // Objects with these names must be rejected. The names belong to the chain's state `ConfigMap` and to a key Secret.
     for name in ["chain-c", "chain-c-node-0-v1"] {
         assert_eq!(with(name, "ns").len(), 1);
     }

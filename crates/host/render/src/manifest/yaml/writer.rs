@@ -111,7 +111,7 @@ impl Document {
     }
 
     fn scalar(&mut self, scalar: &impl Serialize) -> Result<(), Error> {
-        // Long lines are never folded.
+        // Disable block scalars, so that the serializer never folds long lines.
         let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
         serde_saphyr::to_fmt_writer_with_options(&mut self.0, scalar, options)?;
         self.0.truncate(self.0.trim_end_matches('\n').len());

@@ -4,8 +4,8 @@ use super::*;
 
 pub struct Generator {
     pub state: [u8; 32],
-    /// The name of an object that belongs to someone else. The name is fixed for each random seed, because an escape attempt often needs
-    /// the same name in two places.
+    /// The name of another owner's object, which the generated manifests try to access. It stays the same for a whole test case,
+    /// because an attack often needs the same name in two places.
     pub target: &'static str,
 }
 
@@ -118,7 +118,7 @@ impl Generator {
         } else {
             f::object(&self.object())
         };
-        // The plugin also renders the objects that it refers to.
+        // Usually also generate the Secret, PVC or service account that the manifest refers to.
         for (field, kind) in [
             ("secret", "v1 Secret"),
             ("claimName", "v1 PersistentVolumeClaim"),
