@@ -192,7 +192,7 @@ None => "new keys and certificates will be generated, unless you import a folder
     Ok((json!({"metadata": {}, "spec": spec}), notes.done()))
 }
 
-/// Returns the channel entries for the profiles. Leaves out members that have no peers.
+/// Converts the profiles in `configtx.yaml` to channel entries for the chain file. Omits member organizations that have no peers.
 fn of_profiles(tx: &Configtx<'_>, orgs: &network::Orgs, notes: &mut Notes) -> Vec<Value> {
     let mut all = Vec::new();
     for channel in &tx.channels {

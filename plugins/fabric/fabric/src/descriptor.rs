@@ -184,7 +184,7 @@ pub fn descriptor() -> Descriptor {
     }
 }
 
-/// Returns the groups in which one pod restarts at a time.
+/// Returns the rollout groups. Within each group, the host restarts one pod at a time.
 fn rollout() -> Vec<Rollout> {
     let group = |name: &str, members: &[&str]| Rollout {
         name: name.to_owned(),
@@ -213,7 +213,8 @@ fn rendered() -> Vec<String> {
     ])
 }
 
-/// Returns the facts that are needed to build blocks. Operations read the same facts.
+/// Lists the data (facts) that this plugin needs from other plugins, such as certificates. Both genesis blocks and operations use this
+/// data.
 fn needs() -> Vec<chain_plugin_sdk::descriptor::Need> {
     let wanted = [
         (role::MSP, kind::ORG, false),
@@ -347,7 +348,7 @@ fn all_kinds() -> Vec<Kind> {
 fn roles(release: Release) -> Roles {
     let role = |(name, default, count): (&str, &str, &str)| {
         let default = match (name, release) {
-            // Fabric 1.4 peers run only chaincode that they built themselves.
+            // Fabric 1.4 has no default chaincode plugin, because its peers run only chaincode that they built themselves.
             (role::CHAINCODE, Release::V1_4) => "",
             _ => default,
         };

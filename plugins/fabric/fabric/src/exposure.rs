@@ -184,8 +184,8 @@ impl Exposure {
             let mut entry = json!({
                 "name": main, "port": endpoint.number, "targetPort": endpoint.number, "protocol": "TCP",
             });
-            // Ignore an external port that equals the pod's own port, and let Kubernetes choose the `nodePort`.
-            // Such an address means that the orderer or peer was created before `expose` was set.
+            // Read the node's external port. If it equals the pod's own port, Kubernetes chooses the `nodePort` instead. The ports are
+            // equal if the orderer or peer was created before `expose` was set.
             let said = known.as_ref().map(|address| address.1);
             let said = said.filter(|number| *number != endpoint.number);
             if let (Some(number), Some(entry)) = (said, entry.as_object_mut()) {
@@ -249,7 +249,7 @@ pub fn old_address(network: &Network, host: &dyn Host, node: &Subject) -> Option
     let name = node.workload.as_deref()?.rsplit('/').next()?;
     Some(json!({
         "apiVersion": "v1", "kind": "Service",
-        // This name sorts after the `-outside` Service, so that the `-outside` Service keeps its selector.
+        // The `-prior` suffix sorts after `-outside`. This order ensures that the `-outside` Service keeps its selector.
         "metadata": {"name": format!("{name}-prior")},
         "spec": {
             "type": "ClusterIP",
@@ -260,7 +260,7 @@ pub fn old_address(network: &Network, host: &dyn Host, node: &Subject) -> Option
     }))
 }
 
-/// Returns a warning if the option `routeOldAddresses` has nothing to route.
+/// Returns a warning if the option `routeOldAddresses` is set, but no orderer has an old IP address that needs a route.
 pub fn unused_routes(network: &Network, host: &dyn Host) -> Option<Diagnostic> {
     let mut own = network.of_kind(kind::ORDERER).filter(|node| !node.foreign);
     own.all(|node| old_address(network, host, node).is_none()).then(|| {

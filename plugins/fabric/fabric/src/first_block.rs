@@ -32,7 +32,7 @@ use crate::{hosts, imported_channel, remarks};
 
 /// The name of the file that holds a Fabric 1.4 channel creation transaction.
 pub const CREATION: &str = "channel.tx";
-/// The item that stores the nonce of a channel's genesis block, so that rebuilding the block gives the same bytes.
+/// The name under which the nonce of a channel's genesis block is stored. With the stored nonce, rebuilding the block gives the same bytes.
 pub const NONCE: &str = "nonce";
 
 /// The data that this plugin publishes about a channel's genesis block.

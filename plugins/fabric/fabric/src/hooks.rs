@@ -29,7 +29,7 @@ use self::quorum::Consenters;
 use self::status::Status;
 use crate::operations::{ADMIN_KEYS, channels::new_peer, secrets_of};
 
-/// The hook that brings up new subjects. It does the same as the `bring-up` operation.
+/// The name of the hook that sets up new nodes, channels and chaincodes. The hook does the same as the `bring-up` operation.
 pub const AFTER_READY: &str = "after-ready";
 
 fn owned(all: &[&str]) -> Vec<String> {

@@ -62,8 +62,8 @@ pub fn parse(channel: &str, base64: &str, path: &str) -> Result<ConfigBlock, Dia
     Ok(config)
 }
 
-/// For a new channel that is imported, returns the stored item that marks it as imported.
-/// Fails if the user added the `block` setting to a channel that this chain created.
+/// Returns a marker that is stored with a new channel if that channel is imported from another tool. Fails if the user added the `block`
+/// setting to a channel that this chain created.
 pub fn provision(at: &CallContext<'_>, channel: &Subject) -> Result<Option<Item>, Diagnostics> {
     if extra::of::<extra::Channel>(channel)?.block.is_none() || at.kept(item::IMPORTED).is_some() {
         return Ok(None);

@@ -90,7 +90,8 @@ impl Plugin for Fabric {
                 .to_string();
             let exposure = Exposure::of(&self.network.session.expose, &self.options)?;
             given.notes.extend(exposure.unnamed(&self.network));
-            // Warn only when the chain is created. Only then does this call store a new item, the nonce of the genesis block.
+            // Show the warning only once, when the chain is created. Creation is detected by a new value to store: the nonce of the genesis
+            // block.
             if !given.keep.is_empty() {
                 given
                     .notes

@@ -19,7 +19,7 @@ pub const HOST_CHAIN: &str = "chain.dev/chain";
 /// The pod label that holds the name of the node or server. A replica of a chaincode server has the same value as the main server.
 pub const NODE: &str = "fabric/node";
 
-/// The label that admits a pod outside the chain as a client.
+/// The pod label that allows a client pod outside the chain to connect through the network policy.
 const CLIENT: &str = "fabric/client";
 
 /// The label that selects the peers behind an organization's Service. Its value is the organization's name.

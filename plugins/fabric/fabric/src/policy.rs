@@ -59,7 +59,8 @@ pub fn internal_ports(network: &Network, org: &Subject) -> Result<Value, Diagnos
     if !public.is_empty() {
         ingress.push(json!({"ports": public}));
     }
-    // Chaincode pods that a peer starts have no label of the chain.
+    // Find the peer port that chaincode connects to. It needs its own rule, because the chaincode pods that a peer starts do not have the
+    // chain's label.
     let callback = declared(network).find(|declared| declared.name == port::PEER_CHAINCODE);
     ingress.extend(
         callback.map(|port| json!({"from": [{"podSelector": {}}], "ports": [rule(port.number)]})),
@@ -82,7 +83,7 @@ pub fn internal_ports(network: &Network, org: &Subject) -> Result<Value, Diagnos
     }))
 }
 
-/// Returns a warning if the chain has no policy.
+/// Returns a warning if the chain has no `NetworkPolicy`, so that any pod can reach the ports without authentication.
 pub fn open_ports_warning(network: &Network) -> Option<Diagnostic> {
     let options = Options::of(&network.session.options).ok()?;
     (options.open_internal_ports && !options.network_policy).then(|| {

@@ -27,7 +27,7 @@ const RESEND_FOR_MS: i64 = 600_000;
 pub struct CommittedCall {
     /// The transaction ID.
     pub transaction: String,
-    /// The block number, if this run observed the commit.
+    /// The number of the block that contains the transaction. `None` if this run did not see the transaction being committed.
     pub block: Option<u64>,
     /// The chaincode's response payload.
     pub result: Vec<u8>,
@@ -92,7 +92,7 @@ impl OperationContext {
                 }
                 Err(err) => err,
             };
-            // A peer has already committed the transaction, so the next attempt will find it.
+            // A `Verdict::Done` error means that a peer has already committed the transaction. The next attempt will find that transaction.
             let err = match err.verdict {
                 Verdict::Done => NodeError {
                     verdict: Verdict::TryAgain,
@@ -167,7 +167,7 @@ impl PendingCall<'_> {
                 self.remember(journal).await;
             }
         };
-        // An endorsement changes no state, so request it while the journal is being written.
+        // Request the endorsements while the journal is being written. This is safe, because an endorsement changes no state.
         let agreed = async {
             let (context, orgs) = (self.context, self.at.gateway_orgs);
             if orgs.is_empty() {

@@ -74,7 +74,7 @@ pub struct Channel {
     pub id: String,
     /// The channel name in Fabric.
     pub name: String,
-    /// The stack's description of the channel.
+    /// The channel's settings, such as its members and policies, as `expand` derived them from the spec.
     pub about: extra::Channel,
     /// The channel's genesis block.
     /// If the orderers create that block themselves, this field holds the channel creation transaction instead.
@@ -94,7 +94,7 @@ impl Channel {
 pub struct Chaincode {
     /// The subject ID.
     pub id: String,
-    /// The stack's description of the chaincode.
+    /// The chaincode's settings, such as its version and endorsement policy, as `expand` derived them from the spec.
     pub about: extra::Chaincode,
     /// The chaincode's package for each of this party's organizations, keyed by the organization's subject ID.
     pub packages: Vec<(String, Package)>,
@@ -168,7 +168,7 @@ pub fn fact<T: DeserializeOwned>(
     })
 }
 
-/// Like [`fact`], but fails if the role reported no facts.
+/// Returns the data (facts) that a plugin published, like [`fact`]. Fails if the plugin published nothing.
 pub fn required_fact<T: DeserializeOwned>(
     host: &dyn Host,
     subject: &str,
@@ -207,7 +207,8 @@ impl OperationContext {
                 let from: Ref = reference(role::STACK, &channel.id, name);
                 host.kept(&from)
             };
-            // A channel created with Fabric 1.4 keeps its creation transaction after an upgrade.
+            // If no genesis block is stored, use the channel creation transaction. A channel that was created with Fabric 1.4 has only that
+            // transaction, even after an upgrade.
             let first = kept(name).or_else(|| kept(CREATION)).ok_or_else(|| {
                 refuse(
                     "channel",
@@ -305,7 +306,7 @@ impl OperationContext {
             .ok_or_else(|| refuse("operation", "", "the operation has not started"))
     }
 
-    /// Returns the journal of a chaincode as it was when the operation started.
+    /// Returns the record of a chaincode's unfinished calls (the journal), as it was when the operation started.
     pub fn journal(&self, chaincode: &str) -> Journal {
         self.journals.get(chaincode).cloned().unwrap_or_default()
     }

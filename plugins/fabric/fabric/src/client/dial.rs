@@ -61,7 +61,7 @@ pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>
         sensitive: false,
         timeout_ms: TIMEOUT_MS,
         act: Act::Exec(Exec {
-            // The main container is named after the kind of the node.
+            // Run the test in the pod's main container, which is named `orderer` or `peer`.
             container: from
                 .split_once('/')
                 .map_or(CONTAINER, |(kind, _)| kind)

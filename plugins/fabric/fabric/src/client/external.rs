@@ -176,7 +176,7 @@ pub async fn newest_header(
             ));
         }
     };
-    // The header is the first field of a block.
+    // Read only the block header, which is the first field of an encoded block.
     let header = response
         .body
         .strip_prefix(b"\n")

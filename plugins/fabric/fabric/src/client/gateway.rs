@@ -62,7 +62,8 @@ impl OperationContext {
                 .await
             {
                 Ok(_) => return Ok(()),
-                // When an orderer refuses the transaction, the Gateway returns a status code that normally means "try again".
+                // Detect a transaction that an orderer refused. The Gateway reports this with a status code that normally means "try
+                // again".
                 Err(error)
                     if error.message.contains("unsuccessful response from orderer")
                         && known_error(&error.message).is_none()

@@ -56,7 +56,7 @@ impl NodeRetry {
         }
     }
 
-    /// Returns `text` as the progress message for the first attempt, and an empty string for retries.
+    /// Returns the progress message to show: the given `text` on the first attempt, and an empty string on each retry.
     pub fn says<'a>(&self, text: &'a str) -> &'a str {
         match &self.retry {
             Some(retry) if retry.pause_ms() > PAUSES_MS.0 => "",
@@ -70,7 +70,8 @@ impl NodeRetry {
         result.map_err(NodeError::into_diagnostics)
     }
 
-    /// Like [`Self::wait_or_fail`], for a nested retry. The returned error is final, so that the outer retry ends too.
+    /// Waits before another attempt, like [`Self::wait_or_fail`]. Use it in a retry loop that runs inside another retry loop. The returned
+    /// error is marked as not retryable, so that the outer loop ends too.
     pub async fn wait_or_node_error(
         &mut self,
         on: &str,

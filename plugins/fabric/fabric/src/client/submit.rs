@@ -101,7 +101,7 @@ impl OperationContext {
             };
             match result {
                 Ok(()) => return Ok(()),
-                // A concurrent run made the change first. Some peers may not have its block yet.
+                // A concurrent run already made the same change. Some peers may not have the block with that change yet.
                 Err(err) if err.verdict == Verdict::Done => {
                     self.runner()?.sleep(&channel.id, "", PAUSES_MS.1).await;
                     return Ok(());

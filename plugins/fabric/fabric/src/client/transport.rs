@@ -81,7 +81,7 @@ fn calls_user_chaincode(input: &[u8]) -> bool {
 }
 
 impl OperationContext {
-    /// Runs one step against a node.
+    /// Sends one request to a node. The host performs the request as a step of the operation.
     pub async fn act(
         &self,
         node: &Node,
@@ -205,7 +205,7 @@ impl OperationContext {
         prepared: &PreparedProposal,
         says: &str,
     ) -> Result<ProposalResponse, NodeError> {
-        // Fabric 1.4 peers build chaincode during its first call.
+        // Check whether this call may include a chaincode build. Fabric 1.4 peers build a chaincode when it is first called.
         let builds = self.network.release.system_channel();
         let wait = if builds || says.starts_with("install") {
             INSTALL_TIMEOUT_MS

@@ -146,7 +146,8 @@ pub fn known_address(network: &Network, host: &dyn Host, node: &Subject) -> Opti
         .map(|identity| identity.tls_certificate)
         .unwrap_or_default();
     if !is_orderer {
-        // A peer announces its own address, but only once its certificate covers the host name.
+        // Check that the peer's certificate covers its host name. A peer announces its own address to other peers, but only after the
+        // certificate covers that name.
         if Certificate::parse_pem(&certificate).is_ok_and(|parsed| !parsed.covers(&name)) {
             let (name, number) = network.address(node, port).ok()?;
             return Some(format!("{name}:{number}"));

@@ -64,8 +64,8 @@ pub fn options(settings: Value, said: &Options) -> Result<BftOptions, Diagnostic
         }
         interval.clone_from(&said.batch_timeout);
     }
-    // Treat a pool that has the minimum size and is too small as not set by the user.
-    // Earlier versions of this plugin stored that size by default.
+    // Detect a request pool that cannot hold a full block. If such a pool has exactly the minimum size, assume that the user did not choose
+    // the size. Earlier versions of this plugin stored the minimum size by default.
     let is_too_small = options.request_pool_size < u64::from(said.max_message_count);
     let was_usual = options.request_pool_size == LEAST_POOL && is_too_small;
     if !has_pool || was_usual {

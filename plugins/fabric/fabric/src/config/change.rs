@@ -184,7 +184,8 @@ fn check_result(
     Ok(notes)
 }
 
-/// Returns the lint target: the chain's release, and the current time for checking certificate validity.
+/// Returns the inputs for validating (linting) a channel configuration: the chain's Fabric release and the current time. Certificates must
+/// be valid at that time.
 pub fn lint_target(context: &OperationContext) -> lint::Target {
     let now = i64::try_from(context.now_ms() / 1000).unwrap_or(i64::MAX);
     lint::Target::new(first_block::channel_release(context.network.release)).at(now)

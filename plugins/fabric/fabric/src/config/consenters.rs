@@ -164,7 +164,8 @@ pub fn has_endpoint(group: &ConfigGroup, organization: &str, address: &str) -> b
         .is_ok_and(|all| all.addresses.iter().any(|endpoint| endpoint == address))
 }
 
-/// Makes an orderer a consenter without announcing it to clients. Returns its address in the channel.
+/// Adds an orderer to the channel's consenters, but not to the endpoints that clients connect to. Returns the address that the channel
+/// lists for the orderer.
 pub fn add_vote(
     kind: &str,
     group: &mut ConfigGroup,
@@ -246,7 +247,8 @@ fn remove_address(group: &mut ConfigGroup, address: &str) -> Result<(), Diagnost
     Ok(())
 }
 
-/// Adds the placeholder endpoint to an ordering organization that has no endpoints, if the channel requires one.
+/// Adds a dummy address (the placeholder endpoint) to an ordering organization that has no endpoints. Does so only if the channel requires
+/// an endpoint for each ordering organization.
 pub fn add_placeholder(group: &mut ConfigGroup, organization: &str) -> Result<(), Diagnostics> {
     if release_of(group) < Release::V3_1
         || organization_group(group, ORDERER, organization)
@@ -320,7 +322,8 @@ mod tests {
         decode_config_block(bytes).unwrap().group
     }
 
-    /// Returns the fourth orderer, with the organization name that the `kind` fixture uses.
+    /// Returns the consenter entry of a fourth orderer. The entry uses the organization name from the test channel for the consensus type
+    /// `kind`.
     fn of(kind: &str) -> Consenter {
         let mut fourth = fourth();
         if kind == BFT {

@@ -46,7 +46,8 @@ impl<'a> Source<'a> {
     ) -> Option<Self> {
         let sources = nodes.into_iter().rev().map(|(org, node)| async move {
             let admin = org.admin.as_ref()?;
-            // An orderer keeps the metrics of a channel that it has left.
+            // For an orderer that can list its channels, ask the orderer instead of reading its metrics. An orderer still reports metrics
+            // for a channel that it has left.
             let height = if node.is_peer() || context.network.release.system_channel() {
                 context.ledger_height(node, &channel.name).await?
             } else {

@@ -19,7 +19,7 @@ use crate::client::context::{Channel, OperationContext};
 use crate::client::hint;
 use crate::operations::amend::amend;
 
-/// The stored state of the chain.
+/// The orderer endpoints that each channel has listed in the past. This record is stored with the chain.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct History {
@@ -55,7 +55,7 @@ async fn read(source: &Source<'_>, channel: &Channel) -> Option<Vec<BTreeSet<Str
 /// Adds the endpoints from the ledgers to the stored history. Also returns a warning for each ledger that could not be read completely.
 pub async fn collect(context: &OperationContext) -> (History, Diagnostics) {
     let (mut history, mut notes) = (context.history.clone(), Vec::new());
-    // Fabric 1.4 peers, and the peers of imported channels, get no address overrides.
+    // Skip Fabric 1.4 channels and imported channels. Their peers get no `addressOverrides`, so they need no endpoint history.
     for channel in context
         .channels
         .iter()

@@ -12,7 +12,7 @@ use serde_json::Value;
 /// An organization as a channel stores it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct OrgDefinition {
-    /// The name of the group.
+    /// The name of the organization's config group in the channel configuration.
     pub name: String,
     /// The MSP, policies and addresses.
     pub group: ConfigGroup,
@@ -32,7 +32,7 @@ impl OrgDefinition {
         })
     }
 
-    /// Adds the organization to the group `Application` or `Orderer`, unless it is a member.
+    /// Adds the organization to the config group `Application` or `Orderer`. Does nothing if that group already contains the organization.
     pub fn add_to(&self, root: &mut ConfigGroup, section: &str) {
         let section = root.groups.entry(section.to_owned()).or_default();
         if subgroup(section, &self.name).is_none() {

@@ -140,7 +140,7 @@ pub fn node_at<'a>(network: &'a Network, kind: &'a str, address: &str) -> Option
     })
 }
 
-/// Whether a bundle of another party has orderers.
+/// Returns whether any other party has orderers, according to the files (bundles) that the other parties exported.
 pub fn has_foreign_orderers(network: &Network) -> bool {
     network
         .of_kind(kind::ORDERER)

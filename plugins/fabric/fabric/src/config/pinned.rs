@@ -11,10 +11,11 @@ use fabric_proto::policies::{
     SignaturePolicyEnvelope, SignatureRule,
 };
 
-/// The name suffix of the policy that keeps the original rule.
+/// The name suffix of a backup policy. While a policy is temporarily restricted (pinned) to the existing members, the backup policy holds
+/// the original rule.
 pub const SUFFIX: &str = "AfterAdmission";
 
-/// The names of the pinned policies of the group `Application`.
+/// Returns the names of the `Application` policies that are temporarily restricted (pinned) to the earlier members of the channel.
 pub fn names(root: &ConfigGroup) -> Vec<&str> {
     let policies = root
         .groups
@@ -34,7 +35,8 @@ pub fn members(root: &ConfigGroup) -> MemberSet {
         .unwrap_or_default()
 }
 
-/// The members that a pinned policy does not count.
+/// Returns the new channel members that a policy does not count yet, because the policy is temporarily restricted (pinned) to the earlier
+/// members.
 pub fn newcomers(root: &ConfigGroup) -> MemberSet {
     let rules = names(root)
         .into_iter()
@@ -56,7 +58,7 @@ pub fn pin(root: &mut ConfigGroup, name: &str) {
     }
 }
 
-/// Returns the configuration with the original rules.
+/// Returns a copy of the configuration in which each temporarily restricted (pinned) policy has its original rule again.
 pub fn unpinned(root: &ConfigGroup) -> ConfigGroup {
     let mut result = root.clone();
     for name in names(root) {

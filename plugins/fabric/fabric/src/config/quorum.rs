@@ -47,7 +47,8 @@ pub struct RemovalCheck {
 }
 
 impl RemovalCheck {
-    /// Surveys the network, unless `args` allow the loss of quorum. Fails if no node responds.
+    /// Prepares the check by finding out which nodes are running. Skips that query if `args` allow the loss of quorum. Fails if no node
+    /// responds.
     pub async fn new(context: &OperationContext, args: &Value) -> Result<Self, Diagnostics> {
         if args.get(ALLOW_QUORUM_LOSS) == Some(&Value::Bool(true)) {
             return Ok(Self::default());
@@ -130,7 +131,7 @@ impl Absent {
         }
     }
 
-    /// Returns the name and state of each absent consenter that remains after a removal.
+    /// Returns the name and state of each consenter that is unavailable and is not being removed.
     fn remaining(&self, before: &[Listed], after: &[Listed]) -> Vec<(&str, Liveness)> {
         let own = self
             .own

@@ -37,12 +37,13 @@ pub struct RevokedIdentities {
     /// The stage of an unfinished recovery from an expired CA.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expired_ca: Option<crate::operations::identities::expired_ca::Stage>,
-    /// The host passes this field to `expand`.
+    /// The TLS CA certificates for the organization's chaincode packages. The host passes this field to the plugin's `expand` function.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub for_expand: Option<PackageRoots>,
 }
 
-/// The TLS CA in an organization's chaincode packages. It is part of the package ID, so a new CA needs new servers.
+/// The TLS CA certificate that an organization's chaincode packages contain. A new CA certificate changes the package ID, and therefore
+/// requires new chaincode servers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PackageRoots {
     /// The original CA, PEM.

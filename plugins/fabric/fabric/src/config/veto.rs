@@ -68,9 +68,8 @@ pub fn leaves(
     is_member(before) && !is_member(after) && context.orderers(channel).next().is_none()
 }
 
-/// Checks whether the other parties need this party's signatures in a channel.
-/// If so, returns an entry for the `vetoes` list of the `quorum` hook.
-/// If the channel's configuration is unavailable, assumes the default policies and the recorded members.
+/// Checks whether the other parties cannot change a channel without this party's signatures. If so, returns an entry for the `vetoes` list
+/// of the `quorum` hook. If the channel's configuration is unavailable, assumes the default policies and the recorded members.
 pub fn of_party(
     context: &OperationContext,
     channel: &Channel,

@@ -31,7 +31,8 @@ pub struct Votes {
     /// The steps that this party is waiting for other parties to perform.
     #[serde(skip_serializing_if = "Waits::is_empty")]
     pub waits: Waits,
-    /// The lifecycle transactions whose receipts have not been written yet.
+    /// The chaincode approvals and commits for which no receipt has been written yet. A receipt is a file that holds the committed
+    /// transaction.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub receipts: Vec<Unwritten>,
     /// Maps a chaincode ID to a chaincode version. The next deployment of that version may commit its definition through the Gateway.

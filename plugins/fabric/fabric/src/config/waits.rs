@@ -25,7 +25,8 @@ use crate::operations::chaincodes::invoke::committed_definition;
 /// After this time, an update that no party submitted counts as abandoned.
 const UPDATE_LIFETIME_MS: u64 = 14 * 24 * 3_600_000;
 
-/// What one channel is waiting for. If a command is repeated, its new entry replaces the earlier one.
+/// The actions of other parties that this party is waiting for in one channel. If the user repeats a command, the new entry replaces the
+/// earlier entry.
 pub type Waits = BTreeMap<String, Entry>;
 
 /// A stored record of one action that this party is waiting for.
@@ -35,7 +36,7 @@ pub struct Entry {
     until: Until,
 }
 
-/// The event that ends a wait.
+/// The event after which this party stops waiting for other parties.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Until {
@@ -49,7 +50,7 @@ pub enum Until {
     Updated(String, u64),
 }
 
-/// Stores a wait, or removes it if `wait` is `None`.
+/// Records that this party is waiting for an action of another party. Removes the record if `wait` is `None`.
 pub async fn set(
     context: &OperationContext,
     channel: &Channel,
@@ -104,7 +105,7 @@ pub async fn record(
     set(context, channel, until, Some(wait)).await
 }
 
-/// Deletes the waits that are over.
+/// Deletes the records of the actions that this party no longer waits for.
 pub async fn prune(context: &OperationContext, channel: &Channel) -> Result<(), Diagnostics> {
     let waits = unfinished(context, channel).await;
     votes::update(context, channel, |state| state.waits = waits).await
@@ -140,7 +141,7 @@ async fn unfinished(context: &OperationContext, channel: &Channel) -> Waits {
     waits
 }
 
-/// Returns whether a wait has ended, or `None` if no node can be asked.
+/// Returns whether this party can stop waiting, because the event in `until` has happened. Returns `None` if no node can be queried.
 async fn is_over(context: &OperationContext, channel: &Channel, until: &Until) -> Option<bool> {
     let config = async || Source::find(context, channel).await?.config().await;
     Some(match until {

@@ -28,7 +28,7 @@ pub struct TxOrg<'a> {
     pub place: Place<'a>,
     /// The MSP ID.
     pub id: &'a str,
-    /// The index of the same organization in cryptogen's file.
+    /// The index of this organization in the list that was read from `crypto-config.yaml`.
     pub crypto: Option<usize>,
     /// The domain in the organization's MSP path.
     pub domain: Option<&'a str>,
@@ -534,7 +534,8 @@ pub fn counterpart(crypto: &[CryptoOrg<'_>], at: usize) -> Option<usize> {
         .or_else(|| find(&|candidate| plain(&candidate.name) == plain(&org.name)))
 }
 
-/// Parses an MSP path in cryptogen's tree. Returns the domain, and whether the organization's nodes are orderers.
+/// Parses an MSP path that follows cryptogen's folder layout. Returns the organization's domain, and whether the path is under
+/// `ordererOrganizations`.
 fn of_tree(path: &str) -> Option<(&str, bool)> {
     let mut parts = path.split('/');
     let ordering = parts.find_map(|part| match part {

@@ -192,7 +192,7 @@ fn services(
         Consensus::Bft => "orderer_bft",
     };
     let mut services = Map::new();
-    // In Fablo's file, the keys of these images equal this stack's role names: `ca`, `orderer` and `peer`.
+    // Convert the images for `ca`, `orderer` and `peer`. Fablo's file and this stack use the same three names.
     for (name, plugin, tag) in [
         (role::CA, "fabric_ca", CA_TAG),
         (role::ORDERER, orderer, node_tag),

@@ -26,7 +26,7 @@ pub fn format() -> Format {
     }
 }
 
-/// The error that says what the file is and where to start.
+/// Returns the error for a Helm values file. The error explains that the file cannot be converted, and what the user can do instead.
 pub fn refusal() -> Diagnostics {
     refuse_with(
         NAME,

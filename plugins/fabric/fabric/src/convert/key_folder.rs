@@ -15,8 +15,8 @@ use super::notes::Notes;
 use super::org::{Node, Org};
 use super::{CONFIGTX, CRYPTO_CONFIG};
 
-/// Returns the folders for the host to list. An `organizations` folder does not always hold keys, because fabric-samples also keeps
-/// scripts there.
+/// Returns the folders that may contain existing keys. The host lists the files in these folders. An `organizations` folder does not always
+/// hold keys, because fabric-samples also keeps scripts there.
 pub fn locations() -> Vec<CompanionLocation> {
     let mut locations = Vec::new();
     for format in [CRYPTO_CONFIG, CONFIGTX] {

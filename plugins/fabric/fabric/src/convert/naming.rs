@@ -62,7 +62,7 @@ impl Naming {
         };
         let at = org.place.get("Name").unwrap_or_else(|| org.place.clone());
         let id = self.id(tx, &usual, &name, notes);
-        // Changes in case and dropped separators do not need a note.
+        // Compare only the letters and digits of the name. The user needs no note if only the letter case or the separators changed.
         let letters = org.name.chars().filter(char::is_ascii_alphanumeric);
         let expected = letters.collect::<String>() + "MSP";
         let made = tx.is_none() && id != org.name && !id.eq_ignore_ascii_case(&expected);

@@ -200,7 +200,7 @@ impl<'a> Builder<'a> {
             }
             let host = format!("{name}.{namespace}");
             let hostname = in_ascii(&member.hostname);
-            // Every certificate already includes these names.
+            // The host names that every node certificate includes by default. They do not need to be listed as additional names.
             let own = [
                 name.clone(),
                 host.clone(),

@@ -17,7 +17,7 @@ const CODE: &str = "convert";
 /// The maximum number of items in a list, and of profiles.
 pub const MOST: usize = 1000;
 
-/// Sections of `configtx.yaml` that exist only to be referenced by profiles.
+/// The top-level sections of `configtx.yaml` that only hold shared definitions. Profiles refer to these definitions through YAML aliases.
 const SHARED: [&str; 5] = [
     "Capabilities",
     "Application",
@@ -52,7 +52,7 @@ impl Notes {
         Some(place)
     }
 
-    /// Marks a key as read.
+    /// Records that the converter has read a YAML key, so that the key is not reported as unused.
     pub fn mark(&mut self, place: &Place<'_>) {
         self.read.insert(place.id());
     }

@@ -68,7 +68,8 @@ pub struct Consenter<'a> {
     pub port: Option<(u64, Place<'a>)>,
     /// The MSP ID of the consenter's organization, if specified.
     pub msp_id: Option<&'a str>,
-    /// The common name and the domain, parsed from the certificate's path in cryptogen's tree.
+    /// The consenter's common name and domain. They are parsed from the certificate's file path, if that path follows cryptogen's folder
+    /// layout.
     pub path: Option<(&'a str, &'a str)>,
 }
 
@@ -437,7 +438,7 @@ fn consenters<'a>(
     Ok(all)
 }
 
-/// Extracts the orderer's name and domain from a path in cryptogen's tree.
+/// Extracts the orderer's name and domain from a file path that follows cryptogen's folder layout.
 fn of_tree(path: &str) -> Option<(&str, &str)> {
     let mut parts = path
         .split('/')

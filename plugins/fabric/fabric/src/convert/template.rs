@@ -13,7 +13,7 @@ pub fn render(template: &str, variables: &[(&str, &str)]) -> Result<String, Stri
         let Some((action, after)) = after.split_once("}}") else {
             return Err("`{{` without `}}`".to_owned());
         };
-        // A dash trims the whitespace next to the action.
+        // In a Go template, `{{- ` removes the whitespace before the placeholder, and ` -}}` removes the whitespace after it.
         let (trims_before, action) = match action.strip_prefix("- ") {
             Some(action) => (true, action),
             None => (false, action),

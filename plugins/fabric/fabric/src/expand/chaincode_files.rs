@@ -27,7 +27,7 @@ const GRADLE_MANIFESTS: [&str; 4] = [
 ];
 const COLLECTIONS_CONFIG: &str = "collections_config.json";
 
-/// The keys of an entry whose values are local paths.
+/// Returns the fields of a chaincode entry that hold local file paths, such as `source`.
 pub fn paths() -> KindPaths {
     let keys = vec![
         PathKey::folder(SOURCE)

@@ -40,8 +40,8 @@ impl<'a> NewSubjects<'a> {
         }
     }
 
-    /// Returns whether no subject with this ID exists yet. The values of existing subjects are not validated again, because an earlier
-    /// release accepted them.
+    /// Returns whether the subject with this ID is new. Only new subjects are validated, because existing subjects must keep the values
+    /// that an earlier release accepted.
     pub fn is_new(&self, id: &str) -> bool {
         !self.existing.contains_key(id)
     }
@@ -125,7 +125,7 @@ impl<'a> NewSubjects<'a> {
                 service: service.to_owned(),
                 number: port.number,
                 outside: outside.and_then(|external| match external.port {
-                    // An explicit external port is the gRPC port, so metrics have no external address.
+                    // If the user set an external port, use it for gRPC only. The metrics port then has no external address.
                     Some(number) if port.purpose != "metrics" => {
                         Some(format!("{}:{number}", external.host))
                     }

@@ -28,13 +28,14 @@ pub struct Servers<'a> {
     pub channel: Option<&'a str>,
     /// The default port of a server.
     pub port: u16,
-    /// Whether the servers of earlier packages keep running until an operation confirms that peers no longer call them.
+    /// Whether the servers of earlier chaincode packages keep running after an upgrade. If so, they run until an operation confirms that
+    /// peers no longer call them.
     pub keeps_earlier: bool,
     /// The chaincode's place in the user's file.
     pub path: &'a str,
 }
 
-/// A short hash of settings, for `digest` in a subject's `extra`.
+/// Returns a short hash of the given settings. The hash is stored in the `digest` field of a subject's `extra` data.
 pub fn digest(settings: &Value) -> String {
     let hash = Sha256::digest(settings.to_string());
     let digits = hash.iter().take(8).map(|byte| format!("{byte:02x}"));

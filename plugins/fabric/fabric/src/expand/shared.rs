@@ -164,8 +164,8 @@ pub fn chaincodes(
         let path = format!("/{}/{index}", key::CHAINCODES);
         let mut about = about(entry, channels, &path)?;
         chaincode_files::read(entry, &mut about, &path)?;
-        // Store the digest that lets a hook upgrade a changed chaincode.
-        // Skip it in Fabric 1.4, where a hook cannot upgrade, because the upgrade needs a file with the code from the user.
+        // Store a hash of the chaincode's settings, so that a hook can upgrade the chaincode when they change. Skip this in Fabric 1.4,
+        // where an upgrade needs a code file from the user and a hook therefore cannot perform it.
         if !release.is_some_and(Release::system_channel) {
             about.digest = approval_digest(&about, serves.is_some());
         }

@@ -28,7 +28,7 @@ impl TransactionKind {
     /// Classifies the call in a proposal. Fails if the call is invalid or unsupported.
     pub fn read(call: Invocation) -> Result<Self, String> {
         if call.chaincode != lifecycle::NAME {
-            // Other operations manage the state of system chaincodes.
+            // Reject calls to system chaincodes. Their state must be changed through the dedicated operations.
             if is_system(&call.chaincode) {
                 return Err(format!(
                     "the transaction calls the system chaincode {}",
@@ -49,7 +49,8 @@ impl TransactionKind {
         };
         let function = String::from_utf8_lossy(function);
         let definition = || {
-            // An approval starts with the same fields as a commit, followed by its package.
+            // Decode the arguments as a commit, even for an approval. An approval has the same fields as a commit, plus a final field for
+            // the package.
             let args = CommitChaincodeDefinitionArgs::decode(argument.as_slice())
                 .map_err(|fault| format!("cannot read the chaincode definition: {fault}"))?;
             let definition = Definition::from_commit_args(&args);

@@ -34,7 +34,7 @@ pub struct Pending {
     text: String,
     row: Value,
     file: Blob,
-    /// The next step, for `status`.
+    /// The action that another party must take next. The `status` command shows it.
     pub wait: Wait,
 }
 

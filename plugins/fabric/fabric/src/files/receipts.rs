@@ -59,7 +59,8 @@ fn uses_other_orderers(context: &OperationContext, channel: &Channel) -> bool {
     !channel.is_external() && context.orderers(channel).next().is_none()
 }
 
-/// Returns the operation's receipts, if it writes any for this channel.
+/// Returns the list that collects this operation's receipts, which are files with committed transactions. Returns `None` if the operation
+/// writes no receipts for this channel.
 fn of<'a>(context: &'a OperationContext, channel: &Channel) -> Option<&'a Receipts> {
     context
         .receipts
@@ -67,7 +68,7 @@ fn of<'a>(context: &'a OperationContext, channel: &Channel) -> Option<&'a Receip
         .filter(|_| uses_other_orderers(context, channel))
 }
 
-/// Adds a receipt with this content.
+/// Adds a receipt file, which holds a submitted transaction, to the operation's output.
 pub fn add_submitted(context: &OperationContext, channel: &Channel, name: &str, bytes: Vec<u8>) {
     if let Some(receipts) = of(context, channel) {
         receipts.borrow_mut().push(optional(name, bytes));
@@ -132,7 +133,7 @@ pub async fn record(
     .await
 }
 
-/// Returns the recorded transactions of one kind.
+/// Returns the stored chaincode approvals or commits whose receipt files have not been written yet.
 pub fn unwritten(
     context: &OperationContext,
     channel: &Channel,

@@ -17,7 +17,7 @@ pub struct UpdateFile {
     /// A unique file name. It contains the sequence number of the resulting configuration and a digest of the file.
     /// It ends with `.tx`, so that the pattern `*.pb` in a script matches only the second copy of the file (`alias`).
     pub name: String,
-    /// A constant name for scripts.
+    /// A second name for the same file. This name is the same in every run, so that scripts can rely on it.
     pub alias: String,
     /// The content.
     pub bytes: Vec<u8>,

@@ -73,11 +73,11 @@ pub fn start(
     }))
 }
 
-/// The stored chain, and how its spec changes.
+/// The current chain, together with the planned change to its spec.
 struct SpecChange {
     context: OperationContext,
     arguments: Arguments,
-    /// The lines of the plan.
+    /// The descriptions of the planned steps, one line per step.
     lines: RefCell<Vec<String>>,
     notes: RefCell<Diagnostics>,
 }
@@ -169,7 +169,8 @@ impl SpecChange {
         Ok(())
     }
 
-    /// Returns the `extra` of a stored subject after the change, or `None` if the change removes the subject.
+    /// Returns the settings (`extra`) that an existing subject will have after the spec change. Returns `None` if the change removes the
+    /// subject.
     fn planned<T: DeserializeOwned + Clone>(&self, id: &str, stored: &T) -> Option<T> {
         match self.arguments.changed.get(id) {
             Some(extra) => {
@@ -185,7 +186,7 @@ impl SpecChange {
         let unchanged = self.context.chaincodes.iter().filter(|old| {
             !arguments.changed.contains_key(&old.id) && !arguments.removed.contains(&old.id)
         });
-        // The IDs of other parties' subjects have a second slash.
+        // Select only this party's changed chaincodes. The IDs of other parties have a second slash, as in `KIND/PARTY/NAME`.
         let changed = arguments.changed.keys().filter(|id| {
             id.strip_prefix(&prefix)
                 .is_some_and(|name| !name.contains('/'))

@@ -88,7 +88,7 @@ pub fn connect(all: Topology, what: &Request, host: &dyn Host) -> Result<Report,
     })
 }
 
-/// Collects the files of the answer.
+/// Collects the files that the `connect` hook returns, such as certificates and connection profiles.
 struct Connection<'a> {
     network: &'a Network,
     host: &'a dyn Host,

@@ -32,7 +32,7 @@ use crate::hooks::status::expires_at;
 use crate::operations::identities::expired_ca;
 use crate::report::report;
 
-/// The name suffix of these hooks.
+/// The name suffix of the hooks that check the health of a restarted orderer or peer.
 pub const GATE: &str = "-gate";
 
 /// How long a node may go without progress, in milliseconds. Elections take up to 20 seconds.
@@ -396,7 +396,7 @@ impl Gate {
     /// Returns the reason why the node is not ready, or `None` if it is ready.
     fn missing(&self, snapshot: &Snapshot, targets: &TargetHeights) -> Option<NotReady> {
         for channel in &self.channels {
-            // The node never joined this channel, so waiting would not help.
+            // Skip a channel that the node never joined, because waiting would not help.
             let Some(mine) = snapshot.mine.channels.get(&channel.name) else {
                 continue;
             };

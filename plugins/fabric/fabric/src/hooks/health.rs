@@ -124,7 +124,7 @@ pub fn expired_certificates(
         let orderers = network.children(&org.id, kind::ORDERER);
         let nodes = orderers.chain(network.children(&org.id, kind::PEER));
         let mut subjects: Vec<_> = nodes.filter(|node| is_running(&node.id)).collect();
-        // Operations sign as the first administrator.
+        // Check the organization's first administrator, because operations sign their requests with that identity.
         if let Some(admin) = crate::config::revoked::administrators(network, host, &org.id)?.first()
         {
             subjects.push(network.subject(admin)?);

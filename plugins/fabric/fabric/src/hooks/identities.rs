@@ -29,7 +29,7 @@ pub fn notes(
     let mut notes = Vec::new();
     for user in network.children(&org.id, kind::USER) {
         if revoked.contains(user.name.as_str()) {
-            // Every organization has the user Admin.
+            // Never suggest removing the user `Admin` from the spec, because every organization has that user.
             notes.extend((!user.name.starts_with("Admin@")).then(|| still_listed(network, user)));
             continue;
         }

@@ -134,7 +134,7 @@ fn ledgers(id: &str, metrics: &Metrics) -> BTreeMap<String, Ledger> {
     channels.collect()
 }
 
-/// The IDs of the orderers and peers that a node is linked to, over all channels.
+/// Returns the IDs of the orderers and peers that a node is connected to in any of its channels.
 fn peers(
     id: &str,
     port: &str,

@@ -178,7 +178,7 @@ impl Consenters {
                 || has_foreign_orderers(&context.network)
                 || self.views.values().any(|view| !view.orderers.is_empty());
             if *details || (has_other_voters && self.orderers.iter().any(|orderer| orderer.ready)) {
-                // Without `details`, the host lists only orderers.
+                // Query the nodes that the host lists as ready. Without `details`, that list has only orderers, so also query every peer.
                 let is_asked = |id: &str| {
                     (!details && id.starts_with(kind::PEER))
                         || ready
@@ -289,7 +289,7 @@ impl Consenters {
                 .filter(|(_, channel)| is_consenter(channel))
                 .map(|(id, _)| (*id).to_owned())
                 .collect();
-            // The orderer with the newest block has the newest configuration.
+            // Use the metrics of the orderer with the most blocks, because that orderer has the newest configuration.
             let newest = metrics_by_orderer
                 .values()
                 .max_by_key(|channel| (is_consenter(channel), height(channel)));

@@ -51,7 +51,7 @@ struct Target<'a> {
     lost_nodes: &'a [String],
 }
 
-/// What a node needs.
+/// The kind of repair that a node needs.
 enum Repair {
     /// The node does not answer, and nothing is known about its data.
     Start,

@@ -49,7 +49,7 @@ enum Failure {
 impl From<NodeError> for Failure {
     fn from(error: NodeError) -> Self {
         let message = format!("{}: {}", error.node, error.message);
-        // A channel's policies may admit clients but no administrators.
+        // Check whether access was denied. The test signs as an administrator, and a channel's policies may allow only clients.
         if ["access denied", "failed ACL check", "FORBIDDEN"]
             .iter()
             .any(|text| message.contains(text))

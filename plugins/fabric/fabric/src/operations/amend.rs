@@ -21,7 +21,7 @@ pub const IN_FILE: &str = "\nthe chain's spec was updated; make the same change 
 /// The timeout of an amendment, in milliseconds. It covers starting pods and running `after-ready`.
 const AMEND_TIMEOUT_MS: u32 = 1_800_000;
 
-/// Merges a patch into the spec, and applies it.
+/// Merges a patch into the chain's spec, and asks the host to apply the new spec.
 pub async fn amend(
     context: &OperationContext,
     says: &str,

@@ -13,7 +13,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::client::journal::hex;
 
-/// Returns the statements of an MSP or a consenter list, and `None` for other values.
+/// Describes an MSP or a consenter list as a set of short text lines. Returns `None` for any other config value.
 pub fn of(name: &str, encoded: &[u8]) -> Option<BTreeSet<String>> {
     if !["MSP", "ConsensusType", "Orderers"].contains(&name) {
         return None;

@@ -59,7 +59,8 @@ pub fn read(
             )
         };
         if directory.is_some() {
-            // Fablo does not read the folder's collections_config.json.
+            // Set an empty list if the chaincode has no collections. The `collections_config.json` in the source folder is then ignored, as
+            // it is in Fablo.
             chaincode.collections.get_or_insert_default();
         }
         for place in unused.iter().filter_map(|key| entry.get(key)) {

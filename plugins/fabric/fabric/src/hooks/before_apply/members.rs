@@ -140,7 +140,8 @@ impl SpecChange {
         if update.leaving.is_empty() && update.policies.is_empty() {
             return Ok(());
         }
-        // The peers of a removed member receive no more blocks, so nothing is read from them.
+        // Copy the channel, to list only the organizations that stay. The peers of a removed organization receive no more blocks, so they
+        // must not be queried.
         let mut staying = channel.clone();
         staying
             .about

@@ -34,7 +34,7 @@ impl OrgFolder {
     }
 }
 
-/// The files of an answer, by path.
+/// The files that the `connect` hook returns, by path.
 #[derive(Default)]
 pub struct Files(BTreeMap<String, File>);
 

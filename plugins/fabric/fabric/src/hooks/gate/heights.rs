@@ -50,7 +50,7 @@ impl Import {
     }
 }
 
-/// The heights that other nodes had when they first answered, by node and channel.
+/// The block heights that the restarted node must reach, by node and channel. Each height is the first one that the other node reported.
 #[derive(Debug, Default)]
 pub(super) struct TargetHeights(pub(super) BTreeMap<String, BTreeMap<String, u64>>);
 

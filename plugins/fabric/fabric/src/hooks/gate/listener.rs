@@ -39,7 +39,7 @@ impl Listener {
         })
     }
 
-    /// Makes one call.
+    /// Sends one gRPC request to test whether the node's listener responds.
     pub async fn check(&self, runner: &StepRunner) -> Result<(), Failure> {
         let http = Http {
             port: self.port.to_owned(),

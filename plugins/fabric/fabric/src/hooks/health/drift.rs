@@ -260,7 +260,8 @@ fn of_removed_channel(
         )
     };
     survey.nodes.values().find_map(|(node, _)| height(node))?;
-    // The peers of a former member keep an outdated ledger.
+    // Find the greatest block height among an organization's peers. If the organization has left the channel, its peers have an outdated
+    // ledger.
     let height_of = |org: &Org| org.peers.iter().filter_map(height).max();
     let newest = context.orgs.iter().filter_map(height_of).max();
     let members = context

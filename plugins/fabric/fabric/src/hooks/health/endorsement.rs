@@ -7,7 +7,8 @@ use fabric_proto::peer::DefinedChaincode;
 use super::survey::ChannelState;
 use crate::client::context::{Node, OperationContext};
 
-/// How many peers are asked. The size of a plan grows quickly with the number of organizations.
+/// The maximum number of peers to ask for an endorsement plan. The number is limited because a plan grows quickly with the number of
+/// organizations.
 const MAX_PEERS: usize = 8;
 
 /// The chaincodes of a channel.

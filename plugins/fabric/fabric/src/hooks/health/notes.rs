@@ -131,7 +131,7 @@ fn of_node(context: &OperationContext, node: &Node, probe: &Probe) -> Option<Dia
     Some(error(PERMANENT, &node.id, message).hint(hint::repair(&context.network, name)))
 }
 
-/// The command that brings back a node that does not serve a channel.
+/// Returns the command that the user should run if a node does not serve one of its channels.
 fn recovery(context: &OperationContext, survey: &Survey<'_>, member: &Member<'_>) -> String {
     let (network, node) = (&context.network, member.node);
     match survey.nodes.get(node.id.as_str()) {

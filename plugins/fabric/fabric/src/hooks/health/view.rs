@@ -164,7 +164,7 @@ pub async fn observe(
         )
         .await;
     }
-    // The record may be outdated, so adjust the list to the number of consenters that Raft reports.
+    // Adjust the list of other parties' orderers to match the consenter count that Raft reports. The stored list may be outdated.
     view.orderers
         .sort_by_key(|orderer| orderer.state != Liveness::Alive);
     view.orderers.truncate(state.foreign);

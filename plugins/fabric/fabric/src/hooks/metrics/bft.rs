@@ -32,7 +32,8 @@ pub fn alerts(network: &Network) -> Vec<Alert> {
             "only {{ $labels.instance }} has pending requests ({{ $value }}) in channel {{ $labels.channel }}; restart this orderer",
         ),
     ];
-    // Other parties' orderers are not scraped, so they would always appear to be missing.
+    // Add the alert about missing orderers only if no other party has orderers. Prometheus does not scrape the orderers of other parties,
+    // so they would always appear to be missing.
     if !network
         .of_kind(kind::ORDERER)
         .any(|orderer| orderer.foreign)

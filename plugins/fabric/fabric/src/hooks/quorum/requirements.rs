@@ -175,7 +175,8 @@ impl Endorsers<'_> {
         among_observed(count, observed.collect()).unwrap_or_else(|| Condition::all([]))
     }
 
-    /// Converts the rules of one `OutOf`. If they mention an organization several times, each mention needs a separate peer.
+    /// Converts the nested rules of an `OutOf` policy to conditions. If the rules name an organization several times, each occurrence needs
+    /// a separate peer.
     fn rules(&self, rules: &[SignaturePolicy], principals: &[MspPrincipal]) -> Vec<Condition> {
         let mut mentions: BTreeMap<String, usize> = BTreeMap::new();
         let convert = |rule: &SignaturePolicy| match rule.r#type.as_ref()? {
@@ -194,7 +195,8 @@ impl Endorsers<'_> {
         rules.iter().filter_map(convert).collect()
     }
 
-    /// Returns `None` for an organization that was not observed.
+    /// Returns the condition that enough peers of an organization are available. Returns `None` if the state of the organization's peers is
+    /// unknown.
     fn org(&self, msp_id: &str, peers: usize) -> Option<Condition> {
         let Some(org) = self.members.get(msp_id) else {
             let observed = self

@@ -29,7 +29,7 @@ const PAUSES_MS: (u32, u32) = (250, 3_000);
 /// Paths to discard, by volume.
 pub type Paths = BTreeMap<String, Vec<String>>;
 
-/// Stops the node, moves the given files and directories aside so that the node no longer uses them, and starts the node again.
+/// Stops the node, moves the given files and directories out of the node's data folders, and starts the node again without them.
 pub async fn restart_without(
     context: &OperationContext,
     node: &Node,

@@ -29,7 +29,7 @@ use crate::operations::ordering::orderer_join::join_from;
 use crate::operations::ordering::orderers::make_consenter;
 use crate::report::report;
 
-/// How the orderer gets back into a channel.
+/// The method by which a repaired orderer rejoins a channel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Method {
     /// The orderer leaves the consenters, joins as a follower, and becomes a consenter again.
@@ -111,7 +111,7 @@ impl OrdererRepair {
             }
         }
         if !repair.channels.is_empty() {
-            // The restart must not halt a channel that works.
+            // Check the channels that need no repair. Restarting this orderer must not halt any of them.
             for (state, others) in unaffected {
                 others.require_running(context, state)?;
             }
@@ -304,7 +304,7 @@ impl Rejoin {
     }
 }
 
-/// Whether an orderer's copy of a channel is usable, as far as the survey shows.
+/// Returns whether an orderer's ledger of a channel is usable, according to the state that was collected from the nodes.
 fn is_intact(orderer: &Member<'_>) -> bool {
     matches!(
         orderer.problem,

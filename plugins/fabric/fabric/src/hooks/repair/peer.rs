@@ -145,7 +145,8 @@ impl PeerRepair {
             actions.push("wait until the peer has caught up".to_owned());
         }
         let channels = channels.iter().map(|(state, peer)| {
-            // A peer receives no blocks while the channel has no leader, or while its organization is not a member yet.
+            // Decide whether the peer can receive blocks. It cannot if the channel has no leader, or if its organization is not a member
+            // yet.
             let receives_blocks = peer.receives_blocks && state.outage.is_none();
             let target = if receives_blocks {
                 state.target_height()
@@ -196,7 +197,7 @@ impl PeerRepair {
         } else {
             restart_without(&context, peer, self.discarded_paths()).await?;
         }
-        // A repair does not join from a snapshot.
+        // Ignore the `snapshotPeers` setting, because a repaired peer never joins from a ledger snapshot.
         for channel in &mut context.channels {
             channel.about.snapshot_peers.clear();
         }

@@ -265,7 +265,7 @@ async fn run_steps(
         let state = match state(context, channel, &peers, chaincode, &spec_definition).await {
             Ok(state) => state,
             Err(StateError::Node(mut err)) => {
-                // A concurrent run committed between two queries, so query again.
+                // Query the state again if a concurrent run committed the definition between two of this run's queries.
                 if err.verdict == Verdict::Done {
                     err.verdict = Verdict::TryAgain;
                 }

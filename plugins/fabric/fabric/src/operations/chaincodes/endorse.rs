@@ -114,7 +114,7 @@ async fn uncommitted_state(
                 return compare_with_committed(channel, proposed, creator, there, approved);
             }
             Err(mut err) => {
-                // A concurrent run committed between the two queries.
+                // Try again if a concurrent run made a commit between two of this run's queries.
                 if err.verdict == Verdict::Done {
                     err.verdict = Verdict::TryAgain;
                 }

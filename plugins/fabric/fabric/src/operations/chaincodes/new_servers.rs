@@ -8,7 +8,7 @@ use crate::client::context::{Chaincode, Node, OperationContext};
 
 /// Timeout of one request, in milliseconds.
 const TIMEOUT_MS: u32 = 10_000;
-/// A method that no server has. Any response shows that the server runs.
+/// A gRPC method that no chaincode server implements. Any response to it, even an error, shows that the server is running.
 const UNKNOWN_METHOD: &str = "/protos.Chaincode/Ping";
 const HINT: &str = "the previous version stays in service; fix the source if it does not build, then run `kubectl chain apply`";
 

@@ -69,8 +69,8 @@ async fn check_all_peers(
     Ok(())
 }
 
-/// Asks the host to remove the drained servers. A hook must not call this function, because the host removes them after the hook
-/// anyway.
+/// Asks the host to remove the old chaincode servers that are marked as unused (drained). A hook must not call this function, because the
+/// host removes those servers after the hook anyway.
 pub async fn prune(context: &OperationContext) -> Result<(), Diagnostics> {
     amend(context, "removing old chaincode servers", &json!({})).await
 }

@@ -295,7 +295,7 @@ pub async fn upgrade(
     let is_so = said("version").is_none_or(|version| version == about.version)
         && said("image").is_none_or(|image| image == about.image)
         && said("policy").is_none_or(|policy| policy == about.policy);
-    // Peers distinguish old code from new code by the version in the package label.
+    // Check that a new image comes with a new version. Peers tell old code from new code only by the version in the package label.
     if said("image").is_some_and(|image| image != about.image)
         && said("version").is_none_or(|version| version == about.version)
     {

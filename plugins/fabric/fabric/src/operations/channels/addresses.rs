@@ -187,7 +187,8 @@ async fn move_orderers(
         let consenter = roster.consenter(&orderer.id)?;
         let was = RefCell::new(None);
         let edit = |group: &mut ConfigGroup| {
-            // `edit` may run several times. The last draft that changes something is the one that is submitted.
+            // Record the consenter's previous entry. This closure may run several times, and the last run that changes the configuration
+            // produces the submitted update.
             if let Some(there) = move_consenter(kind, group, consenter)? {
                 was.replace(Some(there));
             }
@@ -245,7 +246,7 @@ async fn settle(
         "channel {} now has the address {}; waiting for the other orderers to connect",
         channel.name, consenter.address
     );
-    // A sole consenter has no other consenter that must reconnect.
+    // Check whether this orderer is the only consenter. In that case, no other consenter has to reconnect to it.
     let alone = before.active == Some(1);
     let pause = if alone { PAUSE_MS } else { SETTLE_MS };
     runner.sleep(&orderer.id, &says, pause).await;

@@ -105,7 +105,7 @@ impl Endorsers {
         peers.map(|peer| peer.msp_id.clone()).collect()
     }
 
-    /// The chaincodes that may halt when the configuration changes.
+    /// Returns the chaincodes that may no longer get enough endorsements after the configuration changes.
     fn endangered(&self, before: &ConfigGroup, after: &ConfigGroup) -> Vec<&DefinedChaincode> {
         let running: MemberSet = self.peers.iter().map(|peer| peer.msp_id.clone()).collect();
         let chaincodes = self.chaincodes.iter().filter(|chaincode| {
@@ -414,8 +414,8 @@ async fn wait_for_endorsers(
             .as_ref()
             .map(|endorsers| endorsers.endangered(root, &after));
         if endangered.as_ref().is_some_and(Vec::is_empty) {
-            // Transactions in flight may fail when the policy changes. An intermediate policy would not help, because the Gateway stops
-            // at the first sufficient set of endorsements.
+            // Warn the user that transactions in flight may fail when the policy changes. An intermediate policy would not prevent this,
+            // because the Gateway collects only the endorsements that the current policy requires.
             let says = "completing the admission; clients must resubmit a transaction that is in flight when the policy changes";
             context.runner()?.sleep(&channel.id, says, GOSSIP_MS).await;
             return Ok(None);

@@ -14,7 +14,8 @@ use crate::config::membership::Membership;
 use crate::operations::{Start, channels::members};
 use crate::removed::{Removed, user_item};
 
-/// The schema of the arguments, which also requests the keys of removed subjects.
+/// Returns the argument schema of `channel-remove-org`. The schema also asks the host for the private keys of organizations that were
+/// removed from the spec.
 pub fn args() -> Value {
     let mut schema = members::args();
     if let Some(keywords) = schema.as_object_mut() {

@@ -98,7 +98,7 @@ pub async fn join(
     ))
 }
 
-/// Waits without a time limit, because the duration depends on the size of the state.
+/// Waits until the peer has imported the snapshot. There is no time limit, because the duration depends on the size of the ledger state.
 async fn wait_for_import(
     context: &OperationContext,
     peer: &Node,

@@ -15,7 +15,8 @@ use crate::config::quorum::ALLOW_QUORUM_LOSS;
 use crate::config::revoked::{RevokedIdentities, remembered};
 use crate::hooks::status::ca_expires_at;
 
-/// The stage of the recovery. Each stage is named after the components that still have only the expired CA.
+/// How far an organization has recovered from an expired CA. Each variant names what still uses the expired CA certificate: the nodes or
+/// the channels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Stage {

@@ -63,7 +63,7 @@ struct Target {
 /// The certificates to revoke, and the CA that revokes them.
 #[derive(Debug)]
 pub struct Revocation {
-    /// Whether the identity continues with a new key.
+    /// Whether only an old key is revoked. In that case, the user or node stays active with a new key.
     is_replaced: bool,
     /// Whether an administrator is revoked.
     is_admin: bool,

@@ -25,7 +25,7 @@ use crate::operations::{Start, amend, secrets_of};
 /// The name of the operation.
 pub const NAME: &str = "rotate-key";
 
-/// A step for a node or user.
+/// One step in the key rotation of a node or user.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum MemberStep {
@@ -39,11 +39,11 @@ enum MemberStep {
     Revoke(Vec<u8>),
 }
 
-/// A step for an organization.
+/// One step in the rotation of an organization's CA.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum CaStep {
-    /// Makes the channels trust the new (staged) CA, and then the nodes.
+    /// Adds the new CA, which is prepared (staged) but not in use yet, to the trusted CAs. Updates the channels first, and then the nodes.
     Trust,
     /// Pauses the rotation until the next run, so that other parties can restart their nodes.
     Parties,
@@ -53,7 +53,8 @@ enum CaStep {
     Reissue,
     /// Writes the current certificates of all consenters to the channels.
     Consenters,
-    /// Moves the chaincode to packages and servers with the current TLS CA. This ends the recovery from an expired CA.
+    /// Replaces the chaincode packages and servers, so that they use the current TLS CA. This is the last step of the recovery from an
+    /// expired CA.
     Chaincode,
 }
 
@@ -80,7 +81,7 @@ pub fn description() -> Operation {
     }
 }
 
-/// Returns a public item of the MSP plugin.
+/// Returns a certificate or other public PEM file that the MSP plugin stored for a node, user or organization.
 pub fn pem(host: &dyn Host, subject: &str, name: &str) -> Result<String, Diagnostics> {
     let text = host
         .kept(&reference(role::MSP, subject, name))

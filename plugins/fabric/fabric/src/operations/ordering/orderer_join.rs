@@ -55,7 +55,8 @@ pub async fn join_orderers(
     } else {
         None
     };
-    // The other parties might already be running the channel when this party's first orderers join it.
+    // Detect whether this party joins late. The other parties might already be running the channel when this party's first orderers join
+    // it.
     let is_late = greatest <= 1 && has_foreign_orderers(context, channel);
     let config = config.as_ref();
     let joins = orderers.iter().map(|(org, orderer, joined)| async move {

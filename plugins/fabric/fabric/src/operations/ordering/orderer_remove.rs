@@ -109,7 +109,7 @@ pub async fn remove(
         .await?;
         match change::apply(context, channel, edit).await? {
             open @ ChangeOutcome::Pending(_) => {
-                // The orderer must stay in the channel until the change is committed.
+                // Tell the user how to resume the removal later. The orderer must stay in the channel until the config update is committed.
                 let resume = hint::command(&context.network, &format!("run orderer-remove {full}"));
                 let mut report = pending_report(channel, open, &resume);
                 if kind != BFT && left + others > 1 && context.metrics(&leaving).await.is_some() {

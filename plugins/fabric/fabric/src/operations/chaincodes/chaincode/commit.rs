@@ -143,7 +143,7 @@ async fn commit_through_gateway(
         let Err(error) = result else {
             return Ok(true);
         };
-        // Another party may commit the same definition at the same time.
+        // Check whether the definition is already committed. Another party may have committed it at the same time.
         if let Ok(Some((committed, _))) =
             committed_definition(context, channel, &definition.name, gateway).await
             && committed.differences(definition).is_empty()

@@ -17,7 +17,7 @@ use crate::config::consenters::{BFT, listed_as};
 use crate::config::revocation::each_definition;
 use crate::operations::{Run, Start};
 
-/// Marks a report as pending if it has updates for other parties.
+/// Marks a report as pending if it contains channel updates that other parties must sign or submit.
 pub fn report(report: Report) -> Report {
     if report.files.is_empty() {
         report
