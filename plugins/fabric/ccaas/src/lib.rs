@@ -58,7 +58,8 @@ impl Plugin for Ccaas {
                 (Phase::Render, descriptor::kinds(&[kind::SERVER])),
             ]
             .into(),
-            // If a server uses TLS, its package contains the organization's TLS root certificate.
+            // Declare the data needed from other plugins. If a chaincode server uses TLS, its package must contain the organization's TLS
+            // root certificate.
             needs: [Phase::Provision, Phase::Render]
                 .map(|phase| descriptor::need(phase, role::MSP, Phase::Provision, kind::ORG, false))
                 .to_vec(),
@@ -66,7 +67,8 @@ impl Plugin for Ccaas {
             container: CONTAINER.to_owned(),
             images: source::images(),
             ports: vec![Port {
-                // The stack connects to this port to check that a server runs before it approves the server's package.
+                // Allow the stack plugin to connect to this port. It checks that the chaincode server is running before it approves the
+                // package.
                 operators: vec![role::STACK.to_owned()],
                 ..descriptor::port(port::CHAINCODE, PORT, "cluster", "chaincode")
             }],

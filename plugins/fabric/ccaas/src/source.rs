@@ -40,7 +40,7 @@ const GO: Toolchain = Toolchain {
     command: &["/build/chaincode"],
 };
 
-/// This toolchain has a separate script, because a change to `go.sh` would restart existing servers.
+/// The toolchain for Go projects. It has its own build script, because a change to `go.sh` would restart existing chaincode servers.
 const GO_PROJECT: Toolchain = Toolchain {
     script: ("go-project.sh", include_str!("source/go-project.sh")),
     ..GO
@@ -93,7 +93,7 @@ const fn toolchain(language: Language) -> &'static Toolchain {
     }
 }
 
-/// The images for the descriptor.
+/// Returns the default build images, which the plugin lists in its descriptor.
 pub fn images() -> Vec<Image> {
     let declare = |toolchain: &Toolchain| Image {
         name: toolchain.image.to_owned(),
@@ -214,7 +214,7 @@ mod tests {
                 .unwrap();
                 fs::write(source.join("go.work"), format!("{versions}\nuse .\n")).unwrap();
                 fs::write(source.join(".chain-go"), format!(".\n.\n{workspace}\n")).unwrap();
-                // The script needs `go` from the workstation, also when it runs with BusyBox.
+                // Keep the workstation's `PATH`, because the script needs `go` even when it runs with BusyBox.
                 let path = std::env::var("PATH").unwrap();
                 let steps =
                     format!("export PATH=\"$PATH:{path}\" GOTOOLCHAIN=local GOPROXY=off\n{script}");

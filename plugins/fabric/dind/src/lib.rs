@@ -179,7 +179,8 @@ impl Plugin for Dind {
                 "command": ["sh", SCRIPT_PATH],
                 "env": container::environment(&[
                     ("DOCKER_HOST", format!("tcp://127.0.0.1:{PORT}")),
-                    // Any existing directory that contains no Docker client configuration will do.
+                    // Point `DOCKER_CONFIG` to an existing directory that contains no Docker client configuration. Any such directory
+                    // works.
                     ("DOCKER_CONFIG", SCRIPT_FOLDER.to_owned()),
                     ("SUPERVISOR_PEERS", PEERS_PATH.to_owned()),
                 ]),

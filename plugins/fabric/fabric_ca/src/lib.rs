@@ -116,7 +116,7 @@ impl Plugin for FabricCa {
             kept: vec![
                 descriptor::kept(ADMIN, &[kind::CA], false),
                 KeptSpec {
-                    // The stack registers users as this administrator.
+                    // Share this secret with the stack plugin, which logs in as the CA administrator to register users.
                     share: vec![role::STACK.to_owned()],
                     ..descriptor::kept(PASSWORD, &[kind::CA], true)
                 },
@@ -161,7 +161,8 @@ impl Plugin for FabricCa {
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         let options: Options = at.options()?;
         let here = self.network.subject(&at.call.subject)?;
-        // Secrets cannot be read back, so the administrator's name shows whether an earlier run generated the password.
+        // Check for the stored administrator name to find out whether an earlier run generated the password. The plugin cannot read the
+        // stored password itself.
         let is_new = at.kept(ADMIN).is_none();
         let mut keep = if is_new {
             let password: String = at
@@ -222,7 +223,7 @@ impl Plugin for FabricCa {
             certificate: mounted("ca-cert.pem"),
             key: mounted("ca-key.pem"),
             memory: MEMORY.to_owned(),
-            // Use the name that the password was generated for, even if the option has changed since.
+            // Prefer the stored administrator name to the `admin` option, because the password was generated for the stored name.
             admin: at.kept_text(ADMIN).unwrap_or(options.admin),
             tls: tls.clone(),
             expiry: options.expiry,

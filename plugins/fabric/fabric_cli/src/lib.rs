@@ -133,7 +133,7 @@ impl Plugin for FabricCli {
 }
 
 impl FabricCli {
-    /// Returns the user whose identity is mounted in the given CLI pod (`here`).
+    /// Returns the Fabric user that the CLI pod acts as. The argument `here` is the subject of that pod.
     fn user(&self, here: &Subject) -> Result<&Subject, Diagnostics> {
         let parent = self.network.parent(here)?;
         if parent.kind == kind::USER {

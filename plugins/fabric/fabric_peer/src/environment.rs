@@ -34,7 +34,7 @@ pub struct Environment<'a> {
     pub runtime: &'a ChaincodeRuntime,
     /// The user's options.
     pub options: &'a Options,
-    /// See [`owns_all_orderers`].
+    /// Whether this chain configures all orderers of its channels. See [`owns_all_orderers`].
     pub owns_all_orderers: bool,
 }
 

@@ -34,7 +34,8 @@ pub struct AddressOverrides {
     roots: BTreeSet<String>,
 }
 
-/// The overrides of each channel, by ID. Block 0 grows with the number of organizations, so it is decoded once for all peers.
+/// Caches the orderer address overrides by channel ID. Block 0 is large in a network with many organizations, so it is decoded only once
+/// for all peers.
 #[derive(Debug, Default)]
 pub struct ChannelOverrides(RefCell<BTreeMap<String, AddressOverrides>>);
 
@@ -96,7 +97,7 @@ impl AddressOverrides {
         let first = block.and_then(|block| decode_config_block(&block).ok());
         let mut history =
             Vec::from_iter(first.map(|block| orderer_endpoints(&channel.name, &block.group)));
-        // A party that joins later gets the history from the bundles of the other parties.
+        // Also read the channel history from the other parties' bundles, because a party that joined later has no other source for it.
         for copy in network
             .of_kind(kind::CHANNEL)
             .filter(|copy| copy.id.rsplit('/').next() == Some(&channel.name))

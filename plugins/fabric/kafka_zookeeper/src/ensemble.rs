@@ -23,7 +23,7 @@ pub struct AddedMember {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DepartedMembers {
-    /// Removed members that are still on the other members' lists.
+    /// The `ZooKeeper` members that were removed from the chain, but are still listed in the configuration of the other members.
     pub members: Vec<Member>,
 }
 
@@ -80,7 +80,8 @@ pub fn members(network: &Network) -> Result<Vec<Member>, Diagnostics> {
     members.collect()
 }
 
-/// Returns the removed members that are still on the other members' lists, except those that were added again.
+/// Returns the members that were removed from the chain, but are still listed in the configuration of the other members. Omits members that
+/// were added again.
 pub fn departed(network: &Network, host: &dyn Host) -> Vec<Member> {
     let DepartedMembers { members } = stored_state(host, CHAIN);
     let is_there = |id: u32| {

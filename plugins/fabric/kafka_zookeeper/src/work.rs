@@ -183,7 +183,7 @@ async fn run_operation(
 ) -> Result<Report, Diagnostics> {
     match request.operation.as_str() {
         REASSIGN => brokers::replicate_topics(servers, runner).await,
-        // Topics were already created with as many replicas as the initial brokers allow.
+        // Do nothing if no broker or member was added. The topics already have as many replicas as the initial brokers allow.
         SETTLE if !servers.have_grown => Ok(report(
             "no broker or ZooKeeper server was added",
             &json!({}),

@@ -88,7 +88,7 @@ pub fn accepted(host: &dyn Host, subject: &Subject, usage: CertificateUse) -> Op
     accepted.remove(&item_address(subject, usage))
 }
 
-/// Whether a node or user needs a new certificate before it can work. A user works without a TLS certificate.
+/// Returns whether a node or user cannot work until the external CA signs a certificate for it. A user does not need a TLS certificate.
 pub fn is_pending(
     subject: &Subject,
     org: &Subject,

@@ -6,7 +6,7 @@ use fabric_identity::msp::config_yaml;
 use fabric_identity::pem::split_certificates;
 use fabric_service::{extra, item, kind};
 
-/// Returns a file whose content is a stored item.
+/// Describes an output file whose content is a stored certificate or key. The argument `from` refers to that stored value.
 fn kept(name: &str, from: Ref, secret: bool) -> File {
     File {
         name: name.to_owned(),

@@ -14,7 +14,7 @@ use fabric_service::{Network, extra, kind};
 use crate::ca_chain::CaChain;
 use crate::issue::CertificateUse;
 
-/// The files that the host reads.
+/// The patterns of the files that the host reads from the import folder.
 pub const FILES: [&str; 12] = [
     "*Organizations/*/ca/*",
     "*Organizations/*/tlsca/*",

@@ -26,7 +26,7 @@ pub struct Authority {
     chain: CaChain,
     key: PrivateKey,
     usage: CertificateUse,
-    /// Whether a channel may have an earlier certificate of this CA, which may have expired.
+    /// Whether a channel configuration may still contain an older certificate of this CA. That older certificate may have expired.
     has_predecessor: bool,
 }
 
@@ -287,7 +287,7 @@ impl CertificateUse {
     }
 }
 
-/// Makes a key for a new node or user, and its certificate. Without an authority, the certificate is a placeholder.
+/// Generates a private key and a certificate for a new node or user. If no CA is given to sign it, the certificate is only a placeholder.
 pub fn new_identity(
     at: &CallContext<'_>,
     authority: Option<&Authority>,

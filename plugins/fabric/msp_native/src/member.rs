@@ -24,7 +24,7 @@ pub struct Member<'a> {
     pub org: &'a Subject,
     pub msp: OrgIdentity,
     pub validity: ValidityDays,
-    /// The new and renewed items.
+    /// The new and renewed certificates and keys that the host must store.
     pub keep: Vec<Item>,
     pub notes: Diagnostics,
 }
@@ -74,8 +74,8 @@ impl Member<'_> {
         Ok(pem)
     }
 
-    /// Warns if the import folder has a different key for an existing member. Fails if the member's role differs from its
-    /// certificate's.
+    /// Checks an existing node or user. Warns if the import folder has a different private key for it. Fails if the role in the spec
+    /// differs from the role in the certificate.
     fn check_existing(&mut self, usage: CertificateUse, pem: &str) -> Result<(), Diagnostics> {
         let name = &self.subject.name;
         if let Ok(Some(Imported { file, key, .. })) = self.find(usage)
@@ -217,7 +217,8 @@ impl Member<'_> {
         folder.identity(&path, usage)
     }
 
-    /// Warn, because in an imported organization the user may expect an existing identity instead of a new key.
+    /// Warns that a new key was generated for a member of an imported organization. The user may have expected an existing identity to be
+    /// imported.
     fn warn_about_new_key(&mut self, usage: CertificateUse) {
         let marker = self.at.own_of(&self.org.id, organization::EXTERNAL);
         let is_node = [kind::ORDERER, kind::PEER].contains(&self.subject.kind.as_str());

@@ -163,7 +163,8 @@ fn import(
         }
         let (certificate_item, key_item) = usage.authority();
         let mut certificates = chain.0.iter().map(Certificate::to_pem);
-        // An MSP reads one certificate per file, and a TLS client reads a bundle.
+        // Bundle the CA certificates only for TLS. A TLS client reads several certificates from one file, but an MSP reads only one per
+        // file.
         let bundled = if usage == CertificateUse::Tls {
             chain.0.len()
         } else {

@@ -37,7 +37,7 @@ fn stored(at: &CallContext<'_>, name: &str) -> Option<Certificate> {
     Certificate::parse_pem(&at.kept_text(name)?).ok()
 }
 
-/// Returns the certificate that this call replaces, or `None` if the call is not part of a rotation.
+/// During a key rotation, returns the old certificate that is being replaced. Returns `None` outside a rotation.
 pub fn predecessor(at: &CallContext<'_>, name: &str) -> Option<Certificate> {
     at.call
         .renew

@@ -18,7 +18,7 @@ fn call(subject: &str) -> Call {
     TestHost::call(subject, role::MSP, &json!({}), &[])
 }
 
-/// Returns a host that has the CAs of `org1`, and the CAs' items.
+/// Returns a test host that stores the CAs of `org1`. Also returns the certificates and keys of these CAs.
 fn authorities() -> (TestHost, Vec<Item>) {
     authorities_of("org/org1")
 }

@@ -1,4 +1,5 @@
-//! Tests the environment that was verified with Fabric 3.1.5, the metadata against configtxgen's, and option validation.
+//! Tests the orderer's environment variables for Fabric 3.1.5, and option validation. Also compares the consensus metadata with the output
+//! of configtxgen.
 
 use super::*;
 use chain_plugin_sdk::TestHost;

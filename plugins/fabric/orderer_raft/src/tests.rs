@@ -1,4 +1,4 @@
-//! Tests the environment that was verified with each release, the channel settings, and option validation.
+//! Tests the orderer's environment variables for each Fabric release, the channel settings, and option validation.
 
 use super::*;
 use chain_plugin_sdk::{Call, TestHost};

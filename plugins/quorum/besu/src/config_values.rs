@@ -53,7 +53,7 @@ const CONFIG: Keys = &[
     ),
 ];
 
-/// The keys that are valid both in a consensus object and in a transition.
+/// The JSON keys that are valid both in the consensus section of a genesis file (such as `qbft`) and in a transition.
 const CHANGEABLE: Keys = &[
     (Format::Period, "blockperiodseconds"),
     (INT, "emptyblockperiodseconds xemptyblockperiodseconds"),
@@ -230,7 +230,8 @@ fn check_transitions(config: &Value, kind: &str) -> Result<(), Diagnostics> {
     Ok(())
 }
 
-/// Explains why the first round always fails. Unlike QBFT, IBFT 2.0 starts the round timer together with the block timer.
+/// Returns the message for an IBFT 2.0 request timeout that is too short for the block period. The first round of every block then fails,
+/// because IBFT 2.0 (unlike QBFT) starts the round timer together with the block timer.
 pub fn short_timeout_message(timeout: u64, period: u64) -> String {
     format!(
         "the request timeout ({timeout} s) is not longer than the block period ({period} s), so the first round of IBFT 2.0 expires before each block is due"

@@ -12,7 +12,7 @@ use crate::options::Options;
 pub struct Discovery {
     /// The bootnodes in effect.
     pub bootnodes: Bootnodes,
-    /// The facts of the node.
+    /// The peer discovery settings that the node publishes for other plugins.
     pub peering: Peering,
     /// Whether Besu would exit because of the bootnodes in the genesis file, which it parses even without discovery.
     rejects_genesis: bool,

@@ -70,7 +70,7 @@ struct Node {
     change: NodeChange,
     /// The node's options after the change.
     options: Options,
-    /// The node's encoding in its last finished rollout.
+    /// The BFT message encoding that the node used after the last completed rollout.
     applied: Encoding,
 }
 

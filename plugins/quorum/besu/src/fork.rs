@@ -63,7 +63,7 @@ impl Fork {
         self >= Self::Shanghai
     }
 
-    /// The first release that runs the fork on a private network, with the genesis file that this plugin writes.
+    /// Returns the first Besu release that supports this fork on a private network, given the genesis file that this plugin generates.
     fn first_release(self) -> Version {
         let feature = match self {
             Self::Berlin => return Version::new(0, 0, 0),
@@ -98,7 +98,7 @@ impl Fork {
         }
     }
 
-    /// The latest fork that the `config` of a genesis file names. Earlier forks than Berlin count as Berlin.
+    /// Returns the latest fork that is listed in the `config` of a genesis file. Returns Berlin if all listed forks are older than Berlin.
     pub fn of_config(config: &Value) -> Self {
         let named = Self::ALL
             .into_iter()

@@ -28,7 +28,7 @@ pub const FILE: &str = "genesis.json";
 /// The timestamp of block 0 in seconds since 1970, taken from Besu's examples.
 const TIMESTAMP: u64 = 0x58ee_40ba;
 
-/// The plugin's facts about the chain.
+/// The chain-wide data (facts) that this plugin publishes for other plugins.
 #[derive(Serialize)]
 struct ChainFacts {
     #[serde(flatten)]

@@ -20,7 +20,7 @@ use crate::existing_genesis::{PATH, setting};
 
 type Object = Map<String, Value>;
 
-/// The keys that have the same meaning in both clients.
+/// The JSON keys in the genesis `config` that have the same meaning in GoQuorum and Besu.
 const SAME: [&str; 10] = [
     "chainId",
     "homesteadBlock",

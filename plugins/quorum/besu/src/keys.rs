@@ -24,7 +24,7 @@ pub struct ImportedKey {
     node_key: Option<String>,
 }
 
-/// Returns the items to store if the node is new, and the node's public key.
+/// Returns the node's public key. For a new node, also returns the keys that the host must store.
 pub fn identity(
     at: &CallContext<'_>,
     external: Option<&ExternalKey>,

@@ -56,7 +56,7 @@ pub struct Besu {
     nodes: Nodes,
 }
 
-/// The plugin's facts about a node.
+/// The data (facts) that this plugin publishes about a node for other plugins.
 #[derive(Serialize)]
 struct NodeFacts {
     #[serde(flatten)]

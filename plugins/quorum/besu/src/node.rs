@@ -114,8 +114,8 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     if options.from_goquorum {
         builder = builder.file(IMPORT, include_str!("import.sh"));
     }
-    // Claim the chain ID only for a new, standalone chain. A joined or migrated chain shares its ID with the original chain, which may
-    // already have claimed that ID in this cluster.
+    // Reserve the chain ID in this cluster only for a new, standalone chain. A joined or migrated chain has the same ID as the original
+    // chain, which may have reserved that ID already.
     if !options.from_goquorum && !bootnodes::is_shared(nodes, at.host) {
         let facts: ClientChain = at.fact(CHAIN, CLIENT)?;
         builder = builder.claim(format!("{CHAIN_ID_CLAIM}/{}", facts.chain_id));

@@ -24,8 +24,8 @@ pub const CONTAINER: &str = "besu";
 /// The default image.
 pub const DEFAULT_IMAGE: &str = "hyperledger/besu:26.11.2";
 
-/// The kind of the claim with which a chain reserves its chain ID. IDs must be unique, because two chains with the same ID would accept
-/// each other's transactions. The stack's other clients use the same kind of claim.
+/// A chain reserves its chain ID in the cluster by creating a record (a claim) of this kind. IDs must be unique, because two chains with
+/// the same ID would accept each other's transactions. The stack's other clients use the same kind.
 pub const CHAIN_ID_CLAIM: &str = "quorum-chain-id";
 
 /// The default genesis balance of each address in `accounts`, in wei.
@@ -223,7 +223,7 @@ impl Options {
         Ok(Self::of(at)?.release(&at.image(CONTAINER)))
     }
 
-    /// Returns whether the user has turned the legacy encoding on or off, instead of leaving it to `apply`.
+    /// Returns the user's explicit on/off setting for Besu's legacy BFT message encoding. Returns `None` if the user lets `apply` choose.
     pub fn pinned_encoding(&self) -> Option<bool> {
         let by_option = (self.bft_encoding == Some(BftEncoding::Legacy)).then_some(true);
         self.settings().switch(LEGACY_FLAG).or(by_option)

@@ -56,7 +56,7 @@ pub fn profile(options: &Options, version: Option<&Version>) -> Vec<(&'static st
     }
 }
 
-/// The names and values of the flags.
+/// Returns the name and value of each Besu flag for the transaction pool.
 pub fn arguments(
     options: &Options,
     period_ms: u64,

@@ -64,7 +64,7 @@ pub struct GenesisFork {
 }
 
 impl Schedule {
-    /// The forks that have a time.
+    /// Returns the activation time of each scheduled fork.
     pub fn times(&self) -> Times {
         let all = [
             (Fork::Shanghai, self.shanghai_time),
@@ -84,7 +84,7 @@ pub fn flag(fork: Fork, time: u64) -> String {
     format!("--client-{fork}-time {time}")
 }
 
-/// The `config` of a genesis file, or null.
+/// Returns the `config` object of a genesis file, or null if the file has none.
 pub fn config_of(genesis: &str) -> Value {
     let file = File::fields(genesis).unwrap_or_default();
     setting(&file, "config").cloned().unwrap_or_default()
@@ -239,7 +239,7 @@ pub fn check_new_node(nodes: &Nodes, at: &CallContext<'_>, own: &Times) -> Resul
     ))
 }
 
-/// Warnings about a `fork` that has no effect, and about times that differ between parties.
+/// Returns warnings if the `fork` option has no effect, or if the parties have scheduled different fork times.
 pub fn warnings(nodes: &Nodes, at: &CallContext<'_>) -> Result<Diagnostics, Diagnostics> {
     let schedule: Schedule = at.options()?;
     let times = schedule.times();

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use chain_plugin_sdk::container::Variable;
 use serde_json::Value;
 
-/// The flags with a second name.
+/// The Besu flags that have two names. Each entry holds both names.
 const ALIASES: [(&str, &str); 7] = [
     ("banned-node-id", "banned-node-ids"),
     ("l", "logging"),
@@ -43,14 +43,15 @@ const WILDCARD_LISTS: [&str; 3] = [
     "rpc-http-cors-origins",
 ];
 
-/// Returns the name by which settings are compared: the first name of the flag, in lower case and without dashes.
+/// Normalizes a flag name so that settings can be compared. Resolves an alias to the flag's main name, converts it to lower case, and
+/// removes dashes.
 pub fn canonical(name: &str) -> String {
     let name = name.trim_start_matches('-').to_lowercase();
     let alias = ALIASES.iter().find(|(alias, _)| *alias == name);
     alias.map_or(name, |(_, first)| (*first).to_owned())
 }
 
-/// One setting.
+/// One Besu setting, from a command-line flag, an environment variable or a configuration file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setting {
     /// The [`canonical`] name.
@@ -59,7 +60,7 @@ pub struct Setting {
     pub value: Option<String>,
     /// The flag, variable or key as the user wrote it.
     pub name: String,
-    /// The words in `extraArgs` that make up the setting. Empty for a variable.
+    /// The command-line arguments in `extraArgs` that make up this setting. Empty if the setting comes from an environment variable.
     pub words: Vec<String>,
 }
 

@@ -131,7 +131,7 @@ pub fn schedule(
 struct Upgrade {
     /// The fork times of the last revision whose rollout finished.
     applied: Times,
-    /// The fork times of the last revision.
+    /// The fork activation times in the most recently stored spec, even if its rollout did not finish.
     stored: Times,
     /// The fork times that the nodes will get.
     times: Times,
@@ -168,7 +168,7 @@ impl Upgrade {
         );
         let (last, wanted) = (read(&before)?, read(options)?);
         let (stored, first) = (last.times(), Fork::of_config(config));
-        // Keep each stored time, unless a change of `fork` cancels it.
+        // Start from the stored activation times. Keep each time unless the user cancels that fork by changing the `fork` option.
         let mut times = stored.clone();
         times.extend(wanted.times());
         let mut unscheduled = None;
@@ -373,7 +373,7 @@ fn cannot_drop(survey: &Survey, fork: Fork, time: u64) -> Diagnostics {
     )
 }
 
-/// The greatest block number among the transitions in the options.
+/// Returns the highest block number at which a transition from the options activates.
 fn last_transition_block(options: &Value) -> Result<u64, Diagnostics> {
     let all = transitions::read(options)?.unwrap_or_default();
     Ok(all

@@ -148,7 +148,8 @@ pub fn consensus(
     })
 }
 
-/// Returns the transition that switches to QBFT at a later block, if this client version reads transitions.
+/// Returns the genesis `transitions` entry that switches the chain to QBFT at a later block. Returns no entry if this client version does
+/// not support transitions.
 pub fn transitions(facts: &ConsensusFacts, version: &Version) -> Vec<Transition> {
     let block = facts
         .qbft_from_block

@@ -31,7 +31,8 @@ const FIRST_WITH_MINIMUM_GAS: Version = Version::new(22, 7, 0);
 /// The first version with the EVM of Istanbul.
 const FIRST_WITH_ISTANBUL: Version = Version::new(2, 6, 0);
 
-/// Configures the chain, and returns the genesis file, Raft's list of founders, and the facts.
+/// Runs the configure phase for the chain. Returns the genesis file, the list of initial Raft members, and the data (facts) to publish for
+/// other plugins.
 pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Diagnostics> {
     let options = Options::of(at)?;
     let version = options.version(at)?;
@@ -261,7 +262,8 @@ pub fn check_consensus(
     Err(refuse_with("mixed-consensus", "", message, hint))
 }
 
-/// The founders' accounts in the order of the nodes, the generated accounts, and the accounts of the option `alloc`.
+/// Returns the accounts to fund in the genesis block: the accounts of the initial nodes in node order, the generated accounts, and the
+/// accounts from the `alloc` option.
 fn alloc(
     nodes: &Nodes,
     at: &CallContext<'_>,

@@ -23,7 +23,8 @@ pub fn select(
 ) -> (Option<u64>, Option<Diagnostic>) {
     let has_flags = *version >= FIRST_WITH_FLAGS;
     let is_requested = options.gas_limit == Some(initial);
-    // Genesis generators and earlier releases use this value by default, so it does not count as a request from the user.
+    // Check whether the gas limit is just the old default (`PREVIOUS`). Genesis generators and earlier plugin releases write that value on
+    // their own, so it does not show that the user wants it.
     let is_default = initial == PREVIOUS && (options.genesis.is_some() || !is_requested);
     if is_requested && has_flags && !is_default {
         return (Some(initial), None);

@@ -27,8 +27,8 @@ pub const ACCOUNT: &str = "account-address";
 /// The name of the item that holds the keystore's password.
 pub const PASSWORD: &str = "password";
 
-/// The maximum number of attempts to generate a node key whose address keeps its place in the proposer order after a restart. About one
-/// address in three has this property.
+/// The maximum number of attempts to generate a suitable node key. A key is suitable if a restart does not change the position of its
+/// address in the block proposer order. About one key in three is suitable.
 const MAX_KEY_ATTEMPTS: usize = 64;
 
 /// The public parts of a node's identity.
@@ -40,7 +40,7 @@ pub struct Identity {
     pub account: String,
 }
 
-/// Returns the items to store if the node is new, and the node's identity.
+/// Returns the node's public key and account address. For a new node, also returns the keys and passwords that the host must store.
 pub fn identity(
     at: &CallContext<'_>,
     external: Option<&ExternalKey>,

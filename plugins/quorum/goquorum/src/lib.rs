@@ -39,7 +39,7 @@ use serde::Serialize;
 pub use crate::operations::RunningOperation;
 use crate::options::CONTAINER;
 
-/// The plugin's facts about a node.
+/// The data (facts) that this plugin publishes about a node for other plugins.
 #[derive(Serialize)]
 struct NodeFacts {
     #[serde(flatten)]

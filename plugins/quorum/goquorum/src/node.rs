@@ -78,8 +78,8 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     if let Some(text) = &options.permission_config {
         builder = builder.file(permissions::FILE, permissions::checked(text)?);
     }
-    // Claim the chain ID only if no other operator shares the network. A joined chain has the same ID as the other party's chain, which may
-    // already have claimed that ID in this cluster.
+    // Reserve the chain ID in this cluster only if no other party shares the network. If another party does, its chain has the same ID and
+    // may have reserved that ID already.
     if !bootnodes::is_shared(nodes, at.host) {
         let facts: ClientChain = at.fact(CHAIN, CLIENT)?;
         builder = builder.claim(format!("{CHAIN_ID_CLAIM}/{}", facts.chain_id));

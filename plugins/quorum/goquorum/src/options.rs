@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 /// The name of the container and of its image.
 pub const CONTAINER: &str = "quorum";
 
-/// The kind of the claim with which a chain reserves its chain ID. IDs must be unique, because two chains with the same ID would accept
-/// each other's transactions.
+/// A chain reserves its chain ID in the cluster by creating a record (a claim) of this kind. IDs must be unique, because two chains with
+/// the same ID would accept each other's transactions.
 pub const CHAIN_ID_CLAIM: &str = "quorum-chain-id";
 
 /// The scrypt cost of the account's keystore file.

@@ -13,7 +13,7 @@ use quorum_service::{CLIENT, Nodes};
 /// The name of the file that lists all nodes.
 pub const LIST: &str = "permissioned-nodes.json";
 
-/// The name of the file that lists the founders. A founder's position in it is its Raft ID.
+/// The name of the file that lists the initial nodes. A node's position in this list is its Raft ID.
 pub const FOUNDERS: &str = "static-nodes.json";
 
 /// Builds a node list from the given nodes (`these`), keeping their order.

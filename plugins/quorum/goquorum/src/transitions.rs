@@ -34,13 +34,13 @@ const SINCE: [(&str, Version); 6] = [
     ("gasLimit", Version::new(22, 7, 0)),
 ];
 
-/// The client exceeds this gas limit only if a flag allows it.
+/// The client's default upper bound for the block gas limit. A higher limit needs a command-line flag.
 const MOST_GAS_LIMIT: u64 = 800_000_000;
 
 /// A block number that no chain reaches.
 const NEVER: u64 = 9_007_199_254_740_991;
 
-/// Adds the genesis copy and the script that all nodes need if the chain has transitions.
+/// If the chain has transitions, adds two files that all nodes share: a genesis file with the transitions, and the script that loads it.
 pub fn add_files(
     builder: RenderedBuilder,
     at: &CallContext<'_>,

@@ -1,4 +1,4 @@
-//! Checks that the extra data matches the published vector, using the vector's node keys.
+//! Checks that the genesis `extraData` matches a published test vector when the nodes use the keys from that vector.
 
 use super::*;
 use chain_plugin_sdk::TestHost;

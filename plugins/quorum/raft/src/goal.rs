@@ -30,7 +30,7 @@ pub enum Goal {
     Voter(MemberName),
 }
 
-/// The remaining work for a [`Goal`].
+/// The next step toward the target membership state ([`Goal`]).
 #[derive(Debug, PartialEq, Eq)]
 pub enum Progress {
     /// The goal is reached. Holds the member's Raft ID, if it has one.

@@ -202,7 +202,7 @@ impl Plugin for Raft {
             qbft_from_block: None,
             identity: Identity::Number,
             members: Vec::new(),
-            // The client numbers the founders by their position in the list, starting at 1.
+            // GoQuorum assigns Raft IDs to the initial members by their position in the node list, starting at 1.
             numbers: self
                 .nodes
                 .founders()
@@ -216,7 +216,7 @@ impl Plugin for Raft {
     }
 }
 
-/// Returns a member's stored Raft ID, or else its position among the founders.
+/// Returns a member's stored Raft ID. If no ID is stored, returns the member's position in the list of initial members.
 pub(crate) fn raft_id(host: &dyn Host, node: &str) -> Option<u16> {
     if let Some(StoredRaftId { number }) = StoredRaftId::of(host, node) {
         return Some(number);

@@ -29,8 +29,8 @@ pub struct Members {
 }
 
 impl Members {
-    /// Requests changes until the goal is reached, and returns the Raft ID of the member if it has one. With `keep_quorum`, fails
-    /// instead of removing a member that the quorum needs.
+    /// Sends membership change requests until the cluster is in the target state (`goal`). Returns the member's Raft ID, if it has one. If
+    /// `keep_quorum` is true, refuses to remove a member that is needed for quorum.
     pub async fn reach(
         &mut self,
         runner: &StepRunner,
@@ -64,7 +64,7 @@ impl Members {
         Err(refuse_with("raft", "", message, hint))
     }
 
-    /// Reaches a [`Goal::Member`], and returns the Raft ID of the member.
+    /// Adds a node to the Raft cluster unless it is already a member. Returns the node's Raft ID.
     pub async fn add(&mut self, runner: &StepRunner, goal: &Goal) -> Result<u16, Diagnostics> {
         let number = self.reach(runner, goal, false).await?;
         number.ok_or_else(|| refuse("raft", "", "the new member has no Raft ID"))

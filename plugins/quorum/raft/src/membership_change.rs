@@ -20,7 +20,7 @@ use crate::{node_id, raft_id};
 #[derive(Debug)]
 pub struct MembershipChange(pub(crate) AsyncOperation);
 
-/// What an operation does. Nodes are given by their ids.
+/// The membership change that an operation makes. Each node is identified by its subject ID.
 enum Change {
     /// No change is needed. Holds the report to return.
     None(Report),
@@ -30,9 +30,9 @@ enum Change {
     Leave(String, MemberName),
     /// `raft-add`: adds a node of another party.
     AddForeign(String, Goal),
-    /// `raft-number`: starts a node with the Raft ID that another party's members gave it.
+    /// `raft-number`: starts a node with a given Raft ID. Another party assigned that ID when it added the node to the cluster.
     Number(String, u16),
-    /// `raft-promote`.
+    /// `raft-promote`: turns a learner into a voting member.
     Promote(MemberName),
     /// `raft-remove`: removes a member. The fields are the member, the ID of its node (if any), and whether to protect the quorum.
     Remove(MemberName, Option<String>, bool),
@@ -162,7 +162,7 @@ impl Change {
             Self::Number(node, number) => {
                 StoredRaftId { number }.store(runner, &node).await?;
                 stored.store_vote(runner, &node, true).await?;
-                // An empty amendment leaves the spec unchanged, but renders the node again with its stored Raft ID.
+                // Apply an empty spec patch. The spec stays the same, but the host renders the node again with its stored Raft ID.
                 let render = Act::Amend("{}".to_owned());
                 perform(runner, step(CHAIN, format!("starting {node}"), 0, render)).await?;
                 has_id(&node, number)
@@ -198,7 +198,7 @@ fn unknown_member(nodes: &Nodes, id: &str) -> Report {
     report(message, &Value::Null, warnings)
 }
 
-/// The node of that name among `candidates`.
+/// Returns the node in `candidates` that has the given name.
 fn named<'a>(
     name: &str,
     candidates: impl Iterator<Item = &'a Subject>,

@@ -45,7 +45,7 @@ fn members(
     let probe = ChainProbe::new(topology, host)?;
     let nodes = &probe.nodes;
     let without_vote = StoredMembership::of(host).without_vote;
-    // Other parties' nodes have no stored Raft ID. They have been members since their party joined.
+    // Count the nodes of other parties as members, although they have no stored Raft ID. They became members when their party joined.
     let voters = nodes
         .all()
         .filter(|node| node.foreign || has_raft_id(nodes, host, node))

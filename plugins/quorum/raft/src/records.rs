@@ -18,7 +18,7 @@ pub struct StoredRaftId {
 }
 
 impl StoredRaftId {
-    /// The stored Raft ID of a node. A founder has none until it is repaired.
+    /// Returns the stored Raft ID of a node. An initial member of the cluster has no stored ID until it is repaired.
     pub fn of(host: &dyn Host, node: &str) -> Option<Self> {
         serde_json::from_str(&host.state(node)?).ok()
     }
@@ -35,7 +35,7 @@ impl StoredRaftId {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct StoredMembership {
-    /// The ids of nodes that were removed from the chain. A founder that is added again gets a new Raft ID.
+    /// The IDs of the nodes that were removed from the chain. If an initial member is removed and added again, it gets a new Raft ID.
     pub left: BTreeSet<String>,
     /// The IDs of the nodes that `raft-remove` has removed from the Raft cluster, but that are still part of the chain.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -80,7 +80,7 @@ pub fn is_founding_member(nodes: &Nodes, host: &dyn Host, node: &Subject) -> boo
     nodes.is_founder(node) && !StoredMembership::of(host).left.contains(&node.id)
 }
 
-/// Whether a node has been given a Raft ID, as a founder or later.
+/// Returns whether a node has a Raft ID, either as an initial member or because it was added later.
 pub fn has_raft_id(nodes: &Nodes, host: &dyn Host, node: &Subject) -> bool {
     is_founding_member(nodes, host, node) || StoredRaftId::of(host, &node.id).is_some()
 }

@@ -206,7 +206,8 @@ fn a_dead_member_is_passed_over_and_without_any_it_fails_with_the_reason() {
     );
 }
 
-/// A removed node returns an empty list, which does not mean that the other members were removed.
+/// A removed node returns an empty member list. The operation must skip that node, and must not conclude that the other members were
+/// removed.
 #[test]
 fn a_node_that_is_no_member_itself_is_passed_over() {
     let host = fixture::host(5);

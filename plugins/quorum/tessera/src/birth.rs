@@ -11,7 +11,7 @@ use quorum_service::container::{item, kept};
 use quorum_service::fault::{refuse, refuse_with};
 use serde::{Deserialize, Serialize};
 
-/// The name of the item that holds the [`Birth`] record.
+/// The name under which the host stores a node's creation record ([`Birth`]).
 const BIRTH: &str = "birth.json";
 /// The name of the item that holds the database password, as a `sed` script that replaces [`PASSWORD_PLACEHOLDER`].
 pub const PASSWORD: &str = "database.sed";
@@ -26,9 +26,9 @@ pub const PASSWORD_PLACEHOLDER: &str = "%DATABASE_PASSWORD%";
 pub struct Birth {
     /// The version of Tessera.
     pub tessera: Option<String>,
-    /// Whether the node has the [`PASSWORD`] item.
+    /// Whether a database password is stored for the node.
     pub password: bool,
-    /// Whether the node has the [`TLS_KEY`] item.
+    /// Whether a TLS private key is stored for the node.
     pub tls_key: bool,
 }
 
@@ -45,7 +45,7 @@ pub struct Secrets {
 }
 
 impl Birth {
-    /// Reads the record of this call's node. Returns the default if the node has none.
+    /// Reads the creation record of the current node. Returns the default if the node has no record.
     pub fn of(at: &CallContext<'_>) -> Self {
         let text = at.kept_text(BIRTH).unwrap_or_default();
         serde_json::from_str(&text).unwrap_or_default()

@@ -7,7 +7,7 @@ use chain_plugin_sdk::Diagnostics;
 use quorum_formats::version::Version;
 use quorum_service::fault::refuse_with;
 
-/// Returns the number of file format changes up to this release.
+/// Returns how many times the H2 database file format has changed, up to and including this Tessera version.
 fn generation(version: &Version) -> usize {
     let changes = [Version::new(22, 1, 0), Version::new(24, 4, 2)];
     changes.iter().filter(|since| version >= *since).count()

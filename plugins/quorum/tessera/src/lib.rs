@@ -52,7 +52,7 @@ const CERTIFICATE: &str = "tls.crt";
 /// The directory in which both certificates are mounted.
 const TLS: &str = "/etc/quorum/tls";
 
-/// The plugin's facts about the chain.
+/// The chain-wide data (facts) that this plugin publishes for other plugins.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ChainFacts {

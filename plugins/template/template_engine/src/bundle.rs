@@ -10,8 +10,9 @@ use serde_json::Value as Json;
 use crate::keys::Key;
 use crate::{Failure, connect, stack};
 
-/// Memory that is reserved for the bundle. The host finds it by the marker and adds a data segment that fills the rest. The
-/// layout must match `chain_plugin_toolchain::template`.
+/// Memory in the WebAssembly component that is reserved for the packed template folder (the bundle). The host finds this memory by
+/// searching for `marker`. It then adds a data segment that fills the other fields. The layout must match
+/// `chain_plugin_toolchain::template`.
 #[repr(C)]
 struct Slot {
     marker: [u8; 20],
@@ -32,7 +33,7 @@ static SLOT: Slot = Slot {
 pub struct Bundle {
     pub descriptor: Descriptor,
     pub keys: BTreeMap<String, Key>,
-    /// Facts by phase and subject kind.
+    /// The templates for the data (facts) that the plugin publishes, grouped by phase and then by subject kind.
     pub facts: BTreeMap<Phase, BTreeMap<String, Json>>,
     pub connect: connect::Settings,
     /// The settings of a plugin with `role: stack`.
@@ -44,15 +45,16 @@ pub struct Bundle {
 }
 
 impl Bundle {
-    /// Returns the bundle in this component's memory.
+    /// Returns the packed template folder that the host embedded in this WebAssembly component, if any.
     pub fn embedded() -> Option<Self> {
-        // The compiler must not assume that the slot still has its initial value.
+        // Hide the value of `SLOT` from the optimizer, because the host overwrites this memory after compilation.
         let slot = std::hint::black_box(&SLOT);
         let length = u32::from_le_bytes(slot.length) as usize;
         serde_json::from_slice(slot.bundle.get(..length)?).ok()
     }
 
-    /// Returns the embedded bundle. A host that runs its own precompiled engine provides the bundle instead.
+    /// Returns the packed template folder that is embedded in this component. If none is embedded, requests the folder from the host. That
+    /// happens when the host runs its own precompiled copy of the engine.
     pub fn load() -> Result<Self, Failure> {
         let from_host = || serde_json::from_str(&host::state(":template")?).ok();
         let bundle = Self::embedded().or_else(from_host);

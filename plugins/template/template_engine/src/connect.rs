@@ -1,4 +1,5 @@
-//! The hook `connect`, from the section `connect` of `plugin.yaml`.
+//! Implements the `connect` hook, which returns the endpoints and variables that clients need. The `connect` section of `plugin.yaml`
+//! declares them.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +12,12 @@ use serde_json::Value as Json;
 use crate::convert::to_text;
 use crate::{Failure, TemplatePlugin, stack};
 
-/// The section `connect`.
+/// The `connect` section of `plugin.yaml`.
 #[derive(Default, Deserialize)]
 pub struct Settings {
     endpoints: BTreeMap<String, DeclaredEndpoint>,
     variables: BTreeMap<String, Json>,
-    /// The key for each private variable.
+    /// Maps the name of each secret variable to the name of the private key or password that provides its value.
     credentials: BTreeMap<String, String>,
 }
 
@@ -57,7 +58,8 @@ pub fn answer(
         variables.push(Variable::new(name, value));
     }
     if arguments.credentials {
-        // The host loads secrets on demand. If one is missing, it calls the hook again.
+        // Add the variables for the secrets that are already loaded. The host loads a missing secret on demand, and then calls this hook
+        // again.
         variables.extend(settings.credentials.iter().filter_map(|(name, key)| {
             let owner = plugin
                 .variables
@@ -73,7 +75,7 @@ pub fn answer(
     })
 }
 
-/// Finds the subjects that serve a declared endpoint.
+/// Builds an endpoint from its declaration in `plugin.yaml`, and finds the subjects (such as nodes) that serve it.
 fn endpoint(
     plugin: &TemplatePlugin,
     name: &str,

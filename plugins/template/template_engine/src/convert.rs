@@ -53,7 +53,8 @@ fn to_json_at(value: &Value, depth: usize) -> Result<Json, Error> {
         ValueKind::Bool => Ok(Json::Bool(value.is_true())),
         ValueKind::Number => serde_json::from_str(&value.to_string())
             .map_err(|_| invalid("cannot print a number that is not finite")),
-        // Captured output is marked as safe, and may contain stand-in characters that must be replaced.
+        // Restore the special characters in a string that is marked as safe. Such a string can be the output of a macro, where special
+        // characters were temporarily replaced with private-use characters.
         ValueKind::String if value.is_safe() => Ok(value.as_str().map(escaping::finish).into()),
         ValueKind::String => Ok(Json::from(value.as_str())),
         ValueKind::Seq | ValueKind::Iterable => value

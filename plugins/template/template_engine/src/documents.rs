@@ -49,7 +49,7 @@ impl<'a> Documents<'a> {
         format!("{location}: {message}")
     }
 
-    /// Returns a node as JSON, with the values in place of their placeholders.
+    /// Converts a YAML node to JSON, and replaces each placeholder with its value.
     pub fn json(&self, node: &Node) -> Result<Json, Failure> {
         match &node.kind {
             Kind::Scalar { text, plain } if text.contains(OPEN) => {
@@ -82,7 +82,8 @@ fn value<'a>(index: &str, values: &'a [Json]) -> Option<&'a Json> {
     values.get(index.parse::<usize>().ok()?)
 }
 
-/// Replaces placeholders. An unquoted placeholder without other text becomes its value, of any type.
+/// Replaces the placeholders in a YAML scalar with their values. If the scalar is exactly one unquoted placeholder, the value keeps its
+/// type, such as number or list. In all other cases, the result is a string.
 fn fill(text: &str, unquoted: bool, values: &[Json]) -> Result<Json, &'static str> {
     let index = text
         .strip_prefix(OPEN)

@@ -16,7 +16,8 @@ use serde_json::Value as Json;
 use crate::convert::{invalid, to_json, to_text};
 use crate::{Failure, escaping, filters};
 
-/// The characters around the index in a placeholder. Both are in Unicode's private use area.
+/// In YAML templates, each value is first printed as a placeholder: `OPEN`, the value's index, and `CLOSE`. Both delimiters are in
+/// Unicode's private use area.
 pub const OPEN: char = '\u{e000}';
 pub const CLOSE: char = '\u{e001}';
 
@@ -27,17 +28,17 @@ const RECURSION_LIMIT: usize = 100;
 
 /// How values are printed.
 enum Printer {
-    /// Values are printed as placeholders. They are collected, and inserted after the output is parsed.
+    /// Each value is printed as a placeholder and saved in this list. The values replace the placeholders after the output is parsed.
     Placeholders(Vec<Json>),
     /// Values are printed with [escapes](escaping) for JSON and TOML.
     Escaped,
-    /// Values are printed unchanged, unless they contain a line break.
+    /// Values are printed unchanged. A value that contains a line break is not accepted.
     SingleLine,
 }
 
 impl Printer {
     fn print(&mut self, output: &mut Output<'_>, value: &Value) -> Result<(), Error> {
-        // An undefined value reaches this function only from `{{ A if B }}` without `else`.
+        // Print an undefined value as an empty string. Only `{{ A if B }}` without `else` can produce an undefined value here.
         let json = if value.is_undefined() {
             Json::from("")
         } else {
@@ -71,8 +72,8 @@ impl Printer {
 pub struct Templates {
     environment: Environment<'static>,
     printer: Arc<Mutex<Printer>>,
-    /// The last output of each YAML template, and its documents. The output has no values, so it is usually the same for
-    /// all subjects.
+    /// Caches the last output of each YAML template, together with the parsed documents. The output contains placeholders instead of
+    /// values, so it is usually the same for all subjects.
     parsed: RefCell<BTreeMap<String, (String, Rc<[Node]>)>>,
 }
 
@@ -81,7 +82,7 @@ fn lock(printer: &Mutex<Printer>) -> MutexGuard<'_, Printer> {
 }
 
 impl Templates {
-    /// Fails on the first syntax error.
+    /// Compiles all templates. Fails on the first syntax error.
     pub fn compile(files: &BTreeMap<String, String>) -> Result<Self, Failure> {
         let mut environment = Environment::new();
         let syntax = SyntaxConfig::builder()
@@ -91,11 +92,12 @@ impl Templates {
             .build();
         environment.set_syntax(syntax.map_err(describe)?);
         environment.set_undefined_behavior(UndefinedBehavior::Strict);
-        // In debug mode, errors name the undefined variable.
+        // Enable debug mode, so that an error about an undefined variable includes the variable's name.
         environment.set_debug(true);
         environment.set_fuel(Some(FUEL));
         environment.set_recursion_limit(RECURSION_LIMIT);
-        // With escaping enabled, the result of a macro is marked as safe, so its own text is printed unchanged.
+        // Enable auto-escaping, except for YAML. Auto-escaping marks a macro's result as safe, so the literal text in a macro is printed
+        // unchanged.
         environment.set_auto_escape_callback(|name| {
             if is_yaml(name) || name.starts_with("plugin.yaml:") {
                 AutoEscape::None
@@ -159,7 +161,8 @@ impl Templates {
             Printer::Placeholders(values) => std::mem::take(values),
             Printer::Escaped | Printer::SingleLine => Vec::new(),
         };
-        // Filters and operators on captured output would see placeholders instead of values.
+        // Fail if the output does not have one placeholder per value, which means that the template captured printed values. Filters and
+        // operators would then work on the placeholders instead of the values.
         if output.matches(OPEN).count() != values.len() {
             return Err(format!(
                 "{name}: in YAML, macros and `{{% set %}}` blocks cannot print values; use `{{% include %}}` or `{{% set NAME = … %}}`"
@@ -168,7 +171,7 @@ impl Templates {
         Ok((output, values))
     }
 
-    /// Parses the [outline](Self::outline) of a template.
+    /// Renders a YAML template with placeholders instead of values, and parses the output.
     pub fn parse(
         &self,
         name: &str,
@@ -188,7 +191,7 @@ impl Templates {
         Ok(documents)
     }
 
-    /// Returns the `FILE:LINE` that produced a position in the outline of a template. Runs the template again.
+    /// Returns the template's `FILE:LINE` for a position (`mark`) in its rendered output. Renders the template again to find the line.
     pub fn locate(&self, name: &str, variables: &Value, mark: Mark) -> String {
         *lock(&self.printer) = Printer::Placeholders(Vec::new());
         let find = || {
@@ -286,7 +289,7 @@ fn describe(error: Error) -> Failure {
         &error
     };
     match (located.name(), located.line()) {
-        // The name of a template in plugin.yaml already has its position.
+        // Add the line number, except for templates inside `plugin.yaml`. The names of those templates already include their position.
         (Some(name), Some(line)) if !name.contains(':') => format!("{name}:{line}: {message}"),
         (Some(name), _) => format!("{name}: {message}"),
         (None, _) => message,

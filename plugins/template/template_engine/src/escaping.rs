@@ -4,10 +4,11 @@
 //! sequence, and printing the result could escape it twice. So each special character is first replaced with a stand-in, which is one
 //! character from Unicode's private use area. [`finish`] writes the escape sequences after the template has run.
 
-/// The offset between the code of a special character and the code of its stand-in.
+/// A character that needs escaping is temporarily replaced with a private-use character (a stand-in). The stand-in's code point is the
+/// original code point plus this offset.
 const OFFSET: u32 = 0x10_FF00;
-/// The stand-ins for JSON syntax in a printed list or map. They become plain syntax again, unless the template has put them inside a
-/// string.
+/// Temporary replacements for the quotes and backslashes in a list or map that is printed as JSON. The final output restores the original
+/// characters. If the template printed the JSON inside a string, they are escaped instead.
 const SYNTAX_QUOTE: char = '\u{10FF80}';
 const SYNTAX_BACKSLASH: char = '\u{10FF81}';
 
@@ -15,7 +16,7 @@ fn is_special(character: char) -> bool {
     matches!(character, '"' | '\\') || character.is_ascii_control()
 }
 
-/// Returns the character that a stand-in represents.
+/// Returns the original character for a temporary private-use replacement character (`stand_in`).
 fn original(stand_in: char) -> Option<char> {
     match stand_in {
         SYNTAX_QUOTE => Some('"'),
@@ -30,12 +31,13 @@ fn stand_in(character: char) -> char {
     code.and_then(char::from_u32).unwrap_or(character)
 }
 
-/// Replaces the special characters of a string.
+/// Replaces each character that needs escaping with a temporary private-use character, which is escaped after rendering.
 pub fn protect(text: &str) -> String {
     text.chars().map(stand_in).collect()
 }
 
-/// Replaces the special characters in the JSON of a value that is not a string.
+/// Replaces quotes and other special characters in JSON text with temporary private-use characters. The JSON text represents a value that
+/// is not a string, such as a list.
 pub fn protect_json(json: &str) -> String {
     let replace = |character| match character {
         '"' => SYNTAX_QUOTE,
@@ -45,7 +47,7 @@ pub fn protect_json(json: &str) -> String {
     json.chars().map(replace).collect()
 }
 
-/// Replaces the stand-ins in the output of a template.
+/// Converts the temporary private-use characters in a template's output to their final form, such as `\n` for a line break.
 pub fn finish(output: &str) -> String {
     let mut text = String::with_capacity(output.len());
     let (mut in_string, mut is_escaped) = (false, false);

@@ -29,7 +29,8 @@ pub fn add_to(environment: &mut Environment<'_>) {
     environment.add_function("fail", fail);
 }
 
-/// Returns the filters that mark text as safe after quoting it for another language. In JSON and TOML, that mark must be removed.
+/// Returns the filters that quote text for another language, such as shell or HTML. These filters mark their result as safe, which disables
+/// further escaping. JSON and TOML templates must remove the mark.
 pub fn quoting() -> [(&'static str, Value); 4] {
     [
         ("shellquote", Value::from_function(shellquote)),
@@ -51,7 +52,8 @@ fn bytes(value: &Value) -> Result<Vec<u8>, Error> {
     }
 }
 
-/// Like [`bytes`], but refuses the replacement character, which `~` puts in place of bytes that are not UTF-8.
+/// Converts a value to bytes, like [`bytes`], but rejects text that contains the Unicode replacement character. The template operator `~`
+/// inserts that character in place of bytes that are not valid UTF-8.
 fn exact_bytes(value: &Value) -> Result<Vec<u8>, Error> {
     let is_text = value.kind() == ValueKind::String;
     if is_text
@@ -79,7 +81,7 @@ fn b64encode(value: Value) -> Result<String, Error> {
     Ok(BASE64_STANDARD.encode(exact_bytes(&value)?))
 }
 
-// The decoders' errors omit the value, because it may be a key.
+// Decodes Base64. The error message omits the input, because the input may be a private key.
 fn b64decode(value: Value) -> Result<Value, Error> {
     let decoded = BASE64_STANDARD.decode(bytes(&value)?);
     decoded
@@ -103,7 +105,7 @@ fn hexdecode(value: Value) -> Result<Value, Error> {
         .map_err(|_| invalid("hexdecode: expected an even number of hexadecimal digits"))
 }
 
-/// Like the built-in filter, but also turns bytes into numbers.
+/// Converts a value to a list, like the built-in `list` filter. In addition, converts a byte string to a list of numbers.
 fn list(state: &State<'_, '_>, value: Value) -> Result<Value, Error> {
     match value
         .as_bytes()
@@ -149,8 +151,8 @@ fn fail(message: String) -> Result<Value, Error> {
     Err(invalid(message))
 }
 
-/// `facts(ROLE, SUBJECT)`: the facts from the role's first instance, or undefined if it has published none. `SUBJECT` is a
-/// subject or its ID, and defaults to the current subject.
+/// Implements the template function `facts(ROLE, SUBJECT)`. Returns the data that the first plugin with that role has published about the
+/// subject, or undefined if there is no such data. `SUBJECT` is a subject or its ID, and defaults to the current subject.
 fn facts(state: &State<'_, '_>, role: String, arguments: Rest<Value>) -> Result<Value, Error> {
     let subject = match arguments.as_slice() {
         [] => state.lookup("subject").unwrap_or_default(),

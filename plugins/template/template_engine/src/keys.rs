@@ -17,10 +17,10 @@ use crate::variables::Variables;
 const PASSWORD_CHARACTERS: &[u8; 62] =
     b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
 
-/// Public keys in hexadecimal, by the name of their key pair.
+/// Maps the name of each key pair to its public key in hexadecimal.
 pub type PublicKeys = BTreeMap<String, String>;
 
-/// A declared key. The host has applied the defaults.
+/// A private key or password as declared in `plugin.yaml`. The host has already filled in the default settings.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Key {
@@ -29,11 +29,12 @@ pub struct Key {
     /// The number of characters of a password, or the number of random bytes.
     length: u32,
     encoding: Encoding,
-    /// The subject kinds that have the key.
+    /// The kinds of subject, such as `node`, that get this key.
     kinds: Vec<String>,
-    /// A secret option whose value is stored instead of a generated one.
+    /// The name of a secret plugin option. If the user sets that option, its value is stored and no key is generated.
     pub option: Option<String>,
-    /// The public item that is stored with the key. Later runs cannot read the key, so this item shows that it exists.
+    /// The name of a non-secret value that is stored together with the key. Later runs cannot read the key itself, so they read this value
+    /// to check that the key exists.
     public_item: String,
 }
 
@@ -57,7 +58,8 @@ enum Encoding {
 }
 
 impl Algorithm {
-    /// The DER encoding of a PKCS #8 key up to its 32 private bytes (RFC 5915 and RFC 8410). None unless it is a key pair.
+    /// Returns the DER bytes that precede the 32-byte private key in PKCS #8 format (RFC 5915 and RFC 8410). Returns `None` for passwords
+    /// and random bytes.
     fn pkcs8_prefix(self) -> Option<&'static str> {
         match self {
             Self::Random | Self::Password => None,
@@ -100,7 +102,7 @@ impl Key {
         self.algorithm.pkcs8_prefix().is_some()
     }
 
-    /// Returns the encoded secret and the content of the public item.
+    /// Generates a secret. Returns the encoded secret, and the non-secret value to store with it, such as the public key.
     fn generate(&self, context: &CallContext<'_>) -> Result<(Vec<u8>, String), EntropyError> {
         let mut source = |length| context.host.entropy(length);
         let (secret, public) = match self.algorithm {
@@ -136,7 +138,8 @@ impl Key {
         pem
     }
 
-    /// The value of the key's option, without the line break that a file may end with.
+    /// Returns the secret that the user provided in a plugin option, if any. Removes a trailing line break, because the value may come from
+    /// a file.
     fn given(&self, context: &CallContext<'_>) -> Option<Vec<u8>> {
         let option = self.option.as_ref()?;
         let options: Json = serde_json::from_str(&context.call.options).ok()?;
@@ -145,7 +148,8 @@ impl Key {
     }
 }
 
-/// Generates the subject's missing keys. Returns the new items, and the public keys of all of the subject's key pairs.
+/// Generates the keys that the subject does not have yet. Returns the new values for the host to store. Also returns all public keys of the
+/// subject, both old and new.
 pub fn provision(
     keys: &BTreeMap<String, Key>,
     kind: &str,
@@ -186,7 +190,7 @@ fn item(name: &str, bytes: Vec<u8>, secret: bool) -> Item {
     }
 }
 
-/// Returns the stored public keys that the subject of a call uses.
+/// Returns the stored public keys that are available to the current subject, such as a node.
 pub fn public_keys(
     keys: &BTreeMap<String, Key>,
     variables: &Variables,

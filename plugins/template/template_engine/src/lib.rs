@@ -29,10 +29,10 @@ use crate::environment::Templates;
 pub use crate::operations::Hook;
 use crate::variables::{Scope, Variables};
 
-/// An error message that starts with the template's file and line, if it has one.
+/// An error message. If the location of the error is known, the message starts with the template's file name and line.
 type Failure = String;
 
-/// A session. Its templates are compiled once, when it opens.
+/// A running instance of a template plugin. The templates are compiled once, when the instance is created.
 pub struct TemplatePlugin {
     bundle: Bundle,
     templates: Templates,
@@ -44,7 +44,7 @@ fn diagnostics(message: Failure) -> Diagnostics {
 }
 
 impl TemplatePlugin {
-    /// Returns the variables of a call after `provision`.
+    /// Returns the template variables, including the public keys. Use it only after the `provision` phase, which generates the keys.
     fn scope(&self, context: &CallContext<'_>) -> Result<Scope, Failure> {
         let public_keys = self.public_keys(context);
         let mut scope = self
@@ -56,7 +56,8 @@ impl TemplatePlugin {
         Ok(scope)
     }
 
-    /// Evaluates the facts that `plugin.yaml` declares for the subject of a call, if they belong to `phase`.
+    /// Computes the data (facts) that the plugin publishes about the current subject in the given phase. The templates for the facts come
+    /// from `plugin.yaml`.
     fn facts(
         &self,
         context: &CallContext<'_>,
@@ -104,7 +105,8 @@ impl TemplatePlugin {
         Ok(printed?.join("---\n").into_bytes())
     }
 
-    /// Computes what the host stores once: the facts, and for the chain the files in `once/`.
+    /// Computes the data that the host stores only once. This data is the subject's facts. For the chain itself, it also includes the
+    /// rendered files from the `once/` folder.
     fn configured(&self, context: &CallContext<'_>) -> Result<Configured, Failure> {
         let mut facts = self.facts(context, Phase::Configure, || self.scope(context))?;
         let is_chain = context.call.subject == stack::CHAIN;

@@ -1,4 +1,5 @@
-//! Turns the documents of `templates/` into fragments, and their `mounts` into files and bindings.
+//! Renders the YAML documents in `templates/` as Kubernetes objects or parts of a pod. Converts each container's `mounts` list to the files
+//! to render, and to instructions that tell the host where to mount them (bindings).
 
 use std::collections::BTreeMap;
 
@@ -52,16 +53,16 @@ enum OnChange {
 
 const DEFAULT_MODE: u32 = 0o644;
 
-/// The output for one subject, while it is collected.
+/// Collects the rendered objects and files of one subject, such as a node.
 struct Output<'a> {
     plugin: &'a TemplatePlugin,
     context: &'a CallContext<'a>,
     rendered: Rendered,
-    /// The modes of the files to render, by name.
+    /// Maps the name of each file that must be rendered to its Unix file mode.
     files: BTreeMap<String, u32>,
 }
 
-/// Renders all templates for the subject of a call.
+/// Renders all templates for the subject (such as a node) that the host's call is about.
 pub fn render(plugin: &TemplatePlugin, context: &CallContext<'_>) -> Result<Rendered, Failure> {
     let bundle = &plugin.bundle;
     let kind = plugin.variables.kind(&context.call.subject);
@@ -119,7 +120,8 @@ impl Output<'_> {
             fields.remove("apiVersion");
             fields.remove("kind");
         }
-        // The host finds a container outside the subject's pod as `OBJECT/CONTAINER`.
+        // Build the prefix for container names. The host identifies a container as `OBJECT/CONTAINER`, unless the container is in the
+        // subject's own pod.
         let object = body.pointer("/metadata/name").and_then(Json::as_str);
         let prefix = match &place {
             Place::Pod => String::new(),
@@ -134,7 +136,8 @@ impl Output<'_> {
         Ok(())
     }
 
-    /// Replaces the `mounts` of a pod's containers with bindings. An error has a JSON pointer and a message.
+    /// Removes the `mounts` list from each container of a pod, and converts its entries to mount instructions for the host (bindings). On
+    /// failure, returns the JSON pointer of the invalid value and a message.
     fn take_mounts(&mut self, document: &mut Json, prefix: &str) -> Result<(), (String, String)> {
         let pods = [
             "/spec",
@@ -204,7 +207,8 @@ impl Output<'_> {
         Ok(())
     }
 
-    /// Refers to an item of the role and subject that the mount names. The defaults are this plugin and `subject`.
+    /// Builds a reference to the stored key or file called `name`. The mount can specify which plugin role and which subject own it. By
+    /// default, the owners are this plugin and the argument `subject`.
     fn reference(&self, name: &str, mount: &Mount, subject: &str) -> Ref {
         let subject = mount.subject.as_deref().unwrap_or(subject);
         let mut item = match &mount.role {
@@ -217,9 +221,9 @@ impl Output<'_> {
         item
     }
 
-    /// Refers to a file, and schedules it for rendering if it belongs to this call.
+    /// Builds a reference to a mounted file. If the current call must produce the file, also adds it to the list of files to render.
     fn file(&mut self, name: &str, mount: &Mount) -> Result<Ref, String> {
-        // The host provides these files to add-ons.
+        // Only reference the files in `connect/`, without rendering them. The host provides these files to add-on plugins.
         if name.starts_with("connect/") {
             return Ok(self.reference(name, mount, "chain"));
         }
@@ -231,8 +235,8 @@ impl Output<'_> {
             let path = format!("{folder}/{name}");
             self.plugin.bundle.files.contains_key(&path)
         };
-        // Render a separate copy of a file that is seeded onto a volume. The program must be able to change it, but the chain's stored
-        // file is read-only.
+        // If the file is copied onto a volume, render a separate copy of it. The program in the container must be able to change the file,
+        // but the chain's stored file is read-only.
         let is_seeded = matches!(
             mount.delivery,
             Some(MountDelivery::SeedOnce | MountDelivery::SeedStart)
@@ -287,8 +291,8 @@ impl Output<'_> {
         Ok(())
     }
 
-    /// Returns the private keys that `render` may read: the keys of the subject and the chain. An add-on also gets the keys of its
-    /// other subjects.
+    /// Returns the private keys that templates may read during rendering: the keys of the current subject and of the chain. An add-on
+    /// plugin may also read the keys of its other subjects.
     fn secrets(&self) -> Value {
         let (call, variables) = (self.context.call, &self.plugin.variables);
         Value::from_pairs(self.plugin.bundle.keys.iter().filter_map(|(name, key)| {

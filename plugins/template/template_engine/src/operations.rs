@@ -1,4 +1,5 @@
-//! Starts the hooks that the host has declared for the sections `connect`, `requests` and `quorum` of `plugin.yaml`.
+//! Starts the plugin's operations (hooks). The host derives these hooks from the `connect`, `requests` and `quorum` sections of
+//! `plugin.yaml`.
 
 mod hooks;
 mod members;

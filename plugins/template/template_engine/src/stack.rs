@@ -1,4 +1,4 @@
-//! The parts of a stack that the engine provides for the author: a set of identical nodes, and their Services.
+//! Creates a set of identical nodes and their Services for a stack plugin, so that the plugin's author needs no templates for them.
 
 use std::collections::BTreeMap;
 
@@ -15,12 +15,12 @@ use crate::bundle::Bundle;
 use crate::operations::Requests;
 use crate::{TemplatePlugin, diagnostics};
 
-/// The ID and the kind of the chain's own subject.
+/// The subject that represents the whole chain uses this string as both its ID and its kind.
 pub const CHAIN: &str = "chain";
-/// The chain's fact with the IDs of the nodes that it was created with.
+/// The name of the stored value (a fact) that lists the IDs of the chain's initial nodes.
 pub const VALIDATORS: &str = "validators";
 
-/// The annotation with the container that `logs` and `exec` select.
+/// The annotation that names the default container for `kubectl logs` and `kubectl exec`.
 const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
 /// The fields of `plugin.yaml` that only a stack has. The host has applied the defaults.
@@ -37,13 +37,13 @@ pub struct Settings {
     pub requests: Requests,
 }
 
-/// Returns the facts that the stack has published about a subject.
+/// Returns the JSON data (facts) that the stack plugin has published about a subject, such as a node.
 pub fn facts(host: &dyn Host, subject: &str) -> Json {
     let (_, text) = host.facts(subject, "stack").pop().unwrap_or_default();
     serde_json::from_str(&text).unwrap_or_default()
 }
 
-/// Returns the fact [`VALIDATORS`].
+/// Returns the IDs of the chain's initial nodes, or `None` if the IDs are not stored yet.
 pub fn validators(host: &dyn Host) -> Option<Vec<String>> {
     Vec::deserialize(facts(host, CHAIN).get(VALIDATORS)?).ok()
 }
@@ -113,7 +113,7 @@ impl Stack for TemplatePlugin {
                 endpoints: endpoints.collect(),
                 workload: Some(format!("statefulset/{workload}")),
                 folder: format!("{}/{name}", spec.chain),
-                // With this key, the host applies the node's own image, resources and placement.
+                // Set `from` to the node's location in the spec. The host then applies the node's own image, resources and placement.
                 extra: json!({"from": pointer}).to_string(),
                 ..subject("node", format!("node/{name}"), &name)
             });
@@ -136,7 +136,8 @@ impl Settings {
     }
 }
 
-/// Adds the Service of a node and the ports of its container, or the chain's Service for clients. The host adds the selectors.
+/// Adds a Service to the rendered output. A node gets its own Service and its container ports. The chain gets the Service that clients
+/// connect to. The host adds the selectors.
 pub fn add_services(plugin: &TemplatePlugin, subject: &str, rendered: &mut Rendered) {
     let (descriptor, chain) = (&plugin.bundle.descriptor, plugin.variables.chain());
     let Some((subject, _)) = plugin.variables.get(subject) else {
@@ -152,7 +153,7 @@ pub fn add_services(plugin: &TemplatePlugin, subject: &str, rendered: &mut Rende
     let ports: Vec<Json> = ports.collect();
     let (metadata, spec) = match served.first() {
         None => return,
-        // Peers must reach a node before the node is ready.
+        // Publish the node's address even if the pod is not ready, because other nodes must connect before it is ready.
         Some(_) if is_node => (
             json!({"name": format!("{chain}-{}", subject.name)}),
             json!({"ports": ports, "publishNotReadyAddresses": true}),
@@ -180,7 +181,7 @@ pub fn add_services(plugin: &TemplatePlugin, subject: &str, rendered: &mut Rende
     });
 }
 
-/// Returns the container ports that no container of the pod lists.
+/// Returns the entries of `ports` that are not yet declared by any container in the rendered pod.
 fn missing_ports(ports: &[&Port], rendered: &Rendered) -> Vec<Json> {
     fn items<'a>(value: &'a Json, pointer: &str) -> &'a [Json] {
         let list = value.pointer(pointer).and_then(Json::as_array);

@@ -15,10 +15,10 @@ use crate::{Failure, stack};
 /// Variables by name.
 pub type Scope = BTreeMap<&'static str, Value>;
 
-/// The variables that are the same in all calls of a session.
+/// The template variables that have the same value in every call from the host to this plugin instance.
 pub struct Variables {
     shared: Scope,
-    /// Each subject and its variable, by ID.
+    /// Maps the ID of each subject (such as a node) to the subject and to the value that templates see for it.
     subjects: BTreeMap<String, (Subject, Value)>,
     /// The IDs of the nodes, in the order of the spec.
     nodes: Vec<String>,
@@ -76,10 +76,10 @@ impl Variables {
         self.nodes.iter().filter_map(|id| Some(&self.get(id)?.0))
     }
 
-    /// Returns the nodes with which a stack's chain was created, without those that were removed.
+    /// Returns the chain's initial nodes as a template value. Omits the nodes that have since been removed.
     pub fn validators(&self, host: &dyn Host) -> Value {
         let find = || {
-            // The fact is missing only while the chain is created.
+            // Read the stored IDs of the initial nodes. While the chain is being created, no IDs are stored yet, so use all nodes.
             let ids = stack::validators(host).unwrap_or_else(|| self.nodes.clone());
             let found = ids.iter().filter_map(|id| self.get(id));
             found.map(|(_, value)| value.clone()).collect()
@@ -97,8 +97,8 @@ impl Variables {
             .map_or("", |(found, _)| &found.kind)
     }
 
-    /// Returns the subject that provides `key` for `subject`: the subject itself, its nearest ancestor that has the key, or else the
-    /// first subject that has it.
+    /// Returns the ID of the subject that owns the secret `key`. Checks the given subject first, then its ancestors, nearest first. If none
+    /// of them has the key, picks the first subject in the chain that has it.
     pub fn owner(&self, key: &Key, subject: &str) -> Option<&str> {
         let find = |id: &str| self.subjects.get(id).map(|(subject, _)| subject);
         let lineage = std::iter::successors(find(subject), |child| find(child.parent.as_deref()?));
@@ -107,7 +107,7 @@ impl Variables {
         Some(&owner.id)
     }
 
-    /// Returns the variables of one call. They contain no secrets.
+    /// Returns the template variables for one call from the host. The variables contain no secrets.
     pub fn of_call(
         &self,
         context: &CallContext<'_>,

@@ -52,7 +52,7 @@ const DURING: u8 = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct Member {
-    /// Whether the member is running. `renewed` is whether it has the new configuration.
+    /// Whether the member is running. The next field, `renewed`, is true if the member has the new configuration.
     runs: bool,
     renewed: bool,
     epoch: u8,
@@ -211,8 +211,8 @@ impl Model {
         Ok(all)
     }
 
-    /// Adds the states in which member `n` starts to follow a leader.
-    /// A leader qualifies if a majority of the members on the list of `n` follows it.
+    /// Adds the states in which member `n` starts to follow a leader. Member `n` accepts a leader only if a majority of its own member list
+    /// already follows that leader.
     fn follow(&self, state: &State, n: usize, all: &mut Vec<State>) {
         for leader in 0..state.members.len() {
             let votes = Self::followers(state, leader) & self.list(state, n);

@@ -14,8 +14,8 @@ pub const SAME_LIST: &str = "same";
 /// The response of a serving member that has a different list.
 pub const OTHER_LIST: &str = "serverId=1\ninitLimit=10\nsyncLimit=5\n";
 
-/// Fake versions of the commands that the script calls. Each member's response is a file that never changes.
-/// So the script finishes waiting only in one case: when it waits for a member that is not serving.
+/// Fake versions of the commands that the script calls. Each member's response comes from a file that never changes, so most waits in the
+/// script never end. The only exception is the wait for a member that is not serving.
 const AROUND: &str = r#"
 timeout() {
 	local answer=
@@ -25,8 +25,8 @@ timeout() {
 sleep() { [ "$silent" -gt 0 ] && [ "$silent" -lt 9 ] || exit 7; }
 "#;
 
-/// Runs the script as member `number`. `answers` holds the earlier members' responses to `conf`. Returns whether the script starts the
-/// server, and its output.
+/// Runs the join script for the member with ID `number`. `answers` holds the responses of the earlier members to the `conf` command.
+/// Returns whether the script started the server, and the script's output.
 fn run(config: &str, number: u32, answers: &[&str], has_data: bool) -> (bool, String) {
     let folder = tempfile::tempdir().unwrap();
     let at = |name: &str| folder.path().join(name);

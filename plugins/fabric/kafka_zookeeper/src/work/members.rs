@@ -97,8 +97,8 @@ pub async fn gate(
     }
 }
 
-/// Records that a member is being added to a running ensemble. Does nothing if its pod exists, because it then already has its data and
-/// its vote.
+/// Records that a member is being added to a running ensemble. Does nothing if the member's pod exists, because such a member already has
+/// data and votes.
 pub async fn join(
     servers: &Servers,
     runner: &StepRunner,

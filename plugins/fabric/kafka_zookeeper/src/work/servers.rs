@@ -17,8 +17,8 @@ const SERVER_TIMEOUT_MS: u32 = 10_000;
 /// The timeout for a Kafka tool, in milliseconds. Each tool starts a JVM.
 const TOOL_TIMEOUT_MS: u32 = 60_000;
 
-/// Sends `srvr` and `conf` to a member. A member that is not serving reports that; a member that is waiting in `join.sh` does not
-/// listen.
+/// A script that sends the `ZooKeeper` commands `srvr` and `conf` to a member. A running member answers even if it is not serving requests.
+/// A member that is still waiting in `join.sh` does not accept the connection.
 const STATUS_SCRIPT: &str = "for word in srvr conf; do
 	exec 3<>/dev/tcp/127.0.0.1/2181 || exit
 	printf $word >&3
@@ -75,7 +75,7 @@ pub struct Servers {
     pub members: Vec<Server>,
     /// The Kafka brokers.
     pub brokers: Vec<Server>,
-    /// Removed members that are still on the other members' lists.
+    /// The `ZooKeeper` members that were removed from the chain, but are still listed in the configuration of the other members.
     pub departed: Vec<Member>,
     /// Whether any broker or member was added after the initial ones.
     pub have_grown: bool,

@@ -77,7 +77,7 @@ pub fn read(texts: &[&str]) -> Result<(Value, Diagnostics), Diagnostics> {
     Ok((chain, notes(&nodes, &partners)))
 }
 
-/// Returns the URLs of the peers that the old nodes list, except for the old nodes themselves.
+/// Returns the enode URLs of external peers. These are the peers that the old nodes connect to, excluding the old nodes themselves.
 fn partners(nodes: &[OldNode]) -> Vec<String> {
     let own: BTreeSet<String> = nodes.iter().map(|node| node.id.to_string()).collect();
     let mut seen = own;
@@ -173,7 +173,7 @@ fn spec(first: &OldNode, nodes: &[OldNode], partners: &[String]) -> Result<Value
             .map(|node| (node.name.clone(), value(node)))
             .collect()
     };
-    // The trailing newline marks the option's value as content instead of a path.
+    // End the text with a newline, so that the option's value is read as file content and not as a path.
     options.insert(
         "genesis".into(),
         format!("{}\n", first.genesis.trim_end()).into(),

@@ -53,7 +53,7 @@ pub fn read(text: &str) -> Result<Vec<Setting>, String> {
     Ok(settings)
 }
 
-/// Returns a value as Besu passes it to a flag.
+/// Converts a TOML value to the text that Besu would use as the value of a command-line flag.
 fn word(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),

@@ -14,7 +14,7 @@ use super::{CODE, info};
 use crate::arguments::reserved;
 use crate::settings::{Setting, Settings, canonical};
 
-/// The settings for addresses and paths, which have different values in a pod.
+/// The Besu settings for network addresses and file paths. They are not converted, because a pod needs different values.
 const OF_THE_POD: [&str; 15] = [
     "data-path",
     "discovery-enabled",
@@ -60,7 +60,7 @@ pub struct Translation {
 }
 
 impl Translation {
-    /// Translates settings that are in the order of their precedence.
+    /// Converts Besu settings to plugin options. `settings` must be sorted by precedence.
     pub fn of(settings: &[Setting]) -> Self {
         let (all, reserved) = (Settings(settings.to_vec()), reserved());
         let (mut result, mut arguments) = (Self::default(), Vec::new());

@@ -1,9 +1,10 @@
-//! Decides whether validators keep understanding each other during and after a rolling restart, with or without the legacy flag.
+//! Checks whether validators can decode each other's BFT messages during and after a rolling restart. Compares the outcome with and without
+//! Besu's legacy encoding flag.
 
 use quorum_formats::besu_releases::Encoding;
 use quorum_formats::version::Version;
 
-/// A validator of any operator.
+/// A validator of this party or of another party.
 #[derive(Debug, Clone)]
 pub struct Validator {
     pub id: String,
@@ -11,11 +12,11 @@ pub struct Validator {
     pub before: Option<Encoding>,
     /// The version that the validator reports.
     pub version: Option<Version>,
-    /// False if the validator belongs to this party and is down. Such a validator starts directly with its new version (`target`).
+    /// False if the validator belongs to this party and is down. When such a validator starts again, it already runs its new Besu version.
     pub runs: bool,
-    /// Whether the validator counts toward the quorum. False if its encoding already excludes it.
+    /// Whether the validator counts toward the quorum. False if it already uses a message encoding that is incompatible with the network.
     pub counts: bool,
-    /// What a node of this party runs after the change.
+    /// The Besu version and encoding setting after the change. Set only for this party's nodes.
     pub target: Option<Target>,
 }
 
@@ -57,7 +58,7 @@ fn keeps(before: Encoding, after: Encoding, other: Option<Encoding>) -> Option<b
     other?.understands(after)
 }
 
-/// Returns the first pair of validators that stop understanding each other because of the change.
+/// Returns the first pair of validators whose message encodings become incompatible because of the change.
 pub fn first_loss(validators: &[Validator], flag: bool) -> Option<Loss<'_>> {
     let counted = || validators.iter().filter(|validator| validator.counts);
     counted().find_map(|changed| {
@@ -92,7 +93,7 @@ pub fn first_loss(validators: &[Validator], flag: bool) -> Option<Loss<'_>> {
     })
 }
 
-/// Returns how many pairs do not understand each other after the change.
+/// Returns the number of validator pairs whose message encodings are incompatible after the change.
 fn mismatches(validators: &[Validator], flag: bool) -> usize {
     let mut encodings: Vec<Encoding> = validators
         .iter()

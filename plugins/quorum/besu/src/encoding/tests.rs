@@ -2,7 +2,8 @@ use quorum_service::fixture;
 
 use super::*;
 
-/// Parses a version, with `+` for the legacy flag and `?` for an unknown flag.
+/// Parses a node description for a test: a Besu version and an optional marker. `+` means that the legacy encoding flag is on. `?` means
+/// that the flag's value is unknown.
 fn running(text: &str) -> (Option<Version>, Encoding) {
     let version: Option<Version> = text.trim_end_matches(['+', '?']).parse().ok();
     let flag = (!text.ends_with('?')).then(|| text.ends_with('+'));

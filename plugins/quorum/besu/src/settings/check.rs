@@ -9,7 +9,7 @@ use super::{LISTS, Setting, Settings, heap};
 use crate::options::Options;
 use crate::pool;
 
-/// The code of a setting that Besu ignores.
+/// The diagnostic code that is reported when Besu ignores a setting.
 const UNUSED: &str = "unused";
 
 /// Flags that work only together with a second flag. Each entry has the first flag, the second flag, and the plugin option that sets both.
@@ -65,7 +65,7 @@ fn removed(setting: &Setting, options: &Options, version: Option<&Version>) -> O
     let is_ignored = setting.is_variable() && items.is_empty();
     let is_off = setting.is("false");
     let (is_harmless, hint) = match removal {
-        // A plugin JAR may read the variable.
+        // Do not report the environment variable if the node has Besu plugins, because a plugin JAR may read it.
         Removal::Unsupported(_) if is_ignored && !options.plugin_images.is_empty() => return None,
         Removal::Unsupported(CONTRACT_PERMISSIONING) if !is_off => (
             false,

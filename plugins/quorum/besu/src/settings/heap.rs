@@ -17,13 +17,14 @@ const LAST_VARIABLE: &str = "BESU_OPTS";
 /// The share of the memory limit, in percent, that the heap may take. The database and Java itself need the rest.
 const MAX_PERCENT: u64 = 85;
 
-/// A size, and the variable that sets it.
+/// A Java heap size, and the environment variable that sets it.
 struct Size {
     variable: &'static str,
     bytes: u64,
 }
 
-/// Returns the value of the last option with this prefix.
+/// Finds the last Java option that starts with `prefix`. Returns the name of the environment variable that contains it, and the option's
+/// value.
 fn last<'a>(container: &'a Container, prefix: &str) -> Option<(&'static str, &'a str)> {
     VARIABLES.into_iter().rev().find_map(|name| {
         let variable = container.env.iter().find(|entry| entry.name == name)?;
@@ -47,7 +48,7 @@ fn size(container: &Container, prefix: &str) -> Option<Size> {
     Some(Size { variable, bytes })
 }
 
-/// Returns the maximum that the user has set.
+/// Returns the maximum Java heap size that the user has set, if any.
 fn maximum(container: &Container, limit: u64) -> Option<Size> {
     let by_percent = || {
         let (variable, percent) = last(container, "-XX:MaxRAMPercentage=")?;

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 use crate::options::Options;
 
-/// The options of a node with these words in `extraArgs`, and these `NAME=VALUE` in `env`.
+/// Builds a node's options. `arguments` becomes the `extraArgs` option. `variables` holds `NAME=VALUE` entries for the `env` option.
 fn options(arguments: &[&str], variables: &[&str]) -> Options {
     let variables = variables.iter().map(|variable| {
         let (name, value) = variable.split_once('=').unwrap();
@@ -40,7 +40,7 @@ fn a_setting_replaces_a_flag_or_extends_a_list_from_either_source() {
     let with_trace = format!("{} --rpc-http-api=TRACE", own.join(" "));
     assert_eq!(merged(&["--rpc-http-api=TRACE"], &[]), with_trace);
     assert_eq!(merged(&[], &["BESU_RPC_HTTP_APIS=TRACE"]), with_trace);
-    // Besu exits if a wildcard has any other item beside it.
+    // Besu exits if an allowlist contains both `*` and another item.
     assert_eq!(merged(&["--host-allowlist=*"], &[]), own.join(" "));
 }
 

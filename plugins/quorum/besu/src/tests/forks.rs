@@ -7,7 +7,7 @@ use super::*;
 
 const FUNDED: &str = "0xfe3b557e8fb62b89f4916b721be55ceb828dbd73";
 
-/// The genesis file, the facts and the notes.
+/// Generates the genesis file of a new chain. Returns the file, the chain's published facts, and the diagnostics.
 fn created(host: &TestHost, options: &Value, tag: &str) -> (Value, Value, Diagnostics) {
     let image = format!("hyperledger/besu:{tag}");
     let call = TestHost::call(CHAIN, CLIENT, options, &[(CONTAINER, &image)]);

@@ -27,9 +27,9 @@ pub struct NodeView {
     pub height: u64,
     /// The timestamp of the node's newest block, in seconds.
     pub time: u64,
-    /// The latest fork that is consistent with the header of the node's newest block.
+    /// The latest Ethereum fork that the node can be running, judging by the header fields of its newest block.
     pub header: Fork,
-    /// The times in the genesis file that the node started with. `None` if the node does not report them.
+    /// The fork activation times in the genesis file that the node loaded at startup. `None` if the node does not report them.
     pub times: Option<Times>,
 }
 
@@ -49,7 +49,7 @@ pub struct Survey {
     pub has_other_parties: bool,
 }
 
-/// The times in the genesis file that a node started with.
+/// Asks a node for the fork activation times in the genesis file that it loaded at startup.
 pub async fn loaded_times(runner: &StepRunner, probe: &ChainProbe, id: &str) -> Option<Times> {
     let info = probe
         .call(runner, id, "admin_nodeInfo", &json!([]))
@@ -78,7 +78,7 @@ fn header_fork(block: &Value) -> Fork {
 }
 
 impl Survey {
-    /// Asks all nodes of this party, including those that are not ready.
+    /// Queries the state of every node of this party, including nodes that are not ready.
     pub async fn take(runner: &StepRunner, probe: &ChainProbe) -> Self {
         let states = probe.states(runner, probe.own_ids()).await;
         let validators = states.first().map(|top| top.validators.as_slice());
@@ -123,7 +123,7 @@ impl Survey {
         times.copied().collect()
     }
 
-    /// The earliest time by which this many nodes can have restarted.
+    /// Estimates the earliest time at which the given number of node restarts can be complete.
     pub fn after_restarts(&self, nodes: usize) -> u64 {
         self.now + nodes as u64 * RESTART_MS / MILLIS_PER_SECOND
     }
@@ -143,7 +143,7 @@ impl Survey {
             .count()
     }
 
-    /// Returns whether the chain loses its quorum without this many validators.
+    /// Returns whether the chain would lose quorum if the given number of validators stopped.
     fn blocks_quorum(&self, validators: usize) -> bool {
         let remaining = self.validators.saturating_sub(validators);
         !has_quorum(self.rule, self.validators, remaining)

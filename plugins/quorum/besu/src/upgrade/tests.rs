@@ -10,8 +10,9 @@ const NOW: u64 = 1_800_000_000;
 /// The fork time that `apply` chooses: 60 s from now, plus 110 s for each node.
 const NEXT: u64 = NOW + 500;
 
-/// Returns a chain in which some nodes have restarted with Osaka scheduled at `time`. The parameter `updated` is the number of these nodes.
-/// If the updated or the remaining nodes are too few for a quorum, they halt just before that time.
+/// Returns the state of a chain during a rollout that schedules the Osaka fork at `time`. The argument `updated` is the number of nodes
+/// that have already restarted with the new schedule. A group of nodes (updated or not updated) that is too small for a quorum halts just
+/// before the fork.
 fn chain(updated: usize, time: u64) -> Survey {
     let node = |index: usize| {
         let knows = index < updated;

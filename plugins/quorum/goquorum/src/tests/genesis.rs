@@ -77,7 +77,7 @@ pub(crate) fn consensus(kind: &str, nodes: u32) -> ConsensusFacts {
     }
 }
 
-/// Returns a test host with the facts of the nodes and the consensus.
+/// Returns a test host that holds the given consensus facts and the facts of each node. `nodes` is the node count.
 pub(crate) fn host(facts: &ConsensusFacts, nodes: u32) -> TestHost {
     let host = fixture::host(nodes).fact(CHAIN, CONSENSUS, &json!(facts));
     (0..nodes).fold(host, |host, index| {

@@ -6,7 +6,8 @@ use chain_plugin_sdk::{Content, Delivery, Plugin as _, Rendered, Source, Target}
 use serde_json::Value;
 
 pub(super) fn host(kind: &str, nodes: u32, late: u32, number: Option<u16>) -> TestHost {
-    // The genesis fields do not matter here. The vectors have extra data for these node counts.
+    // Use the consensus settings from a test vector. The vectors exist only for these node counts, and the genesis fields do not affect
+    // this test.
     let facts = consensus(kind, if kind == "istanbul" { 7 } else { 4 });
     let chain =
         json!({"chainId": 1337, "networkId": 1337, "genesisHash": format!("0x{}", "a".repeat(64))});

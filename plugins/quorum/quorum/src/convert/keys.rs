@@ -18,7 +18,8 @@ const KEY_FOLDER: &str = "out/config";
 /// Where qubernetes writes the genesis file.
 const GENESIS_FILE: &str = "out/config/genesis.json";
 
-/// Returns the locations of the keys and the genesis file, relative to the converted file. The host reports its results in this order.
+/// Returns the paths where the host should look for private keys and the genesis file, relative to `qubernetes.yaml`. The host returns its
+/// results in the same order.
 pub fn key_locations() -> Vec<CompanionLocation> {
     let place = |key: &str, usual: &str| CompanionLocation {
         format: QUBERNETES.to_owned(),

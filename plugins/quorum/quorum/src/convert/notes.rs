@@ -41,7 +41,7 @@ impl Notes {
                     node = items.get(part.parse::<usize>().ok()?)?;
                     mark = node.mark;
                 }
-                // A single map counts as a one-item list.
+                // Treat a map as a list with one item, so index 0 selects the map itself.
                 Kind::Map(_) if part == "0" => {}
                 Kind::Map(entries) => {
                     let entry = entries.iter().find(|entry| entry.key == part)?;

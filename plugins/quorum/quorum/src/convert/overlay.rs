@@ -54,7 +54,7 @@ fn take_argument(arguments: &[String], name: &str) -> (Option<u64>, Vec<String>)
 pub struct Overlay {
     plugin: &'static str,
     nodes: Vec<NodeService>,
-    /// The index of the node whose settings become the shared settings.
+    /// The index of the node that supplies the defaults: its settings are written once for all nodes.
     reference_node: usize,
     /// Options that belong to the chain and to no single node.
     chain: Map<String, Value>,
@@ -105,7 +105,7 @@ impl Overlay {
         Ok(first)
     }
 
-    /// Builds the entry under the chain's `services`.
+    /// Builds the service's entry in the top-level `services` section of `chain.yaml`. The entry holds the settings that all nodes share.
     pub fn base(&self) -> Value {
         let reference_node = self
             .nodes

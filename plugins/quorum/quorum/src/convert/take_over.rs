@@ -52,7 +52,7 @@ struct NodeSettings {
     values: Vec<(String, Value)>,
     /// The patch for the node's workload.
     patch: Value,
-    /// Whether the node is missing from the genesis block.
+    /// Whether the node is missing from the validator list in the genesis block.
     late: bool,
 }
 
@@ -168,7 +168,7 @@ fn genesis(running: &[RunningNode<'_>]) -> Result<String, Diagnostics> {
         .map(|node| node.client.file(GENESIS))
         .collect();
     match (files.first().and_then(Option::as_ref), files.len()) {
-        // The trailing newline marks the option's value as content instead of a path.
+        // End the text with a newline, so that the option's value is read as file content and not as a path.
         (Some(text), 1) => Ok(format!("{}\n", text.trim_end())),
         _ => Err(refuse_with(
             CODE,

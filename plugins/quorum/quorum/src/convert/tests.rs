@@ -7,7 +7,7 @@ use self::network::LEGACY;
 use super::*;
 use chain_plugin_sdk::Severity;
 
-/// Returns a file with `nodes` nodes and the extra `sections`.
+/// Returns the text of a `qubernetes.yaml` file. `nodes` is the node count, and `sections` is extra YAML to include.
 fn file(sections: &str, nodes: u32) -> String {
     let mut text = String::from(
         "genesis:\n  consensus: istanbul\n  Quorum_Version: 2.7.0\n  Tm_Version: 0.10.6\n  Chain_Id: \"1000\"\n",

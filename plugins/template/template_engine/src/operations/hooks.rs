@@ -1,4 +1,5 @@
-//! The hooks of a stack. All of them use the same declared requests.
+//! The operations that the host calls on a stack plugin (hooks), such as health checks. All of them query the nodes with the requests from
+//! `plugin.yaml`.
 
 use std::collections::BTreeMap;
 
@@ -23,11 +24,12 @@ use crate::{Failure, TemplatePlugin, diagnostics};
 
 /// The pause between two requests to one node.
 const PAUSE_MS: u32 = 500;
-/// How long a node may take to get a block that another node has. Nodes respond at different times.
+/// How long to wait for a node to receive a block that another node already has. The wait is needed because nodes respond at different
+/// times.
 const LAG_MS: u64 = 2000;
-/// How long `gate` and `ready` wait for a node whose height does not increase.
+/// How long the health checks (the hooks `gate` and `ready`) wait for a node whose block height does not increase.
 const STALL_MS: u64 = 180_000;
-/// The number of other nodes with which `gate` compares a node.
+/// The health check between restarts (`gate`) compares the restarted node with this many other nodes.
 const COMPARED_NODES: usize = 4;
 
 /// A running chain.
@@ -38,14 +40,14 @@ pub struct Network {
     secrets: Secrets,
     is_set_up: bool,
     validators: Vec<String>,
-    /// The subject IDs of the nodes, by their fact `nodeId`.
+    /// Maps each node's peer-to-peer ID (its published `nodeId`) to the node's subject ID.
     peer_ids: BTreeMap<String, String>,
     /// The longest time between two blocks, or `None` if the chain produces blocks only for transactions.
     block_timeout_ms: Option<u64>,
 }
 
 impl Network {
-    /// Reads the facts that the hook needs, because its steps cannot use `context`.
+    /// Reads all data that the hook needs from the host in advance, because the hook's asynchronous steps cannot use `context`.
     pub fn new(
         mut plugin: TemplatePlugin,
         context: &CallContext<'_>,
@@ -143,7 +145,7 @@ impl Network {
         join_all(nodes.iter().map(ask)).await.into_iter().collect()
     }
 
-    /// Determines the state of the nodes. First gives the nodes that lack the newest block a moment to receive it.
+    /// Determines whether each node is healthy. If a node lacks the newest block, first waits briefly for the node to receive it.
     async fn members(&self, runner: &StepRunner, mut states: States) -> Vec<Member> {
         let target = highest(&states);
         let mut retry = Retry::new(runner, PAUSE_MS, LAG_MS);
@@ -198,7 +200,7 @@ impl Network {
     }
 
     async fn quorum(&self, runner: &StepRunner, ready: &[&str]) -> Report {
-        // A validator keeps its vote after its node is removed.
+        // Count removed nodes as voters too, because removing a node does not remove it from the validator set.
         let is_removed = |id: &&String| self.plugin.variables.get(id).is_none();
         let group = Group {
             called: "validators".to_owned(),
@@ -257,7 +259,8 @@ impl Network {
         }
     }
 
-    /// Describes a node that responds but does not take part in the network. `before` has the heights at the start of the check.
+    /// Returns a diagnostic for a node that responds but is not a working member of the network. The argument `before` holds each node's
+    /// block height at the start of the check.
     fn finding(&self, member: &Member, before: &BTreeMap<String, u64>) -> Option<Diagnostic> {
         let (id, name, reason) = (&member.id, self.name(&member.id), &member.reason);
         match member.state {
@@ -297,7 +300,8 @@ impl Network {
         followed.await.map_err(|error| vec![error])
     }
 
-    /// Waits until a node takes part, has the block `target`, and gets a new block if the chain produces empty blocks.
+    /// Waits until a node is a working member of the network and has reached the block height `target`. If the chain produces empty blocks,
+    /// also waits until the node receives a new block.
     async fn follow(
         &self,
         runner: &StepRunner,
@@ -335,7 +339,7 @@ impl Network {
         }
     }
 
-    /// Sends the calls of `setup` to the first node that responds.
+    /// Sends the `setup` requests from `plugin.yaml` to the first node that responds.
     async fn set_up(&self, runner: &StepRunner, nodes: &[&str]) -> Result<Report, Diagnostic> {
         if self.is_set_up {
             return Ok(Report::from_text("the chain is already set up"));

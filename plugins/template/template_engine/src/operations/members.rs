@@ -1,4 +1,4 @@
-//! Decides from the nodes' reports which of them take part in the network.
+//! Determines which nodes are working members of the network, from the block height and peers that each node reports.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use chain_plugin_sdk::quorum::{Liveness, Member};
 use super::requests::NodeState;
 use crate::Failure;
 
-/// The report of each node that was asked, by ID.
+/// Maps the ID of each queried node to the state that the node reported, or to the error of the query.
 pub type States = BTreeMap<String, Result<NodeState, Failure>>;
 
 pub fn highest(states: &States) -> u64 {
@@ -15,7 +15,8 @@ pub fn highest(states: &States) -> u64 {
     heights.max().unwrap_or_default()
 }
 
-/// Determines the state of one node. The node must have reached the height `target`, and must have a peer if `others_respond`.
+/// Determines whether one node is healthy. A healthy node has reached the block height `target`. If other nodes respond (`others_respond`),
+/// the node must also be connected to a peer.
 pub fn judge(
     id: &str,
     state: &Result<NodeState, Failure>,
@@ -40,7 +41,7 @@ pub fn judge(
     member
 }
 
-/// Determines the state of all nodes. A node needs a peer only if another node responds.
+/// Determines whether each node is healthy. A node without peers counts as unhealthy only if another node responds.
 pub fn judge_all(states: &States, target: u64) -> Vec<Member> {
     let others_respond = states.values().flatten().count() > 1;
     let members = states.iter();

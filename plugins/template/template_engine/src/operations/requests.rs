@@ -15,7 +15,7 @@ use crate::{Failure, TemplatePlugin};
 
 const TIMEOUT_MS: u32 = 3000;
 
-/// The section `requests`. The strings in each request are templates.
+/// The `requests` section of `plugin.yaml`. Each string in a request is a template.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Requests {
@@ -28,8 +28,8 @@ pub struct Requests {
 }
 
 impl Requests {
-    /// Evaluates each request for the first node, so that a mistake appears before the chain exists. A request that reads
-    /// keys or earlier results can be evaluated only when it is sent.
+    /// Checks the request templates by evaluating them for the first node, so that mistakes are reported before the chain is created. Skips
+    /// requests that read secrets or earlier results, because those values are available only when the request is sent.
     pub fn check(&self, plugin: &TemplatePlugin, context: &CallContext<'_>) -> Result<(), Failure> {
         let mut scope = plugin.scope(context)?;
         let node = plugin.variables.nodes().next();
@@ -75,7 +75,7 @@ fn needs_running_chain(declared: &Json) -> bool {
 #[serde(rename_all = "camelCase")]
 struct Request {
     port: String,
-    /// The `path` as declared. Messages use it, because the evaluated path can contain a key.
+    /// The request's `path` before template evaluation. Messages show this form, because the evaluated path can contain a secret.
     label: String,
     path: Option<String>,
     /// The JSON-RPC method.
@@ -84,7 +84,7 @@ struct Request {
     body: Option<Json>,
     #[serde(default)]
     headers: BTreeMap<String, Json>,
-    /// Text in an error response that counts as success.
+    /// If an error response contains this text, the request counts as successful.
     ignore_error: Option<String>,
     pointer: Option<String>,
     equals: Option<Json>,
@@ -96,7 +96,7 @@ struct Request {
 pub struct NodeState {
     pub height: u64,
     pub peers: Option<u64>,
-    /// The IDs by which the node knows its peers.
+    /// The IDs of the connected peers, as the node reports them.
     pub peer_ids: Option<Vec<String>>,
     pub is_caught_up: bool,
 }
@@ -111,7 +111,8 @@ pub struct Client<'a> {
 }
 
 impl Client<'_> {
-    /// Sends a request, and returns the value at its pointer. A response without a result is an error only if `pointer` is set.
+    /// Sends a request, and returns the part of the response that the request's JSON pointer (`pointer`) selects. If the request has no
+    /// pointer, a response without a result is not an error.
     pub async fn value(&self, declared: &Json, timeout_ms: u32) -> Result<Json, Failure> {
         let request = self.request(declared)?;
         let response = self.send(&request, timeout_ms).await?;
@@ -121,13 +122,13 @@ impl Client<'_> {
         }
     }
 
-    /// Sends a request, and returns the number at its pointer.
+    /// Sends a request, and returns the number that the request's JSON pointer selects in the response.
     pub async fn number(&self, declared: &Json) -> Result<u64, Failure> {
         let request = self.request(declared)?;
         request.number(&self.send(&request, TIMEOUT_MS).await?)
     }
 
-    /// Sends the requests `height`, `peers` and `caughtUp`. Equal requests are sent once.
+    /// Queries the node's block height, peers and sync status. If two of these queries use the same request, sends it only once.
     pub async fn state(&self, requests: &Requests) -> Result<NodeState, Failure> {
         let evaluate =
             |declared: Option<&Json>| declared.map(|request| self.request(request)).transpose();
@@ -178,7 +179,8 @@ impl Client<'_> {
         })
     }
 
-    /// Returns the body of the response. A body that is not JSON becomes a string, and an ignored error becomes null.
+    /// Sends a request and returns the response body. A body that is not JSON is returned as a string. Returns null for an error that the
+    /// request is configured to ignore.
     async fn send(&self, request: &Request, timeout_ms: u32) -> Result<Json, Failure> {
         let (port, path, body) = request.target();
         let mut headers = BTreeMap::new();
@@ -216,7 +218,8 @@ impl Client<'_> {
         match rpc_error {
             _ if is_ignored => Ok(Json::Null),
             Some(error) => Err(format!("{name} failed: {:.200}", error.to_string())),
-            // A health endpoint may answer "not caught up" with an error status.
+            // If the request sets `equals`, accept any HTTP status. A health endpoint may use an error status to report that the node is
+            // still syncing.
             None if (200..300).contains(&code) || request.equals.is_some() => Ok(body),
             None if code == 401 => Err(format!(
                 "{name} returned HTTP 401; check `requests.headers` in plugin.yaml"
@@ -254,7 +257,8 @@ impl Request {
         })
     }
 
-    /// Reads a number, a decimal or hexadecimal string, or the length of a list.
+    /// Extracts a number from the response. Accepts a JSON number, a decimal string or a hexadecimal string. For a list, returns its
+    /// length.
     fn number(&self, response: &Json) -> Result<u64, Failure> {
         let value = self.select(response)?;
         let number = match value {

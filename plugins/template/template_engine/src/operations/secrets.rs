@@ -1,4 +1,4 @@
-//! Tracks the chain's keys that requests use, and masks them in responses.
+//! Tracks the private keys and passwords that are used in requests to nodes, and masks these secrets in the responses.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -9,21 +9,23 @@ use serde_json::Value as Json;
 
 use crate::{Failure, TemplatePlugin, keys, stack};
 
-/// The minimum length of a word to mask. Shorter words are fixed text, such as `Basic`. No generated key is shorter.
+/// Words in a secret value are masked only if they have at least this many bytes. Shorter words are fixed text, such as `Basic`. Every
+/// generated key has at least this length.
 const MIN_WORD_BYTES: usize = 8;
-/// The minimum length of a part of a word to mask. Shorter parts are names, such as `sortedmulti`.
+/// A word in a secret value is also split at punctuation, and each part with at least this many bytes is masked. Shorter parts are not
+/// secret: they are names, such as `sortedmulti`.
 const MIN_PART_BYTES: usize = 16;
 
-/// The variable `secrets`, and all text that templates have derived from it.
+/// Holds the template variable `secrets`. Also collects all text that templates compute from the secrets, so that it can be masked.
 pub struct Secrets {
     pub variable: Value,
     texts: RefCell<BTreeSet<String>>,
-    /// A key that the host could not load.
+    /// The name of a required secret that the host could not load, if any.
     missing: Option<String>,
 }
 
 impl Secrets {
-    /// Reads the chain's keys that the operation declares.
+    /// Loads the private keys and passwords that the given operation lists in the plugin's descriptor.
     pub fn read(plugin: &TemplatePlugin, context: &CallContext<'_>, operation: &str) -> Self {
         let operations = plugin.bundle.descriptor.operations.iter();
         let names = operations
@@ -44,7 +46,8 @@ impl Secrets {
         }
     }
 
-    /// Fails if the host could not load a key. Only requests fail, so that `quorum` still lists the validators.
+    /// Fails if the host could not load a required secret. The error is delayed until a request is sent, so that the `quorum` hook can
+    /// still list the validators.
     pub fn check(&self) -> Result<(), Failure> {
         self.missing.as_ref().map_or(Ok(()), |name| {
             Err(format!(
@@ -53,7 +56,8 @@ impl Secrets {
         })
     }
 
-    /// Records the results of the templates that read `secrets`. `evaluated` has the structure of `declared`.
+    /// Collects the text to mask: the output of each template that reads `secrets`. The argument `declared` contains the templates. The
+    /// argument `evaluated` contains their output, in the same JSON structure.
     pub fn record(&self, declared: &Json, evaluated: &Json) {
         let is_secret = declared.get("$secret").is_some();
         let inner = |child| if is_secret { declared } else { child };
@@ -61,7 +65,7 @@ impl Secrets {
             Json::String(text) if is_secret => {
                 let words = text.split_whitespace();
                 let words = words.filter(|word| word.len() >= MIN_WORD_BYTES);
-                // A node may quote only the key of a parameter such as `wpkh(KEY)`.
+                // Also mask the long parts of each word. For a parameter such as `wpkh(KEY)`, a node's response may quote only `KEY`.
                 let parts = text.split(|character: char| !character.is_alphanumeric());
                 let words = words.chain(parts.filter(|part| part.len() >= MIN_PART_BYTES));
                 self.texts.borrow_mut().extend(words.map(str::to_owned));
@@ -80,7 +84,7 @@ impl Secrets {
         }
     }
 
-    /// Whether the requests use any key.
+    /// Returns whether the requests use any private key or password.
     pub fn are_used(&self) -> bool {
         self.variable.is_true()
     }

@@ -1,4 +1,4 @@
-//! Sends the calls of `send` and `setup` in order. A call can read the results of earlier calls.
+//! Sends the requests that `plugin.yaml` lists under `send` and `setup`, in order. A request can use the results of earlier requests.
 
 use std::collections::BTreeMap;
 
@@ -10,19 +10,20 @@ use super::requests::Client;
 use crate::convert::from_json;
 use crate::{Failure, stack};
 
-/// The name of the call whose result is the ID of the test transaction.
+/// If a request under `send` has this name, its result is used as the ID of the test transaction.
 const TRANSACTION: &str = "transaction";
-/// The state of a chain whose setup has finished.
+/// The field in the chain's stored state that records that all `setup` requests have succeeded.
 const SETUP_DONE: &str = "setupDone";
 const SETUP_TIMEOUT_MS: u32 = 120_000;
 
-/// Whether the remembered state of the chain shows a finished setup.
+/// Returns whether the chain's stored state records that all `setup` requests have succeeded.
 pub fn is_set_up(state: &str) -> bool {
     serde_json::from_str::<Json>(state).is_ok_and(|state| state.get(SETUP_DONE).is_some())
 }
 
 impl Client<'_> {
-    /// Sends the calls of `send`. Returns the result of the call named `transaction`, or else of the last call.
+    /// Sends a test transaction with the requests that `plugin.yaml` lists under `send`. Returns the result of the request named
+    /// `transaction`. If no request has that name, returns the result of the last request.
     pub async fn send_transaction(
         &mut self,
         calls: &[Json],
@@ -36,7 +37,7 @@ impl Client<'_> {
         Ok(id)
     }
 
-    /// Sends the calls of `setup`, and records that they have succeeded.
+    /// Sends the requests that `plugin.yaml` lists under `setup`. Then records their success in the chain's stored state.
     pub async fn set_up(&mut self, calls: &[Json]) -> Result<(), Failure> {
         self.send_all(calls, SETUP_TIMEOUT_MS).await?;
         let step = Step {
@@ -50,7 +51,7 @@ impl Client<'_> {
         answer.map(drop).map_err(|failure| failure.message)
     }
 
-    /// Returns the results of the named calls, and the result of the last call.
+    /// Sends the requests in order. Returns the result of each request that has a name, and also the result of the last request.
     async fn send_all(
         &mut self,
         calls: &[Json],

@@ -48,7 +48,7 @@ pub struct OldNode {
     pub apis: Vec<String>,
     pub pull_secrets: Vec<String>,
     pub translation: Translation,
-    /// The keys `image`, `resources` and `env` of the client.
+    /// The `image`, `resources` and `env` fields for the Besu container.
     pub container: Map<String, Value>,
     pub storage: Map<String, Value>,
     pub placement: Map<String, Value>,

@@ -263,7 +263,7 @@ fn a_change_to_qbft_needs_a_client_that_can() {
     let (chain, _) = read(&qibft("\n  qibftBlock: 50").replace("2.7.0", "22.7.1")).unwrap();
     assert_eq!(chain["spec"]["services"]["consensus"], later);
 
-    // The newest schema expresses the switch with `Test_QBFT_Block`.
+    // In the newest qubernetes schema, `Test_QBFT_Block` sets the block at which the chain switches to QBFT.
     let newest = |block: u64| {
         let genesis = format!("consensus: qbft\n  Test_QBFT_Block: {block}");
         file("", 4)
