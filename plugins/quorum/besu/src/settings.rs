@@ -44,7 +44,7 @@ const WILDCARD_LISTS: [&str; 3] = [
 ];
 
 /// Normalizes a flag name so that settings can be compared. Resolves an alias to the flag's main name, converts it to lower case, and
-/// removes dashes.
+/// removes leading dashes.
 pub fn canonical(name: &str) -> String {
     let name = name.trim_start_matches('-').to_lowercase();
     let alias = ALIASES.iter().find(|(alias, _)| *alias == name);

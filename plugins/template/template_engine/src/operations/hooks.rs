@@ -200,7 +200,7 @@ impl Network {
     }
 
     async fn quorum(&self, runner: &StepRunner, ready: &[&str]) -> Report {
-        // Count removed nodes as voters too, because removing a node does not remove it from the validator set.
+        // Report removed nodes as absent voters, because removing a node does not remove it from the validator set.
         let is_removed = |id: &&String| self.plugin.variables.get(id).is_none();
         let group = Group {
             called: "validators".to_owned(),
