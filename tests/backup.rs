@@ -32,7 +32,7 @@ use crate::support::plane;
 const PRIVATE: &str = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
 pub const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
 
-/// Returns the folder that holds a control plane's volumes as `NAMESPACE/CLAIM`.
+/// Returns the folder that holds the volumes of a test control plane. Each volume is a subfolder `NAMESPACE/PVC_NAME`.
 fn volumes(plane: &ControlPlane) -> PathBuf {
     let programs = plane.exec_folder();
     let store = programs.with_file_name("store");
@@ -51,7 +51,7 @@ fn volumes(plane: &ControlPlane) -> PathBuf {
     store
 }
 
-/// Reads the content of each volume in a namespace, by claim name.
+/// Reads the content of each volume in a namespace, and returns it by PVC name.
 fn data(store: &std::path::Path, of: &Operator) -> BTreeMap<String, String> {
     let folder = store.join(&of.admin.namespace);
     let claims = std::fs::read_dir(folder).into_iter().flatten();
@@ -245,7 +245,7 @@ async fn an_interrupted_restore_starts_nobody_and_goes_on() {
         let (code, _, said) = home.output("start demo --all");
         assert_ne!(code, Some(0), "{at}: {said}");
     }
-    // While another run holds the lock, this run must not touch the volumes.
+    // Check that this command does not touch the volumes while another command holds the chain's lock.
     let store = ClusterStore::new(&home.admin, "demo", "", &home.admin.namespace);
     let lock_of_other = |is_held: bool| {
         let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis();
@@ -418,7 +418,7 @@ async fn saving_is_served(
             .lines()
         {
             let patch = r#"{"status": {"readyToUse": true, "restoreSize": "1Gi"}}"#;
-            // The snapshot may already have been deleted.
+            // Ignore a failure of kubectl, because the snapshot may already have been deleted.
             let _ = std::process::Command::new("kubectl")
                 .args(["patch", name, "--type=merge", "-p", patch])
                 .args(["-n", &home.admin.namespace])

@@ -372,8 +372,8 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_that_stopped_between_services_and_all_else_is_finished() {
     let second = second_plane();
-    // These crash points cover the state ConfigMap, the reference ConfigMap, the Services of both clusters, the addresses and later
-    // writes.
+    // Crash the command at a sample of its first 18 crash points. They cover the writes of the state ConfigMap, the reference ConfigMap,
+    // the Services in both clusters, the addresses, and some later objects.
     for at in sample(1..=18) {
         let two = Two::new(second, &format!("cut{at}")).await;
         two.file(&[("a", None), ("b", Some("west"))], &NODE_PORT());

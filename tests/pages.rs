@@ -73,7 +73,7 @@ fn pages() -> Vec<Page> {
 }
 
 fn tool(folder: &Path, words: &[String]) -> Output {
-    // A shared home keeps the cache of compiled plugins between commands.
+    // Use the same home folder for all commands, so that they share the cache of compiled plugins.
     launcher::command(Path::new(env!("CARGO_TARGET_TMPDIR")).join("pages"))
         .args(words)
         .current_dir(folder)
@@ -226,7 +226,7 @@ fn commands_are_in_blocks_that_a_test_reads() {
     for page in pages() {
         for (language, code) in fenced(&page.text) {
             let is_read = match language {
-                // Output can contain suggested commands.
+                // Also check `text` blocks, because the program output in them can contain suggested commands.
                 "sh" | "text" => true,
                 "console" => sessions.contains(&page.path.as_str()),
                 _ => false,

@@ -48,7 +48,8 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
         wait_until_gone(&home.admin, &format!("q-node{index}-0")).await;
     }
 
-    // Make the restored nodes report fewer blocks than the backup recorded. The restore must fail, even for the node with the newest data.
+    // Make the restored nodes report fewer blocks than the backup recorded. The restore must fail, even for the node that has the newest
+    // data in the backup.
     for node in &nodes {
         node.set_height(7);
         node.connect();
@@ -357,8 +358,8 @@ async fn a_node_with_a_truncated_copy_stays_stopped() {
     for index in 0..4 {
         Node::serve(&pods.join(format!("q-node{index}-0")), 9).await;
     }
-    // Truncate the output of `tar`, so that the end marker still follows it. The stream then looks complete, like a truncated backup from a
-    // release that wrote no end markers.
+    // Truncate the output of `tar`, but keep the end marker that follows the output. The stream then looks complete. The same happens with
+    // a truncated backup from a release that wrote no end markers.
     let pod = pods.join("q-node1-volumes");
     replace_tar(&pod, r#"command -p tar "$@" | head -c 515"#);
     home.run("backup q -o q.age -R backup.pub");

@@ -14,7 +14,7 @@ use super::{Operator, plane, volumes, write_data, write_keys};
 use crate::support::browser::Browser;
 use crate::support::dashboard::{Dashboard, check_layouts};
 
-/// Party alpha with three of four validators at block 9. Party beta has the fourth validator.
+/// The test setup for party alpha, which runs three of the four validators. Its nodes are at block 9. Party beta runs the fourth validator.
 struct Alpha {
     user: Operator,
     beta: Operator,
@@ -29,7 +29,7 @@ impl Alpha {
             Operator::new(plane(), &format!("{test}-a")).await,
             Operator::new(plane(), &format!("{test}-b")).await,
         );
-        // With a long block period, no health check waits for a block.
+        // Set a long block period, so that the health checks do not wait for a new block.
         let flags =
             "--stack quorum --consensus qbft --consensus-block-period 120 --expose-type ClusterIP";
         user.run(&format!("create q {flags} --nodes 3"));

@@ -64,7 +64,7 @@ impl Relay {
             let before = self.bytes.fetch_add(count as u64, Ordering::Relaxed);
             let number = (before + count as u64) / (SIZE / 11);
             if number > before / (SIZE / 11) && number <= 10 {
-                // One outage lasts longer than the default retries of a request.
+                // Make one outage last six seconds. That is longer than a request keeps retrying by default.
                 let outage = Duration::from_millis(if number == 5 { 6000 } else { 100 });
                 *self.down_until.lock().unwrap() = Some(Instant::now() + outage);
                 self.drop.notify_waiters();

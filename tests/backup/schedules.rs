@@ -28,8 +28,8 @@ async fn a_schedule_renews_only_certificates_that_are_due_and_finishes_an_interr
     user.run("apply -f chain.yaml");
     let before = user.of_chain("apps", "StatefulSet").await;
 
-    // Replaces one verb of the schedule's Role. With `get` in its place, the scheduled run can store new certificates, but cannot prune the
-    // old files.
+    // Define a helper that replaces one verb in the schedule's RBAC Role. If that verb is replaced with `get`, the scheduled run can store
+    // new certificates, but cannot prune the old files.
     let role = |verb: &str| {
         let patch = json!([{"op": "replace", "path": "/rules/0/verbs/5", "value": verb}]);
         user.kubectl(

@@ -64,7 +64,7 @@ async fn holes_are_preserved() {
     std::fs::set_permissions(&busybox, std::fs::Permissions::from_mode(0o755)).unwrap();
     let stderr = user.fails("restore demo.age -i key.txt");
     stderr.assert_contains("an image that has GNU tar");
-    // The folder may have been deleted with the pod.
+    // Ignore the error, because the folder may already have been deleted with the pod.
     let _ = std::fs::remove_file(busybox);
 
     user.run("restore demo.age -i key.txt");

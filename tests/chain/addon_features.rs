@@ -127,7 +127,8 @@ async fn the_data_of_a_removed_addon_can_be_purged() {
     user.run("apply demo --remove-addon cache");
     user.run(&format!("{purge} --dry-run"))
         .assert_contains("demo-cache-db-cache-data");
-    // If the command is killed after it has updated the state, only the key Secret is left behind.
+    // Kill the command after it has updated the chain's state, but before it deletes the add-on's key Secret. The next run must delete that
+    // Secret.
     user.command(purge)
         .env("CHAIN_CRASH_AT", "1,before,DELETE,secret/")
         .assert()

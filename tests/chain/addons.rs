@@ -9,8 +9,8 @@ use crate::support::operator::Operator;
 const GATEWAY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/gateway");
 const BLOCKSCOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/blockscout");
 
-/// Writes the add-on `./probe`, which works with any stack. It adds one container with the given mounts to the pod of each subject of the
-/// given kind.
+/// Writes the add-on `./probe`, which works with any stack. `kind` selects the pods to change, such as the pods of nodes. The add-on adds
+/// one container with the given mounts to each of those pods.
 fn write_probe(user: &Operator, kind: &str, permissions: &str, mounts: &str) {
     std::fs::create_dir_all(user.home.path().join("probe/templates")).unwrap();
     let descriptor = format!(

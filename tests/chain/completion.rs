@@ -141,7 +141,7 @@ async fn timed_names_come_within_a_tenth_of_a_second() {
     assert_eq!(answer, "swift\n:4\n");
     assert_within(fastest, Duration::from_millis(100));
 
-    // The kernel accepts connections to this listener, but nothing responds.
+    // Simulate an unresponsive API server. The kernel accepts connections to this listener, but nothing responds.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let server = format!("http://{}", silent.local_addr().unwrap());
     let file = tool.path("silent");

@@ -60,7 +60,7 @@ async fn settings_name_their_addresses_and_hold_no_node_key() {
         for (_, key) in items.filter(|(name, _)| name.contains("nodekey")) {
             assert!(!local.contains(key.trim()) && !env.contains(key.trim()));
         }
-        // The command must not need the key Secrets of nodes.
+        // Delete the node's key Secret, to check that `connect` works without it.
         user.kubectl(&["delete", "secret"], name);
     }
     assert_eq!(user.run("connect demo -o env"), env);

@@ -55,7 +55,7 @@ impl Client {
         for name in ["HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY", "NO_PROXY"] {
             command.env_remove(name).env_remove(name.to_lowercase());
         }
-        // With `attempts` set to 0, glibc sends no DNS query for `REMOTE`.
+        // Disable DNS queries. With `attempts` set to 0, glibc sends no query for the host name in `REMOTE`.
         command.env("RES_OPTIONS", "attempts:0");
         command
             .env("KUBECONFIG", path)
@@ -273,7 +273,8 @@ async fn plugin_downloads_use_each_kind_of_proxy() {
     ] {
         let proxy = client.relay(handshake).await;
         let url = format!("{prefix}127.0.0.1:{}", proxy.port);
-        // The download reaches the control plane, whose certificate is not trusted.
+        // Expect a TLS error. The proxy forwards the download to the test control plane, and the client does not trust the control plane's
+        // certificate.
         let errors = client.errors(&line, &[("ALL_PROXY", &url)]);
         let seen = proxy.take_handshakes();
         assert!(

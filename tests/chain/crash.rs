@@ -117,11 +117,11 @@ struct Sweep {
     line: String,
     /// The number of genesis validators that belong to this chain.
     own: usize,
-    /// The minimum number of crash points. Fewer would mean that the counting is broken.
+    /// A lower bound for the number of points at which the command can be crashed. A smaller count would mean that the counting is broken.
     least: usize,
     /// The message that the retry may print if the interrupted run had already finished its work.
     done: Option<&'static str>,
-    /// The seed for UIDs and keys.
+    /// The random seed from which UIDs and private keys are generated.
     seed: &'static str,
 }
 
@@ -216,7 +216,7 @@ async fn stop_and_finish(at: usize, sweep: &Sweep, wanted: &BTreeMap<String, Val
     );
 }
 
-/// Tries the chosen points, two at a time.
+/// Interrupts the command at a sample of its crash points, and checks the recovery each time. Tests two crash points in parallel.
 async fn all_points(sweep: Sweep) {
     let (admin, tool) = sweep.prepared("whole").await;
     let count = points(&tool, &sweep);

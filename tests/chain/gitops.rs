@@ -307,7 +307,8 @@ async fn purge_names_what_it_keeps() {
 async fn pods_keep_their_config_maps_until_they_restart() {
     for manager in [ARGO_CD, FLUX] {
         let mut chain = Synced::new("mounts", manager).await;
-        // The rollout stalls before its first node, and the user then makes a second change.
+        // Simulate a rollout that stalls before it updates any node, by syncing everything except the StatefulSets. The user then makes a
+        // second change.
         for level in ["debug", "warn"] {
             write_folder(
                 &chain.tool,

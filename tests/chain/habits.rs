@@ -40,7 +40,8 @@ fn every_command_on_a_chain_accepts_the_chain_flag() {
         .map(clap::Command::get_name)
         .collect();
     without.sort_unstable();
-    // These commands lack the flag. `set` has the flag on its subcommand instead, and the other commands do not operate on a chain.
+    // List the commands that do not have this flag. `set` has the flag on its subcommand instead, and the other listed commands do not
+    // operate on a chain.
     assert_eq!(
         without.join(" "),
         "completion convert explain manual options plugin schema set version"
@@ -257,7 +258,7 @@ async fn scale_changes_an_existing_chain_and_get_watches_it() {
         tool.run("wait chain/a --for=condition=NodesReady"),
         "chain/a condition met\n"
     );
-    // The simulated pods are ready, but no node responds.
+    // `wait` must fail, because no node responds although the simulated pods are ready.
     tool.fails("wait a --timeout=0", 1).assert_contains("node0");
 
     let mut watch = launcher::process(launcher::PROGRAM, tool.path(""))

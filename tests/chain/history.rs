@@ -36,7 +36,7 @@ async fn a_change_is_seen_before_remembered_after_and_taken_back() {
             .contains_key("back-2"),
         "nothing was written"
     );
-    // An error exits with 2, to distinguish it from a difference.
+    // `diff` exits with code 2 on an error, so that scripts can distinguish an error from a difference.
     tool.fails("diff back --release none", 2);
     tool.fails("diff elsewhere.yaml -f elsewhere.yaml", 2);
 

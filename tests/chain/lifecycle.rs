@@ -19,7 +19,7 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
     );
     tool.run("get").assert_contains("life");
 
-    // A second run only takes and releases the lock.
+    // Check that a second `apply` leaves the chain's stored state unchanged. The command only takes and releases the lock.
     let state = |config_maps: &BTreeMap<String, Value>| config_maps["chain-life"]["data"].clone();
     let before = state(&of_chain(&admin, "", "ConfigMap").await);
     let said = tool.run(&format!("apply life --nodes 2 {options}"));
@@ -139,7 +139,7 @@ async fn of_a_large_chain_what_changes_is_named_and_the_rest_counted() {
     let planned = tool.run("apply large --nodes 17 --dry-run=server");
     let done = tool.run("apply large --nodes 17");
     done.assert_contains("statefulset.apps/large-16 created\n");
-    // Only the peer list and the device list change.
+    // Expect changes in two shared ConfigMaps: the list of peers and the list of Syncthing devices.
     let is_list =
         |line: &&str| line.starts_with("configmap/large-live-") && line.ends_with(" configured");
     assert_eq!(done.lines().filter(is_list).count(), 2, "{done}");

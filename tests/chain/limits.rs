@@ -288,7 +288,7 @@ fn a_folder_warns_when_a_change_breaks_quorum() {
 async fn a_quota_on_limits_accepts_a_chain_and_backup_checks_its_pod_before_a_node_stops() {
     let admin = plane().namespace("limits-quota").await;
     let tool = Tool::new(&admin.namespace);
-    // The quota is the sum of the limits of Besu and the RPC proxy.
+    // Set the memory quota to the sum of the memory limits of Besu and the RPC proxy.
     add_quota(&admin, "memory", json!({"limits.memory": "1792Mi"})).await;
     tool.run("create demo --stack evm --nodes 1 --expose-type ClusterIP --wait");
 

@@ -58,7 +58,7 @@ static COMMANDS: LazyLock<String> = LazyLock::new(|| plugins::fixture("commands.
 /// The commands that run until they are interrupted.
 const SERVERS: [&str; 2] = ["dashboard --port 0", "port-forward node0 :80"];
 
-/// Returns the commands that call each operation.
+/// Returns the command lines that make the host run the given plugin operation.
 fn callers(operation: &str) -> Vec<String> {
     let lines: &[&str] = match operation.split_once('-').unwrap().1 {
         "connect" => &[
@@ -81,7 +81,7 @@ fn commands() -> impl Iterator<Item = &'static str> {
     COMMANDS.lines().filter(|line| !line.starts_with('#'))
 }
 
-/// Returns the strings that the callback (`works`) accepts. Passes each string to the callback at least once.
+/// Returns the strings for which the callback (`works`) returns true. Passes each string to the callback at least once.
 fn accepted(strings: &[String], works: &mut impl FnMut(&[String]) -> bool) -> Vec<String> {
     let (mut accepted, mut pending) = (Vec::new(), strings.chunks(8).collect::<Vec<_>>());
     while let Some(group) = pending.pop() {
@@ -94,7 +94,8 @@ fn accepted(strings: &[String], works: &mut impl FnMut(&[String]) -> bool) -> Ve
     accepted
 }
 
-/// Puts the hostile marker into the strings of the plugin's descriptor and of its phase results. Then runs every command.
+/// Puts the hostile marker text into the strings that a plugin returns in its descriptor and while it renders a chain. Then runs every
+/// command.
 async fn mark_phases(plugin: &str, marker: &str) {
     let user = Workstation::new().await;
     let plugins = Plugins::new(user.namespace());

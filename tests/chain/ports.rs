@@ -1,4 +1,4 @@
-//! Tests values that must be unique per chain, such as node ports. Each new chain picks free values and keeps them.
+//! Tests values that must be unique per chain, such as node ports. Each new chain picks values that no other chain uses, and keeps them.
 
 use std::collections::BTreeSet;
 
@@ -99,7 +99,7 @@ async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
             .unwrap();
         assert!(hint.contains(&format!("{flag} 3")), "{said}");
     }
-    // The port range can move, even to a range that overlaps the current one.
+    // Move the chain's node ports to another range. This must work even if the new range overlaps the current range.
     let moved = 32_004;
     second.run(&format!("apply second --nodes 3 --node-port {moved}"));
     second.run(&format!("apply second --node-port {}", moved + 5));

@@ -50,7 +50,7 @@ async fn grant(admin: &Connection, user: &str, said: &str) {
         let made = admin.create(&kind, &admin.namespace, object).await;
         made.unwrap();
     }
-    // The API server's authorizer sees the binding after a short delay.
+    // Wait until the role binding takes effect. The API server's authorizer sees a new binding only after a short delay.
     let flags = chain_cluster::ConnectFlags {
         as_user: Some(user.to_owned()),
         ..plane().flags(&admin.namespace)
@@ -72,7 +72,7 @@ async fn the_role_that_is_printed_is_enough_for_all_that_the_command_does() {
     operations::living_nodes_answer();
     let admin = plane().namespace("role").await;
     let tool = Tool::new(&admin.namespace);
-    // Adding a node runs a hook in the pod of an existing node.
+    // The following steps add a node. That runs a plugin hook in the pod of an existing node.
     let create = operations::pebble("create", "brook");
     let said = tool.fails(&format!("{create} --nodes 1 --as carol"), 1);
     grant(&admin, "carol", &said).await;

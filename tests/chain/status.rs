@@ -89,7 +89,7 @@ async fn what_was_taken_away_by_hand_is_missed_and_the_hint_mends_it() {
     let shown = tool.run("status st");
     shown.assert_contains("3/3 nodes ready");
     shown.assert_lacks("hint");
-    // A node counts as stopped only after `stop`.
+    // Check that `status` shows a node as `Stopped` after the user has run the `stop` command.
     tool.run("stop node1 --chain st");
     wait_until_gone(&admin, "st-1-0").await;
     let shown = tool.run("status st");

@@ -190,7 +190,7 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
     let objects = [config_map(&connection, "a", "1")];
     let mut adopting = plan(&objects, &[]);
     adopting.options.adopt = true;
-    // The object was not created with server-side apply, so its fields conflict.
+    // Force conflicts. The existing object was not created with server-side apply, so applying its fields would otherwise cause a conflict.
     adopting.options.force_conflicts = true;
     adopting.options.name_taken = "call it otherwise".to_owned();
     let refused = async || match apply(&connection, &adopting, &NoHooks).await {
@@ -201,8 +201,9 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
         }
         other => panic!("{other:?}"),
     };
-    // Test each possible location of the chain that owns the object. Its primary namespace can be this namespace, and the chain can then be
-    // live or deleted. Or it can be another namespace, with or without a reference ConfigMap in this namespace.
+    // Test each possible location of the chain that owns the object. In the first two cases, this namespace is the owner's primary
+    // namespace, and the owner is either live or deleted. In the other cases, the owner's primary namespace is elsewhere, and this
+    // namespace may or may not have a reference ConfigMap.
     let store = ClusterStore::new(&connection, "other", "u-other", &connection.namespace);
     let HeadCreation::Created(mut version) =
         store.create_head(&head("other", "u-other")).await.unwrap()

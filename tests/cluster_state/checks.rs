@@ -202,7 +202,7 @@ async fn what_the_server_would_only_show_later_is_found_before() {
         assert!(text.contains(wanted), "no {wanted} in:\n{text}");
     }
 
-    // Another chain has the same claim.
+    // Create another chain that has reserved the same unique value (a claim), here an enode domain.
     let mut other = head("other", "another-uid");
     other.claims = vec!["enode-domain:x".into()];
     let store = ClusterStore::new(&connection, "other", "another-uid", &namespace);

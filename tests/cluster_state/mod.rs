@@ -87,7 +87,7 @@ fn vault(subject: &str, bytes: &[u8]) -> Vault {
     }
 }
 
-/// Hooks that record their calls.
+/// A test implementation of the apply hooks, which records each call.
 #[derive(Default)]
 struct Ear {
     done: Mutex<Vec<(String, Outcome)>>,

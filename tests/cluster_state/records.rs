@@ -387,7 +387,8 @@ async fn a_signpost_stands_in_each_place_but_the_home_and_is_mended() {
             .await
             .unwrap()
     );
-    // This store has read the reference ConfigMap before the last change. Its write must still be based on the ConfigMap's current content.
+    // This store object has read the reference ConfigMap before the last change, so its copy is outdated. Its next write must still be
+    // based on the ConfigMap's current content.
     first
         .write_home_references(&head, &of(&["Service"]))
         .await
@@ -477,7 +478,7 @@ async fn of_many_chains_of_one_name_one_gets_the_place() {
     for number in 0..8 {
         let place = place.clone();
         racers.push(tokio::spawn(async move {
-            // Each chain has two concurrent runs.
+            // Give each pair of concurrent runs the same UID, so that both runs belong to the same chain.
             let uid = format!("uid-{}", number / 2);
             let head = spread("c", &uid, &[&place.namespace]);
             let store = ClusterStore::new(&place, "c", &uid, &format!("home-{uid}"));

@@ -112,7 +112,8 @@ fn only_new_nodes_on_a_shared_pvc_get_the_checking_init_script() {
     };
     place.run("create x --nodes 2 --storage-claim shared --output-dir out");
     assert_eq!(checking(), 2);
-    // Simulate the state of an earlier release, which lacks the `chain.dev/checks-claim` mark.
+    // Simulate the state that an earlier release stored, by renaming the `chain.dev/checks-claim` entry. Earlier releases did not write
+    // that entry.
     let head = "out/state/x/head.json";
     let text = std::fs::read_to_string(place.path().join(head)).unwrap();
     place.write(

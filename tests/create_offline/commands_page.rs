@@ -51,7 +51,8 @@ fn with_nested(command: &Command) -> Vec<&Command> {
     std::iter::once(command).chain(nested).collect()
 }
 
-/// Returns the most common row of each flag that enough commands share, by flag name.
+/// Finds the flags that at least `MIN_SHARED` commands define identically. Returns the most common table row for each of these flags, by
+/// flag name.
 fn shared_rows(root: &Command) -> BTreeMap<String, String> {
     let mut counts: BTreeMap<(String, String), usize> = BTreeMap::new();
     let all = with_nested(root).into_iter().flat_map(arguments);

@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 
 use super::{Place, files};
 
-/// The addresses of the private keys 1 and 2.
+/// The Ethereum addresses of the test private keys with the values 1 and 2.
 const FIRST: &str = "7e5f4552091a69125d5dfcb7b8c2659029395bdf";
 const SECOND: &str = "2b5ad5c4795c026514f8317c7a215e218dccd6cf";
-/// The start of the public keys of the private keys 1 and 2.
+/// The first hex digits of two public keys. They belong to the test private keys with the values 1 and 2.
 const FIRST_ID: &str = "79be667ef9dcbbac55a06295ce870b07";
 const SECOND_ID: &str = "c6047f9441ed7d6d3045406e95c07cd8";
 const MIX_HASH: &str = "0x63746963616c2062797a616e74696e65206661756c7420746f6c6572616e6365";
@@ -105,7 +105,7 @@ fn a_besu_config_file_keeps_its_genesis_and_gets_new_validators() {
         assert_eq!(file["config"][consensus], json!({"blockperiodseconds": 3}));
         assert_eq!(file["alloc"][FIRST]["balance"], "90000000000000000000001");
         let extra_data = file["extraData"].as_str().unwrap();
-        // `ea94` starts a list of two addresses.
+        // In the RLP-encoded `extraData`, the bytes `ea94` start a list of two addresses.
         assert!(
             extra_data.contains("00ea94") && extra_data.ends_with(end),
             "{extra_data}"

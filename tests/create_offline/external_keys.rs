@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 
-/// The public keys of the private keys 1 and 2.
+/// The public keys that belong to the test private keys with the values 1 and 2.
 const KEYS: [&str; 2] = [
     "79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798483ada7726a3c4655da4fbfc0e1108a8fd17b448a68554199c47d08ffb10d4b8",
     "c6047f9441ed7d6d3045406e95c07cd85c778e4b8cef3ca7abac09b95c709ee51ae168fea63dc339a3c58419466ceaeef7f632653266d0e1236431a950cfe52a",

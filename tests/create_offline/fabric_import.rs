@@ -98,7 +98,7 @@ fn the_folder_beside_the_files_keeps_every_identity() {
         place
             .run(&format!("{CREATE} --dry-run=client -o spec"))
             .assert_lacks("PRIVATE KEY");
-        // The chain has the CA's key, and no longer needs the folder.
+        // Delete the imported folder. The chain has stored the CA's private key, so the next apply must work without the folder.
         fs::remove_dir_all(place.path().join(tree)).unwrap();
         let output = place
             .command("apply demo --peers 3 --output-dir out")

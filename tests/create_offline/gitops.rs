@@ -107,7 +107,7 @@ fn nodes_of_a_chain_that_runs_restart_one_after_the_other() {
     let steps = documents(&place.path().join("out/gitops/flux/kustomizations.yaml"));
     let after = |at: usize| steps[at]["spec"]["dependsOn"].as_array().unwrap().len();
     assert_eq!([after(0), after(1), after(2), after(4)], [0, 1, 2, 2]);
-    // A removed node no longer has a sync wave.
+    // Remove one node, and check that its Argo CD sync wave disappears too.
     place.run("apply demo --nodes 3 --output-dir out --no-secrets");
     assert_eq!(waves(), ["1", "2", "3"]);
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{Place, files};
 
-/// The address of the private key 1.
+/// The Ethereum address of the test private key with the value 1.
 const VALIDATOR: &str = "7e5f4552091a69125d5dfcb7b8c2659029395bdf";
 
 /// Creates a chain of one node from a genesis file, and returns its stored public data.

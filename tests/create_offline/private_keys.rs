@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{Place, files};
 
 const KEY: &str = "3b88eb260ebb85edca52277d0042691ebf008fa26784e36bd01257b61a214de6";
-/// The address of the private key 1.
+/// The Ethereum address of the test private key with the value 1.
 const VALIDATOR: &str = "7e5f4552091a69125d5dfcb7b8c2659029395bdf";
 const CREATE: &str = "create demo -f chain.yaml --output-dir out";
 
@@ -117,7 +117,8 @@ fn a_chaincode_folder_with_a_wallet_is_refused() {
     place.refused(CREATE, 1).assert_contains("`clerk.id`");
     place.write("code/.chainignore", "!clerk.id");
     place.run(CREATE);
-    // The chain already stores this version of the folder, so the exposed key causes only a warning.
+    // Remove the `.chainignore` entry that explicitly allows the key file. The chain already stores this version of the folder, so the
+    // exposed key causes only a warning.
     place.write("code/.chainignore", "");
     messages(&place, CREATE).assert_contains("`clerk.id` are exposed");
 }

@@ -65,7 +65,7 @@ fn assert_golden(place: &Place, out: &str, golden: &str) {
     }
 }
 
-/// Copies the nodes of a golden chain into a new test folder.
+/// Copies the node folders of a reference chain, which `cloud-config` generated, into a new test folder.
 fn place_with(golden: &str) -> Place {
     let place = Place::new();
     for (name, bytes) in files(&Path::new(GOLDEN).join(golden)) {

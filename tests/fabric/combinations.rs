@@ -35,7 +35,7 @@ async fn every_combination_is_taken_strictly_by_the_server() {
                     "--chaincode dind",
                 ]
             };
-            // The state database does not affect how chaincode runs, so CouchDB needs only one runner.
+            // With CouchDB, test only the first way to run chaincode. The state database does not affect how chaincode runs.
             let ways = if state == "couchdb" { &ways[..1] } else { ways };
             for way in ways {
                 if *way == "--chaincode dind" && release == "3.1" {

@@ -23,7 +23,7 @@ use super::listener::{self, Listening};
 use super::mounts::{self, Pod};
 use super::plane::ControlPlane;
 
-/// The `sh` of peers and orderers.
+/// The path of the fake `sh` program that the test pods of peers and orderers use.
 const SHELL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fabric/sh");
 
 /// The simulator and its listeners. Dropping it stops all of them.
@@ -252,7 +252,7 @@ impl Nodes {
 }
 
 impl Front {
-    /// Starts a simulator behind all pods of the named chain, in all namespaces.
+    /// Starts a Fabric simulator that answers requests to all pods of the named chain, in all namespaces.
     pub fn of(plane: &ControlPlane, chain: &str) -> Self {
         Self::of_release(plane, chain, Release::V2_5)
     }

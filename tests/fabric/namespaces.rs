@@ -55,7 +55,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     }
     assert!(signpost(one, home).await.is_none(), "the head is there");
 
-    // Listing chains.
+    // Test the commands that list chains.
     let shown = here.run("get");
     let way = format!("primary: -n {home}");
     shown.assert_contains("net");
@@ -91,7 +91,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     assert!(code == Some(0) && said.contains(&note), "{said}");
     lines.assert_contains("net-peer0-0");
 
-    // Operations and changes.
+    // Test the commands that run operations or change the chain.
     let (code, shown, said) = here.output("run");
     assert!(code == Some(0) && said.contains(&note), "{said}");
     shown.assert_contains("channel-create");

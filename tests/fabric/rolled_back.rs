@@ -20,7 +20,8 @@ async fn the_members_of_a_channel_follow_apply_and_rollback() {
         .assert_contains("run identity-revoke User1@org1");
     assert_eq!(members(), 2);
 
-    // This rollback adds no subject, so `after-ready` runs only because the hook's result requests it.
+    // Remove an organization from the channel, and roll back. The rollback adds no node or organization to the spec. So the `after-ready`
+    // hook runs only because the `before-apply` hook has requested it.
     one.run("run channel-remove-org ch org=org2 --chain back");
     one.run("rollback back");
     assert_eq!(members(), 2);

@@ -56,7 +56,7 @@ async fn apply_completes_an_upgrade_and_rollback_reverts_it() {
     assert_eq!(servers(&operator).await, ["up-kv-a"]);
     assert_eq!(sequences(&front), [1, 2, 3]);
 
-    // A new policy needs no new server.
+    // Change only the endorsement policy. This must not start a new chaincode server.
     write("image: 'example/kv:1', policy: \"OR('AMSP.member')\"");
     operator.run("apply -f chain.yaml --wait");
     assert_eq!(servers(&operator).await, ["up-kv-a"]);

@@ -13,8 +13,8 @@ async fn channels_and_organizations_are_seen_in_a_browser() {
         "create shown --stack fabric --orgs swa,swb --orderer-org swo --peers 2 --orderers 3 \
          --channel trade --chaincode kv=example/kv:1 --wait",
     );
-    // Expect at least 12 links, because each of the 4 peers is linked to all 3 orderers. Links between nodes of the same kind cannot reach
-    // that number: there are at most 9.
+    // Expect at least 12 links in the graph, because each of the 4 peers is linked to all 3 orderers. The test cannot pass without
+    // peer-to-orderer links, because there are at most 9 links between nodes of the same kind.
     let graph = one.run("graph shown");
     assert!(graph.matches(" --- ").count() >= 12, "{graph}");
     let page = Dashboard::start(&one);

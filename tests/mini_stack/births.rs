@@ -177,7 +177,7 @@ fn timed_a_hostile_plugin_ends_its_own_run_and_the_next_one_works() {
     wish["spec"]["services"]["chorus"] = json!("hostile");
     let bad = resolved_from(wish, &mut catalog);
     let runtime = runtime_with_short_timeout();
-    // The first run compiles the sample plugins, which must not count toward the time limit.
+    // Run once before the time is measured. This first run compiles the sample plugins, which must not count toward the time limit.
     run(&bad, &Known::default(), &run_inputs(words), &runtime).unwrap_err();
     let begun = Instant::now();
     let fault = run(&bad, &Known::default(), &run_inputs(words), &runtime).unwrap_err();

@@ -81,7 +81,7 @@ fn a_new_node_changes_of_the_old_objects_only_lists_of_peers_and_the_budget() {
                 changed.push(old.display());
             }
         }
-        // The disruption budget changes with the number of nodes.
+        // Expect the `PodDisruptionBudget` to change too, because it depends on the number of nodes.
         let budget = changed.pop().unwrap();
         budget.assert_starts_with("poddisruptionbudget");
         let peers = [0, 1, 2].map(|i| format!("configmap/demo-node{i}-live"));

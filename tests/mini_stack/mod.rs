@@ -79,7 +79,8 @@ fn resolved(words: SampleNames, nodes: usize) -> Resolved {
     resolved_from(wish(words, nodes), &mut Catalog::default())
 }
 
-/// Returns the user's consent to the secret sharing that both descriptors declare.
+/// Returns the user's consent that lets one sample plugin share a secret with another. The descriptors of both plugins declare this
+/// sharing.
 fn consent(words: SampleNames) -> BTreeSet<(String, String, String)> {
     BTreeSet::from([(
         words.translate("talker"),
@@ -99,7 +100,7 @@ fn run_inputs(words: SampleNames) -> RunInputs {
     }
 }
 
-/// Expands the stack's subjects, and runs the pipeline on them.
+/// Asks the stack plugin for the chain's subjects, such as its nodes. Then runs the host's rendering pipeline on those subjects.
 fn run(
     resolved: &Resolved,
     known: &Known,

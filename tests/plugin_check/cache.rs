@@ -82,7 +82,7 @@ fn several_commands_at_once_share_one_file() {
 #[test]
 fn who_has_no_cache_is_told_why_unless_none_is_wanted() {
     let user = User::new();
-    // A file with this name blocks the cache directory, even for root.
+    // Create a regular file at the path of the cache directory. Then nobody can create that directory, not even root.
     std::fs::write(user.path(".cache"), "").unwrap();
     let said = note(&mut user.command());
     let folder = user.path(".cache/kubectl-chain/plugins");
@@ -94,7 +94,7 @@ fn who_has_no_cache_is_told_why_unless_none_is_wanted() {
     assert_eq!(note(user.command().env("KUBECTL_CHAIN_CACHE", &own)), "");
     assert_eq!(std::fs::read_dir(own.join("plugins")).unwrap().count(), 1);
     assert_eq!(note(user.command().env("KUBECTL_CHAIN_CACHE", "")), "");
-    // A user in a container often has no home directory.
+    // Test without a home directory, which is common for a user in a container.
     assert_eq!(note(user.command().env_remove("HOME")), "");
     assert_eq!(note(user.command().env("HOME", "/no/such/home")), "");
 }

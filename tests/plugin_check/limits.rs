@@ -51,7 +51,7 @@ fn a_default_has_the_limits_of_its_flag() {
 #[test]
 fn the_output_of_all_calls_shares_one_budget() {
     let user = User::new();
-    // Each node returns 1.2 MB, which would take 250 MB as parsed JSON.
+    // Make the plugin return 1.2 MB of JSON for each node. Parsing that JSON would take 250 MB of memory.
     let pod = "---\nkind: ConfigMap\napiVersion: v1\nmetadata: {name: 'demo-{{ subject.name }}'}\n\
         data: {{ [{}] * 400000 }}\n";
     stack(&user, IMAGES, pod);

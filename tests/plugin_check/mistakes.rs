@@ -50,7 +50,8 @@ async fn a_secret_that_does_not_come_from_entropy_is_none() {
             line.assert_ends_with(&format!("{what}, so it is predictable"));
         }
     }
-    // A value from the user is the same in every run, but is still a secret.
+    // Pass a private key as an option. The check must not report this key as predictable: it is the same in every run, but only the user
+    // knows it.
     let given = json!({"key": "a key that its owner has had for years"});
     assert_eq!(found_with(given).await, Vec::<String>::new());
 }

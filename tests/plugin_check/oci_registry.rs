@@ -205,7 +205,7 @@ impl State {
             };
         }
         let method = request.method.as_str();
-        // Google's registry requires the header even for an empty body.
+        // Reject an upload that has no `Content-Length` header. Google's registry requires that header even for an empty body.
         if ["POST", "PUT"].contains(&method) && !request.has_length {
             return reply(411, b"");
         }

@@ -39,7 +39,8 @@ fn a_new_version_needs_a_grant_to_read_a_saved_value_as_a_path() {
             "chain.yaml",
             user.run("apply demo --output-dir out -o spec").as_bytes(),
         );
-        // The plugin cannot request the grant for itself.
+        // Publish a version that lists the file in its own `permissions`. That must not be enough to read the file: only the user can grant
+        // access.
         publish(
             &user,
             2,

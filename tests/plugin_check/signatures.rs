@@ -19,7 +19,7 @@ use super::installed::User;
 use super::oci_registry::{OciRegistry, digest};
 use super::*;
 
-/// A signer that uses the format of minisign.
+/// Creates test signatures in the format of the minisign tool.
 struct Minisign {
     id: [u8; 8],
     pair: Ed25519KeyPair,
@@ -52,7 +52,7 @@ impl Minisign {
     }
 }
 
-/// A signer that uses the format of cosign.
+/// Creates test signatures in the format of the cosign tool.
 struct Cosign(EcdsaKeyPair);
 
 impl Cosign {
@@ -214,7 +214,7 @@ fn an_artifact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     let said = user.run(&format!("plugin install {other} --unsigned -y"));
     assert_eq!(said, "plugin/hostile updated\n");
 
-    // For a file, cosign signs the raw bytes.
+    // Sign the raw bytes of the component, as cosign does for a file.
     user.write("good.wasm.sig", maker.sign(&component).as_bytes());
     let said = user.run("plugin install good.wasm --key cosign.pub");
     assert_eq!(said, "plugin/hostile updated\n");

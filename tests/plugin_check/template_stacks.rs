@@ -92,7 +92,7 @@ fn keys_ids_and_the_genesis_fit_together_and_survive_changes() {
     assert_eq!(parse("node4/genesis.json"), genesis);
     assert_eq!(output(&user, "node0/config.toml"), config);
     output(&user, "node4/config.toml").assert_contains("@demo-node3:");
-    // The budget covers all five nodes, and allows one eviction.
+    // Check the `PodDisruptionBudget`. It covers all five nodes, and allows the eviction of one node.
     output(&user, "../demo.yaml").assert_contains("minAvailable: 4");
 }
 
@@ -145,16 +145,16 @@ fn byte_filters_match_published_vectors() {
     let user = User::new();
     copy(&user, "anvil", &[]);
     let vectors = [
-        // RFC 4648, section 10.
+        // This test vector is from RFC 4648, section 10.
         ("'Zm9vYmFy' | b64decode | hexencode", "666f6f626172"),
-        // draft-msporny-base58, section 5.
+        // This test vector is from draft-msporny-base58, section 5.
         ("'0x0000287fb4cd' | hexdecode | b58encode", "11233QC4"),
-        // FIPS 180-2, appendix B.1.
+        // This test vector is from FIPS 180-2, appendix B.1.
         ("('616263' | hexdecode | sha256)[:16]", "ba7816bf8f01cfea"),
-        // The selector of ERC-20's `transfer`.
+        // The expected value is the function selector of ERC-20's `transfer`.
         ("('transfer(address,uint256)' | keccak256)[:8]", "a9059cbb"),
         ("'00ff' | hexdecode | list", "[0,255]"),
-        // RFC 4231, test case 2.
+        // This test vector is test case 2 of RFC 4231.
         (
             "('what do ya want for nothing?' | hmac_sha256('Jefe'))[:16]",
             "5bdcc146bf60754e",

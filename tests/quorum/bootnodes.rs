@@ -10,7 +10,7 @@ use super::Operator;
 use super::plane::plane;
 use crate::support::launcher;
 
-/// The public key of the private key 1, whose address is the validator in [`EXTRA_DATA`].
+/// The public key that belongs to the test private key with the value 1. The address of this key is the validator in [`EXTRA_DATA`].
 const KEY: &str = "79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798\
                    483ada7726a3c4655da4fbfc0e1108a8fd17b448a68554199c47d08ffb10d4b8";
 const EXTRA_DATA: &str = "0xf83aa00000000000000000000000000000000000000000000000000000000000000000\

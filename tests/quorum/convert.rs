@@ -49,7 +49,7 @@ async fn a_file_of_qubernetes_is_a_chain_and_external_nodes_are_a_party() {
     );
     let genesis: serde_json::Value = serde_json::from_str(&one.file("genesis.json").await).unwrap();
     assert_eq!(genesis["config"]["chainId"], 1235);
-    // The accounts of the two nodes, and the ten funded accounts.
+    // Expect 12 accounts in the genesis file: one for each of the two nodes, and ten funded accounts.
     assert_eq!(genesis["alloc"].as_object().unwrap().len(), 12);
     // Applying the same file again changes nothing.
     let again = one.run("apply net -f qubernetes.yaml");

@@ -61,7 +61,7 @@ async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_w
     let said = one.fails("stop node0");
     said.assert_contains("this leaves 2: node1, node2; node3 is already down");
     said.assert_contains("kubectl chain start node3 --chain r");
-    // Restarts also count the stopped node.
+    // A change that restarts nodes is refused too, because the quorum check counts the stopped node as down.
     let said = one.fails("apply r --client-verbosity 4");
     said.assert_contains("3 must run, and node3 is stopped");
     one.run("apply r --client-verbosity 3");

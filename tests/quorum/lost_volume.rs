@@ -38,7 +38,7 @@ async fn lost_private_state_is_reported_until_the_user_accepts_the_loss() {
     };
     reports_repair("status p");
 
-    // Nothing changes before the user has seen and accepted the loss.
+    // Count the PVCs, to check that nothing changes until the user has seen and accepted the data loss.
     let claims = one.of_chain("", "PersistentVolumeClaim").await.len();
     let plan = one.run("repair node1 --dry-run");
     plan.assert_starts_with("node1: cannot be recovered: ");

@@ -188,7 +188,7 @@ async fn an_ingress_gives_addresses_with_and_without_tls() {
     one.run("create -f chain.yaml");
     let ingresses = one.of_chain("networking.k8s.io", "Ingress").await;
     assert_eq!(ingresses.len(), 2);
-    // With a plain host, the external port is the same as the internal port.
+    // If a node has only an external host and no port, the exported address uses the node's internal port number.
     let told = one.run("export front --party one");
     for address in [
         "plain.example:30303",

@@ -98,7 +98,7 @@ async fn a_network_moves_node_by_node_and_back() {
     assert_eq!(genesis["gasLimit"], "0xE0000000", "it is the one there was");
     assert!(reached(&one, "node1").starts_with("pod/node1-deployment-"));
 
-    // Each response reports a higher block.
+    // Make the simulated node report a higher block number in each response.
     let height = AtomicU64::new(1);
     let port = serve(move || json!(format!("{:#x}", height.fetch_add(1, Ordering::Relaxed))));
     for node in 1..=4 {

@@ -47,8 +47,9 @@ impl Besu {
         !self.has_flag || self.is_from([26, 6])
     }
 
-    /// Returns the node's membership in three groups. Nodes can produce blocks together only if they share a group. The groups are, in
-    /// order: nodes that read both message encodings, nodes that write the legacy encoding, and nodes that write the current encoding.
+    /// Returns three flags that describe which consensus message encodings this Besu version supports. The flags mean, in order: reads both
+    /// encodings, writes the legacy encoding, and writes the current encoding. Nodes can produce blocks together only if one of the flags
+    /// is true for all of them.
     pub fn groups(&self) -> [bool; 3] {
         let writes_legacy = self.has_flag || !self.is_from([26, 1]);
         [self.is_from([26, 6]), writes_legacy, !writes_legacy]

@@ -25,7 +25,7 @@ pub enum Stack {
 }
 
 pub enum Origin {
-    /// A chain that `create` makes. Holds the entries of the chain's `spec`.
+    /// A chain that the scenario creates with the `create` command. The value is the YAML text of the fields in the chain's `spec`.
     Created(&'static str),
     /// A chain that an earlier release created, loaded from `tests/fixtures/released`. Its names and namespaces are fixed, so a
     /// scenario holds the mutex while it uses the chain.

@@ -2,12 +2,12 @@
 
 use super::snapshot::{BAD_IMAGE, Snapshot};
 
-/// How much of a chain a command may change, from least to most.
+/// How much of a chain a command may change. The variants are ordered from least to most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scope {
     /// The command changes nothing and takes no lock.
     Query,
-    /// The command may affect pods. It changes no pod template, and does not change which plugin builds the chain uses.
+    /// The command may affect running pods. It must not change a pod template, or the plugin builds that the chain uses.
     Pods,
     /// The command changes only its own part of the spec.
     Amendment,
@@ -58,7 +58,8 @@ impl Command {
         }
     }
 
-    /// Returns the entries of [`Snapshot::settings`] that a successful run sets. An empty value means that the entry is absent.
+    /// Returns the settings and values that this command sets if it succeeds. The setting names are the same as in [`Snapshot::settings`].
+    /// An empty value means that the setting must be absent afterward.
     pub fn sets(&self, chain: &Snapshot) -> Vec<(String, &str)> {
         match self.words()[..] {
             _ if self.scope() == Scope::Query => Vec::new(),

@@ -6,7 +6,7 @@ use super::chains::Chain;
 use super::world::World;
 use crate::support::hints::suggested;
 
-/// The public keys of the private keys 2 and 3.
+/// The public keys that belong to the test private keys with the values 2 and 3.
 const KEYS: [&str; 2] = [
     "c6047f9441ed7d6d3045406e95c07cd85c778e4b8cef3ca7abac09b95c709ee51ae168fea63dc339a3c58419466ceaeef7f632653266d0e1236431a950cfe52a",
     "f9308a019258c31049344f85f89d5229b531c845836f99b08601f113bce036f9388f7b0f632de8140fe337e62a37f3566500a99934c2231b6cb9fd7584b8e672",

@@ -187,7 +187,7 @@ const QUERIES: &[Choice] = &[
 struct Generator {
     /// The chain of the first party.
     first: &'static Chain,
-    /// The chain of the party that acts.
+    /// The chain of the party that runs the step that is being generated.
     chain: &'static Chain,
     /// The random state. It is a hash chain, so that a seed gives the same steps on every platform and with every version of the
     /// dependencies.

@@ -127,9 +127,9 @@ impl Transition<'_> {
             }
             for outcome in self.outcomes {
                 let value = value_of(&outcome.command);
-                // A successful command rules out the earlier values of the setting, except for `repair` and `rotate`. These two commands do
-                // not always start a stopped node: `repair` does so only if the node needs a repair, and `rotate` only if its plan includes
-                // a start.
+                // After a successful command, the earlier values of the setting are no longer acceptable. `repair` and `rotate` are
+                // exceptions, because they do not always start a stopped node. `repair` starts the node only if it needs a repair, and
+                // `rotate` only if its plan includes a start.
                 if value.is_some()
                     && outcome.succeeded()
                     && !["repair", "rotate"].contains(&outcome.command.verb())

@@ -23,9 +23,9 @@ pub fn party_of(node: &str) -> &str {
 /// The nodes of all parties, named by [`Chain::member`].
 pub struct Network {
     chain: &'static Chain,
-    /// The address or key by which the consensus knows each node.
+    /// The address or public key that identifies each node in the consensus protocol.
     pub identities: BTreeMap<String, String>,
-    /// The nodes whose processes work.
+    /// The nodes whose processes are running and working.
     pub running: BTreeSet<String>,
     /// The GoQuorum Raft members that lost their logs. The value is the cluster's highest Raft ID at the time of the loss.
     lost_logs: BTreeMap<String, u16>,
@@ -48,11 +48,11 @@ pub struct Network {
     /// blocks that another party has.
     pub has_forked: bool,
     pub ledger: Ledger,
-    /// The nodes that run without peers, until their pods are replaced.
+    /// The nodes that run without any connection to other nodes. A node stays isolated until its pod is replaced.
     pub isolated: BTreeSet<String>,
-    /// The nodes that run far behind the others, until their pods are replaced.
+    /// The nodes that lag far behind the other nodes. A node keeps lagging until its pod is replaced.
     pub held_back: BTreeSet<String>,
-    /// The last process of each Besu node.
+    /// The Besu container with which each node last started, by node name.
     pub besu: BTreeMap<String, Besu>,
     voters: Voters,
     raft: Cluster,
@@ -83,8 +83,8 @@ impl Network {
         }
     }
 
-    /// Reads the identities of all new nodes, and reads the identity of the starting node again. On the first call, the nodes become the
-    /// genesis voters.
+    /// Reads the address or public key of each new node from the snapshot. Also rereads it for the node that is starting (`starting`). On
+    /// the first call, the nodes become the genesis validators.
     pub fn learn(&mut self, party: &Chain, snapshot: &Snapshot, starting: &str) {
         let (facts, is_genesis) = (&snapshot.facts, self.identities.is_empty());
         for (id, facts) in
@@ -185,7 +185,7 @@ impl Network {
         voters.iter().filter(|(node, _)| node != absent).count() >= self.needed()
     }
 
-    /// Returns whether the voter set contains a public key that no longer belongs to any node.
+    /// Returns whether the set of validators contains a public key that no longer belongs to any node.
     pub fn has_orphaned_vote(&self) -> bool {
         self.voters
             .members
@@ -228,7 +228,7 @@ impl Network {
         }
     }
 
-    /// Lets restored nodes fetch blocks from their peers. Fabric's orderers cannot do that.
+    /// Lets nodes that were restored from a backup fetch the missing blocks from connected nodes. Fabric orderers cannot do that.
     fn exchange_blocks(&mut self) {
         // Only the largest group of connected nodes can have a quorum.
         let group = |node: &String| {
@@ -381,7 +381,7 @@ impl Network {
             .get(node)
             .copied()
             .unwrap_or(self.ledger.height);
-        // The count includes the node itself.
+        // Add 1, because the peer count in CITA-Cloud's network status includes the node itself.
         let peer_count = self.peers(node).len() as u64 + 1;
         Some(match method {
             "GetBlockNumber" => BlockNumber { block_number }.encode_to_vec(),

@@ -25,7 +25,7 @@ use crate::fabric::{front, mounts};
 
 pub struct Nodes {
     pub network: Arc<Mutex<Network>>,
-    /// The nodes that have a working pod, but lack data that they cannot fetch by themselves.
+    /// The nodes that have a working pod, but have lost data that they cannot fetch from other nodes.
     pub damaged: BTreeSet<String>,
     chain: &'static Chain,
     /// The pods whose containers run, by node.
@@ -64,7 +64,7 @@ pub async fn follow(nodes: Arc<tokio::sync::Mutex<Nodes>>, connection: Connectio
             };
         let mut nodes = nodes.lock().await;
         if !pod.is_null() {
-            // A new pod may have a new key.
+            // Check whether this pod is new, because the node in a new pod may have a new key.
             if known.insert(uid(&pod).to_string()) {
                 let snapshot = Snapshot::read(&connection, &name).await;
                 nodes

@@ -70,7 +70,7 @@ pub struct Snapshot {
     pub head: Value,
     /// The chain's current revision, as stored in the cluster.
     pub revision: Value,
-    /// The plugins' facts, by subject and role.
+    /// The public data (facts) that plugins have published, by subject ID and plugin role.
     pub facts: Value,
     /// The bundles of the other parties, by name.
     pub parties: Value,
@@ -148,7 +148,8 @@ impl Snapshot {
             };
             let labels = &pod["metadata"]["labels"];
             let is_current = match labels["pod-template-hash"].as_str() {
-                // A Deployment names its current ReplicaSet only in the message of a condition.
+                // For a Deployment, search the status conditions for the pod's template hash. A Deployment names its current ReplicaSet
+                // only in the message of a condition.
                 Some(hash) => {
                     set["status"]["updatedReplicas"] == 1
                         && set["status"]["conditions"].to_string().contains(hash)

@@ -1,4 +1,4 @@
-//! One chain with its simulated nodes, and the steps that act on it.
+//! The test environment of a scenario: one chain, its simulated nodes, and the steps that act on the chain.
 
 mod faults;
 pub mod hosts;
@@ -28,7 +28,7 @@ use crate::support::guests;
 use crate::support::hints::suggested;
 use crate::support::operator::Operator;
 
-/// The node of another party, for `join`. Its private key is 1.
+/// A file for `join` that lists one node of another party. The node's private key has the value 1.
 const EXTERNAL_NODES: &str = "external_nodes:
 - Node_UserIdent: remote
   Node_Acct_Addr: '0x7e5f4552091a69125d5dfcb7b8c2659029395bdf'
@@ -41,7 +41,7 @@ pub struct World {
     /// Whether commands run with empty local folders, to simulate a second user of the same chain.
     pub is_teammate: bool,
     pub bucket: Server,
-    /// The chain after the last step.
+    /// A snapshot of the chain's Kubernetes objects, taken after the last step.
     pub now: Snapshot,
     /// The steps and the output of their commands.
     pub log: String,

@@ -68,10 +68,10 @@ impl Browser {
             format!("--user-data-dir={}", profile.path().display()),
         ];
         if rustix::process::geteuid().is_root() {
-            // Chromium refuses to run as root with its sandbox enabled.
+            // Disable the sandbox, because Chromium refuses to run as root with its sandbox enabled.
             flags.push("--no-sandbox".to_owned());
         }
-        // The protocol uses file descriptors 3 and 4.
+        // Start the browser through `sh` to set up file descriptors 3 and 4. Chromium uses them for the `DevTools` protocol.
         let mut process = Command::new("sh")
             .args(["-c", "exec \"$@\" 3<&0 4>&1 </dev/null >/dev/null", "sh"])
             .arg(program)

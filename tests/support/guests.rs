@@ -9,9 +9,9 @@ use chain_plugin_toolchain::{CONTRACT_VERSION, component, guest, index, section}
 use chain_runtime::{Plugin, Runtime};
 use sha2::{Digest as _, Sha256};
 
-/// Selects a variant of the sample plugins. One variant uses the current sources. The others use the SDK 1.0 sources, in which the stack,
-/// roles, plugins, containers and kinds are renamed. If a test passes with each variant, the host does not depend on these names, and
-/// existing third-party code still builds and runs.
+/// Selects a variant of the sample plugins. One variant uses the current sources. The other variants use the SDK 1.0 sources, with
+/// different names for the stack, roles, plugins, containers and kinds. A test that passes with every variant shows two things. The host
+/// does not depend on these names, and existing third-party code still builds and runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SampleNames {
     /// The current sources in `sample-plugins`.

@@ -7,7 +7,7 @@ use chain_runtime::Catalog;
 use clap::error::ErrorKind;
 use kubectl_chain::app;
 
-/// Subcommands whose suggestions must name a namespace.
+/// If the output suggests one of these subcommands, the suggested command must name a namespace.
 const VERBS: &str = "apply backup cp create dashboard delete describe diff doctor events exec export get graph history join list \
     logs metrics port-forward repair report restart restore rollback rotate run scale set start status stop take-over wait";
 

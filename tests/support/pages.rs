@@ -60,7 +60,7 @@ pub fn commands(block: &str) -> Vec<String> {
             continue;
         }
         let mut command = line.to_owned();
-        // A quoted script continues to its closing quote.
+        // Also include the following lines if this line opens a quoted script. The command continues until the closing quote.
         if line.ends_with(" '") {
             for next in lines.by_ref() {
                 command.push('\n');
@@ -79,7 +79,7 @@ pub fn commands(block: &str) -> Vec<String> {
 pub fn words(folder: &Path, line: &str) -> Vec<String> {
     let split = r#"kubectl() { shift; printf '%s\0' "$@" >&9; }"#;
     let line = line.split(" | ").next().unwrap();
-    // The page assumes that the folder of a redirection exists.
+    // If the command redirects its output to a file, create the file's folder. The page assumes that this folder exists.
     if let Some((_, target)) = line.rsplit_once(" > ") {
         let file = target.split_whitespace().next().unwrap();
         std::fs::create_dir_all(folder.join(file).parent().unwrap()).unwrap();

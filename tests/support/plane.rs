@@ -84,7 +84,7 @@ impl ControlPlane {
         self.kubeconfig.with_file_name("exec")
     }
 
-    /// Returns the folder with one folder for each pod, as the control plane's README describes it.
+    /// Returns the folder that has one subfolder for each simulated pod. See `tests/controlplane/README.md` for the layout.
     pub fn pods_folder(&self) -> PathBuf {
         self.kubeconfig.with_file_name("pods")
     }
@@ -116,7 +116,8 @@ impl ControlPlane {
         connection
     }
 
-    /// Binds the `ClusterRole` `role` to `user` in the namespace of `admin`, and returns a connection as that user.
+    /// Grants the given `ClusterRole` to a user, and returns a connection as that user. The grant applies to the namespace of the `admin`
+    /// connection.
     pub async fn user(&self, admin: &Connection, user: &str, role: &str) -> Connection {
         let binding = json!({
             "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
@@ -134,7 +135,7 @@ impl ControlPlane {
             ..self.flags(&admin.namespace)
         };
         let connection = Connection::open(&flags).await.unwrap();
-        // The API server's authorizer sees the binding after a short delay.
+        // Wait until the role binding takes effect. The API server's authorizer sees a new binding only after a short delay.
         for _ in 0..100 {
             let rights = connection.rights(&admin.namespace).await.unwrap();
             let get = chain_cluster::rights::Right::each("", "pods", &["list"]);

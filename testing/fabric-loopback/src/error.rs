@@ -17,7 +17,7 @@ pub enum Error {
     /// No listed folder has the release that a test needs.
     #[error("{variable} lists no folder with the programs of Fabric {releases}")]
     MissingRelease {
-        /// The environment variable.
+        /// The name of the environment variable that lists the folders of Fabric binaries.
         variable: &'static str,
         /// The releases that the test accepts.
         releases: String,
@@ -75,7 +75,7 @@ pub enum Error {
     TimedOut {
         /// The name of the process.
         name: String,
-        /// The expected state.
+        /// The state that the process did not reach before the timeout.
         state: &'static str,
         /// The timeout.
         after: Duration,

@@ -27,7 +27,7 @@ pub struct Tls {
     pub server_name: String,
     /// The trusted root CAs, in PEM.
     pub roots: String,
-    /// The client certificate and key for mutual TLS, in PEM.
+    /// The client certificate and its private key for mutual TLS, both in PEM format.
     pub identity: Option<(String, String)>,
 }
 

@@ -77,7 +77,7 @@ impl Node {
             .map_err(file("open", &path))?;
         let errors = log.try_clone().map_err(file("open", &path))?;
         let mut command = Command::new("unshare");
-        // A non-root user needs a user namespace to become root.
+        // Check whether the test runs as root. Any other user needs a Linux user namespace to start the process as root.
         let is_root = fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0);
         command.args(if is_root { &["--mount"][..] } else { &["-rm"] });
         command.args(["--", "sh", "-ec", CHROOT_SCRIPT]);
@@ -228,7 +228,7 @@ impl Loopback {
             .iter()
             .map(|(name, value)| (name.clone(), root::localized(value, address)))
             .collect();
-        // The container image sets this default.
+        // Set `FABRIC_CFG_PATH` to the same default value as in the container image.
         env.entry("FABRIC_CFG_PATH".to_owned())
             .or_insert_with(|| "/etc/hyperledger/fabric".to_owned());
         Ok(Node {
@@ -322,7 +322,7 @@ fn folder() -> Result<PathBuf, Error> {
     );
     let path = std::env::temp_dir().join(name);
     if path.exists() {
-        // An earlier process with the same PID left this folder behind.
+        // Remove the existing folder. An earlier process with the same PID left it behind.
         fs::remove_dir_all(&path).map_err(file("remove", &path))?;
     }
     fs::create_dir_all(&path).map_err(file("make", &path))?;

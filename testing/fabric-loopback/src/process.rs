@@ -57,8 +57,8 @@ pub struct Process {
     pub name: String,
     /// The program to run.
     pub kind: Kind,
-    /// The host names that this process can resolve, each with the name of the process that it refers to. Each process has its own map,
-    /// because a name such as `basic` refers to a different server in each organization.
+    /// The host names that this process can resolve. Maps each host name to the name of the target process. Each process has its own map,
+    /// because a host name such as `basic` refers to a different server in each organization.
     pub hosts: BTreeMap<String, String>,
     /// The complete set of environment variables.
     pub env: BTreeMap<String, String>,

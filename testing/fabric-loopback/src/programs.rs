@@ -67,7 +67,7 @@ impl Programs {
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         text.lines()
             .find_map(|line| line.trim().strip_prefix("Version: "))
-            // All releases except 1.4 prefix the version with `v`.
+            // Remove the `v` before the version number. Every Fabric release except 1.4 prints that prefix.
             .map(|version| version.trim_start_matches('v').to_owned())
             .ok_or(Error::Release(text))
     }

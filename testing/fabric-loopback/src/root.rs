@@ -30,10 +30,10 @@ pub fn make(root: &Path, programs: &Programs, process: &Process, hosts: &str) ->
         let path = root.join(folder);
         fs::create_dir_all(&path).map_err(file("make", path))?;
     }
-    // A bind mount needs an existing file.
+    // Create an empty file at the program's path. The program is bind-mounted there later, and the mount target must exist.
     write(&root.join(PROGRAM), b"")?;
     write(&root.join("etc/hosts"), hosts.as_bytes())?;
-    // No DNS: only the names in /etc/hosts can be resolved.
+    // Disable DNS, so that the process can resolve only the names in /etc/hosts.
     write(&root.join("etc/nsswitch.conf"), b"hosts: files\n")?;
     if process.kind != Kind::Chaincode {
         copy(&programs.configuration(), &root.join(CONFIGURATION))?;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 pub use chain_rehearsal::Chain as Network;
 
-/// The plugin that fills the orderer role.
+/// Selects the plugin that runs the orderers of a test network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Orderers {
     /// `orderer_raft`.
@@ -28,9 +28,9 @@ pub struct Spec {
     pub release: Release,
     /// The orderer plugin.
     pub orderers: Orderers,
-    /// The spec entries for the stack's kinds, such as `{"channels": [{"name": "mychannel"}], "peers": 2}`.
+    /// The part of the spec that lists channels, peers and similar resources, such as `{"channels": [{"name": "mychannel"}], "peers": 2}`.
     pub kinds: Value,
-    /// The options, by role. The stack's own options use the key `stack`.
+    /// The options of each plugin, by the plugin's role. The options of the stack plugin itself are under the name `stack`.
     pub options: BTreeMap<String, Value>,
     /// The Unix time at which the spec is applied, in milliseconds.
     pub now_ms: u64,

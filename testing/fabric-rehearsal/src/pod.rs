@@ -23,7 +23,7 @@ pub struct Container {
     pub volumes: BTreeMap<String, String>,
 }
 
-/// Returns the containers of a subject's pod by name, including init containers.
+/// Returns the containers in the pod of a subject, such as a peer, by container name. Includes init containers.
 pub fn containers(network: &Network, subject: &str) -> Result<BTreeMap<String, Container>, Error> {
     let subject = network.subject(subject)?;
     let objects = network.objects(&subject.namespace);

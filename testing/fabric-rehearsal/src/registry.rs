@@ -217,7 +217,7 @@ impl Server {
         // If the request omits the affiliation, the server uses the registrar's. A dot means no affiliation.
         let affiliation = said("affiliation").unwrap_or_default();
         if affiliation != "." && !self.affiliations.contains(affiliation) {
-            // A real server reports the cause only in its log.
+            // Return only a generic error, as a real CA server does. The real server writes the cause only to its log.
             return Ok(refused(403, 71, "Authorization failure"));
         }
         if self.known.contains_key(name) {

@@ -146,7 +146,7 @@ mod tests {
             names.map(|name| of.get(name).copied().unwrap_or_default())
         };
         let mut ledger = Ledger::empty(Release::V2_5, 0);
-        // Without `watch`, any request might have changed the network.
+        // Until `ledger.watch()` is called, every request is assumed to change the network, so more failures count as distinct.
         assert_eq!(count(&mut ledger), [2, 3, 3, 3]);
         ledger.watch();
         assert_eq!(count(&mut ledger), [2, 3, 0, 0]);

@@ -24,7 +24,7 @@ pub const GO_DURATION: Parser = Parser {
 };
 
 const TERM: &str = r"(\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h)";
-/// The longest duration of Go.
+/// The longest duration that Go's `time.Duration` can hold, in seconds.
 const MAX_SECONDS: f64 = 9_223_372_036.854_776;
 
 fn check(text: &str) -> bool {
@@ -47,7 +47,7 @@ fn check(text: &str) -> bool {
             _ => 1e-6,
         };
         seconds += number.parse::<f64>().unwrap() * unit;
-        // Go rounds each term down to a nanosecond.
+        // Increase the tolerance for each term, because Go rounds each term down to a whole nanosecond.
         tolerance += 1e-9 + seconds * 1e-14;
     }
     let is_negative = text.starts_with('-') && seconds > 0.0;

@@ -95,7 +95,8 @@ fn check_metrics(text: &str) -> bool {
     first_invalid.is_none()
 }
 
-/// Any bytes survive a round trip, and line endings and surrounding text do not change the blocks.
+/// Checks that any bytes are unchanged after PEM encoding and decoding. Also checks that line endings and surrounding text do not change
+/// the decoded PEM blocks.
 pub const PEM: Parser = Parser {
     seeds: || {
         text_seeds(&[
@@ -127,7 +128,8 @@ fn pem_blocks(text: &str) -> Option<Vec<(String, Vec<u8>)>> {
     )
 }
 
-/// A certificate keeps its bytes through PEM, and its names and extensions can be printed.
+/// Checks that a certificate's bytes are unchanged after PEM encoding and decoding. Also checks that its names and extensions can be
+/// printed.
 pub const CERTIFICATE: Parser = Parser {
     seeds: || {
         let files = [
@@ -159,7 +161,7 @@ pub const CERTIFICATE: Parser = Parser {
     },
 };
 
-/// A revocation list does not change when it is merged with itself.
+/// Checks that merging a certificate revocation list with itself does not change the list.
 pub const REVOCATION_LIST: Parser = Parser {
     seeds: || {
         let file = include_str!("../../../crates/fabric/identity/tests/fixtures/written.pem");
@@ -179,7 +181,7 @@ pub const REVOCATION_LIST: Parser = Parser {
     },
 };
 
-/// A policy survives a round trip through its text form.
+/// Checks that a Fabric policy is unchanged after it is printed as text and parsed again.
 pub const POLICY: Parser = Parser {
     seeds: || {
         text_seeds(&[
@@ -200,7 +202,8 @@ pub const POLICY: Parser = Parser {
     },
 };
 
-/// The `tar` and `flate2` crates read what the hand-written writers produce. The input is a path, a newline and the content.
+/// Checks that the `tar` and `flate2` crates can read the archives that our own tar and gzip code writes. The fuzz input is a file path, a
+/// newline and the file's content.
 pub const CHAINCODE_PACKAGE: Parser = Parser {
     seeds: || {
         let long_path = format!("src/{}/{}.go\n", "d".repeat(150), "f".repeat(96));

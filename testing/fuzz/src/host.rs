@@ -9,7 +9,7 @@ use crate::included::reference::OciReference;
 use crate::included::{image, link, names, pattern};
 use crate::{Parser, check_text, grammar, text_seeds};
 
-/// A pattern matches the same names as its translation to a regular expression. The input is `PATTERN/NAME`.
+/// Checks that a glob pattern matches the same names as the equivalent regular expression. The fuzz input is `PATTERN/NAME`.
 pub const GLOB: Parser = Parser {
     seeds: || text_seeds(&["*.y*ml/chain.yaml", "a*b?c*/a-b-bäc", "**[?]/x[1]"]),
     check: |input| {
@@ -27,7 +27,8 @@ pub const GLOB: Parser = Parser {
     },
 };
 
-/// The parser agrees with the grammar of Kubernetes, and every value can be compared.
+/// Checks that the parser follows the Kubernetes grammar for quantities, such as `500m`. Also checks that every parsed value can be
+/// compared.
 pub const KUBERNETES_QUANTITY: Parser = Parser {
     seeds: || text_seeds(&["10Gi", "500m", "+1.5", "-.5E", "0e300", "12.5E-30"]),
     check: |input| check_text(input, check_quantity),
@@ -91,7 +92,8 @@ fn check_image(text: &str) -> bool {
     is_accepted
 }
 
-/// An accepted reference survives a round trip, and none of its parts can change the path of a registry URL.
+/// Checks that an accepted OCI reference is unchanged after it is printed and parsed again. Also checks that no part of the reference can
+/// change the path of a registry URL.
 pub const OCI_REFERENCE: Parser = Parser {
     seeds: || {
         let pinned = format!("oci://[::1]:5000/plugin:v1@sha256:{}", "0a".repeat(32));
@@ -153,7 +155,8 @@ fn check_challenge(text: &str) -> bool {
     true
 }
 
-/// The parser returns the target between angle brackets, and links with other relations do not affect the result.
+/// Checks that the `Link` header parser returns the URL between the angle brackets. Links with a different `rel` value must not affect the
+/// result.
 pub const LINK_HEADER: Parser = Parser {
     seeds: || {
         text_seeds(&[

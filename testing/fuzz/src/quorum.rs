@@ -23,7 +23,8 @@ fn round_trip<T: FromStr + Display + Debug + PartialEq>(text: &str) -> Option<T>
     Some(value)
 }
 
-/// The parser agrees with a reference grammar, and a version sorts between its neighbors.
+/// Checks that the client version parser accepts the same texts as a reference grammar. Also checks that a parsed version sorts correctly
+/// between a lower and a higher version.
 pub const CLIENT_VERSION: Parser = Parser {
     seeds: || {
         text_seeds(&[
@@ -67,7 +68,7 @@ fn check_version(text: &str) -> bool {
 /// An enode URL survives a round trip.
 pub const ENODE: Parser = Parser {
     seeds: || {
-        // The generator of secp256k1.
+        // Use the generator point of the secp256k1 curve as a valid public key.
         let key = "79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798\
                    483ada7726a3c4655da4fbfc0e1108a8fd17b448a68554199c47d08ffb10d4b8";
         text_seeds(&[
@@ -78,7 +79,8 @@ pub const ENODE: Parser = Parser {
     check: |input| check_text(input, |text| round_trip::<Enode>(text).is_some()),
 };
 
-/// A 256-bit number survives a round trip in both bases, and agrees with `u128` where it fits.
+/// Checks that a 256-bit number is unchanged after it is printed and parsed again, in decimal and in hexadecimal. If the number fits in a
+/// `u128`, it must also equal the `u128` value.
 pub const ETHEREUM_QUANTITY: Parser = Parser {
     seeds: || {
         text_seeds(&[

@@ -3,7 +3,8 @@
 use crate::Parser;
 use crate::included::cita_cloud::sqlite::{Table, Value, database, rows};
 
-/// The rows are no larger than the file, and survive a round trip through the writer.
+/// Checks that the rows read from a database file are no larger than the file. Also checks that the rows are unchanged after they are
+/// written and read again.
 pub const SQLITE: Parser = Parser {
     // `SQLite` wrote this file. It has pages of 512 bytes, and the table has an interior page.
     seeds: || vec![include_bytes!("../seeds/accounts.db").to_vec()],

@@ -3,8 +3,8 @@
 use crate::included::device_id::DeviceId;
 use crate::{Parser, check_text};
 
-/// Only the canonical form is accepted. A 32-byte input is treated as a certificate hash, because random mutations almost never produce
-/// valid check characters.
+/// Checks that the parser accepts only the canonical form of a device ID. A 32-byte input is treated as a certificate hash, because random
+/// mutations almost never produce valid check characters.
 pub const DEVICE_ID: Parser = Parser {
     seeds: || {
         let hash = *b"the hash of a device certificate";

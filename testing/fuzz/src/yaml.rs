@@ -5,7 +5,8 @@ use serde_json::Value;
 
 use crate::{Parser, check_text, text_seeds};
 
-/// Documents stay within the limits, positions are inside the text, and values survive a round trip through JSON.
+/// Checks three properties of the YAML reader. Parsed documents stay within the reader's limits. Reported positions are inside the text.
+/// Values are unchanged after they are written as JSON and parsed again.
 pub const YAML: Parser = Parser {
     seeds: || {
         text_seeds(&[

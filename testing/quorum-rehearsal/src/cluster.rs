@@ -36,7 +36,7 @@ pub struct Cluster {
     pub removals: u32,
     /// Whether the cluster has no leader. Losing quorum does not cause this state, because the existing leader then stays leader.
     pub leaderless: bool,
-    /// The leader, if it is not the first voter.
+    /// The Raft ID of the elected leader. If this is `None`, the first voting member is the leader.
     pub elected: Option<u16>,
     /// The public keys of the members that are down.
     pub inactive: BTreeSet<String>,

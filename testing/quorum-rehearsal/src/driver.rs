@@ -39,7 +39,7 @@ impl OperationCall {
 /// The result of an operation, and the number of requests that it sent.
 #[derive(Debug)]
 pub struct RunResult {
-    /// The last turn: done or failed.
+    /// The final result of the operation, which is either success or failure.
     pub turn: Turn,
     /// The number of requests, including the requests of killed processes.
     pub sent: usize,

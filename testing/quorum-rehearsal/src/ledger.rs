@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 
 use crate::pool::{Pool, quantity};
 
-/// The number of failed attempts at one block after which the running validators back off. They are then in a high consensus round, and
-/// validators that start later need a long time to reach that round.
+/// After this many failed attempts to produce one block, the running validators back off. They are then in a high consensus round.
+/// Validators that start later need a long time to reach that round.
 const ATTEMPTS_UNTIL_BACKOFF: u32 = 30;
 
-/// The blocks of a chain, and how each node deviates from them. Nodes are identified by ID.
+/// The blocks of a simulated chain. Also records which nodes are lagging, stuck, forked or isolated. Nodes are identified by ID.
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
     /// The hash of block 0.
@@ -24,7 +24,7 @@ pub struct Ledger {
     pub proposers: BTreeMap<u64, String>,
     /// The extra data of the blocks that contain a vote.
     pub extra_data: BTreeMap<u64, String>,
-    /// Whether only transactions trigger a block.
+    /// Whether the chain produces a block only when a transaction is pending.
     pub on_demand: bool,
     /// Whether other transactions are pending, in addition to the transactions in `pool`.
     pub pending: bool,
@@ -44,7 +44,7 @@ pub struct Ledger {
     pub isolated: BTreeSet<String>,
     /// Validators that import blocks but do not sign yet, each with the time at which it starts to sign.
     pub passive_until: BTreeMap<String, u64>,
-    /// Validators that are waiting in a long round. Only restarting the process ends the wait early.
+    /// The validators that are waiting for a long consensus round to time out. Only a restart of the validator ends the wait early.
     pub backed_off: BTreeSet<String>,
     failed_attempts: u32,
 }

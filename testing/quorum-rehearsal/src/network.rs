@@ -45,7 +45,7 @@ pub struct Network {
     pub store: Store,
     /// The state that operations saved, by subject.
     pub remembered: BTreeMap<String, Value>,
-    /// The saved state at the time when the chain was last rendered.
+    /// A copy of the operations' saved state, taken when the chain's Kubernetes objects were last rendered.
     pub rendered: BTreeMap<String, Value>,
     /// The nodes that do not respond.
     pub silent: BTreeSet<String>,
@@ -57,14 +57,15 @@ pub struct Network {
     pub ledger: Ledger,
     /// The nodes whose processes were terminated, in order.
     pub restarts: Vec<String>,
-    /// Maps each node to a transaction to drop. The node's start script removes that transaction from the saved transaction pool.
+    /// Maps a node to a transaction that the node must discard. When the node next starts, its start script removes that transaction from
+    /// the saved transaction pool.
     drop_files: BTreeMap<String, String>,
     /// The nodes that have restarted and dropped the transaction in `drop_files`. They receive it again from any running node that has
     /// not dropped it.
     dropped: BTreeSet<String>,
     /// The Raft members that lost their logs, each with its Raft ID at that time. A member crashes for as long as it uses that ID.
     lost_logs: BTreeMap<String, u16>,
-    /// How many voters a block needs.
+    /// The rule for how many validators a block needs, such as a majority or two thirds.
     needed: Needed,
     /// If the chain joins an existing network, the addresses of that network's running validators.
     pub external: BTreeSet<String>,
@@ -302,7 +303,8 @@ impl Network {
         self.store.block();
     }
 
-    /// Returns the current proposals: the voter, the target address, and whether to add it.
+    /// Returns the pending votes. Each entry has the voter, the address that the vote is about, and `true` to add that address or `false`
+    /// to remove it.
     fn ballots(&self) -> impl Iterator<Item = (&String, &String, bool)> {
         self.voting.iter().flat_map(|(id, voter)| {
             let proposals = self.voters.pending.get(id).into_iter().flatten();

@@ -6,7 +6,7 @@ use quorum_formats::transaction::{Signed, TRANSFER_GAS};
 use quorum_service::gas_limit;
 use serde_json::{Value, json};
 
-/// Creation code that never ends: `JUMPDEST PUSH1 0 JUMP`.
+/// Contract creation bytecode that loops forever: `JUMPDEST PUSH1 0 JUMP`.
 pub const ENDLESS_LOOP: &str = "0x5b600056";
 
 /// A signed transaction.
@@ -92,8 +92,8 @@ impl Pool {
         self.balances.get(account).copied().unwrap_or_default()
     }
 
-    /// Returns the hashes of the transactions for the next block. An endless loop with a very high gas limit outlasts the block period, so
-    /// the list is then empty.
+    /// Returns the hashes of the transactions for the next block. Returns an empty list if a pending transaction loops forever and has a
+    /// very high gas limit, because executing it takes longer than the block period.
     pub fn select(&self) -> Vec<String> {
         let is_executable = |tx: &&Transaction| {
             tx.nonce == self.nonce(&tx.from)

@@ -59,7 +59,8 @@ pub struct Definition {
 /// A chain. Clones are cheap and independent.
 #[derive(Debug, Clone)]
 pub struct Chain {
-    /// The topology that operations get. A test may edit it; the next change of the spec resets it.
+    /// The chain's subjects, such as nodes and organizations, as the host passes them to operations. A test may edit this value. The next
+    /// change to the spec resets it.
     pub topology: Topology,
     /// The current time, in milliseconds since 1970.
     pub now_ms: u64,
@@ -136,7 +137,8 @@ impl Chain {
         ))
     }
 
-    /// Regenerates stored items, as the host does when an operation requests the `renew` step. Each item is given as `SUBJECT:ITEM`.
+    /// Regenerates stored items, such as certificates, as the host does when an operation requests the `renew` step. Each entry of `items`
+    /// has the form `SUBJECT:ITEM`.
     pub fn renew(&mut self, items: &[String]) -> Result<(), Error> {
         let mut renewal = Renewal::new();
         for (subject, item) in items.iter().filter_map(|item| item.rsplit_once(':')) {
@@ -146,7 +148,7 @@ impl Chain {
         self.apply(self.applied.definition.spec.clone(), renewal)
     }
 
-    /// Adds another party. `subjects` is the list in its bundle.
+    /// Adds another party to the chain. `subjects` lists that party's nodes and organizations, as in the bundle that the party exports.
     pub fn join(&mut self, party: &str, subjects: &Value) -> Result<(), Error> {
         let spec = json!({"stack": self.topology.stack, "release": self.topology.release, "subjects": subjects});
         let change = PartyChange::Joins(Box::new(Bundle::new(
@@ -196,13 +198,13 @@ impl Chain {
         subjects.filter(move |subject| subject.kind == kind)
     }
 
-    /// Returns the facts that a role published about a subject.
+    /// Returns the public data (facts) that the plugin in `role` has published about a subject, such as a node.
     pub fn facts(&self, subject: &str, role: &str) -> Option<&Value> {
         let facts = &self.applied.prepared.outcome.public.facts;
         facts.get(subject)?.get(role)
     }
 
-    /// Returns a stored item or a rendered configuration file.
+    /// Returns the content of a stored item, such as a key or certificate, or of a rendered configuration file.
     pub fn item(&self, subject: &str, role: &str, name: &str) -> Option<Vec<u8>> {
         let address = ItemAddress::new(subject, role, role, name);
         let vaults = self.applied.vaults.iter().rev();
@@ -212,12 +214,12 @@ impl Chain {
         kept.or_else(|| configured.get(&address)).cloned()
     }
 
-    /// Returns the state that a role's operations saved for a subject.
+    /// Returns the state that the plugin in `role` has saved for a subject, such as a node, during its operations.
     pub fn state(&self, subject: &str, role: &str) -> Option<&Value> {
         self.head.subjects.get(subject)?.state.get(role)
     }
 
-    /// Stores the state of a role about a subject.
+    /// Stores the state that the plugin in `role` saves for a subject, such as a node.
     pub(crate) fn remember(&mut self, subject: &str, role: &str, state: Value) {
         let records = &mut Arc::make_mut(&mut self.head).subjects;
         let record = records.get_mut(subject).expect("the subject has a record");

@@ -22,7 +22,7 @@ use crate::{Blob, Chain, Diagnostics, Exec, Failure, Http, Report, Response, don
 /// The simulated duration of one turn, in which an operation runs one batch of steps. Used only if the responder has no clock.
 const TURN_MS: u64 = 10;
 
-/// One HTTP request in a turn of an operation.
+/// One HTTP request that an operation sends to a pod.
 #[derive(Debug)]
 pub struct Call<'a> {
     /// The ID of the subject whose pod gets the request.
@@ -41,7 +41,7 @@ pub trait Responder {
     /// Sends one request to a port of a subject's pod.
     fn http(&mut self, node: &str, port: &str, http: &Http) -> Result<Response, Failure>;
 
-    /// Sends the requests of one turn. Implementations may send them in parallel.
+    /// Sends a batch of requests that an operation has started together. Implementations may send the requests in parallel.
     fn turn(&mut self, calls: &[Call<'_>]) -> Vec<Result<Response, Failure>> {
         let send = |call: &Call<'_>| self.http(call.node, call.port, call.http);
         calls.iter().map(send).collect()
@@ -120,14 +120,14 @@ impl Faults {
     }
 }
 
-/// The steps of an operation.
+/// A record of what an operation did, such as the requests that it sent and the messages that it printed.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Log {
     /// The messages that the user saw, each with its subject.
     pub says: Vec<(String, String)>,
     /// All requests, including those without a response. Each entry holds the node, the port, and the HTTP method with the path.
     pub requests: Vec<(String, String, String)>,
-    /// The number of turns.
+    /// The number of turns. In each turn, the operation runs one batch of steps.
     pub turns: usize,
     /// The total time of sleeps.
     pub slept_ms: u64,
@@ -135,7 +135,7 @@ pub struct Log {
     pub remembered: Vec<(String, Value)>,
     /// The spec changes that the operation requested.
     pub amended: Vec<Value>,
-    /// The items to renew, with their subject.
+    /// The stored items, such as certificates, that the operation asked to renew. Each entry has a subject ID and the item names.
     pub renewed: Vec<(String, Vec<String>)>,
     /// The zero-based indexes of the requests that directly follow a change to the stored state or to a pod.
     pub acted: BTreeSet<usize>,
@@ -303,7 +303,7 @@ impl Driver<'_> {
     fn turn(&mut self, steps: &[Step]) -> Option<Vec<Answer>> {
         self.chain.log.turns += 1;
         let lost = || Err(failure("broken", "the connection was lost"));
-        // The results of `calls` stay `None` until all calls are sent together.
+        // HTTP requests are collected in `calls` and are sent together later. Until then, their entries in `results` are `None`.
         let (mut results, mut calls, mut killed) = (Vec::new(), Vec::new(), false);
         for step in steps {
             let fault = self.count_request(step);
@@ -361,7 +361,7 @@ impl Driver<'_> {
                 let response = body.map(|body| Response { body, ..done() });
                 return Some(response.ok_or_else(|| failure("refused", "the pod has no log")));
             }
-            // Every pod is always ready.
+            // Return immediately. A wait step has nothing to wait for, because simulated pods are always ready.
             Action::Wait | Action::Sleep(_) => return Some(answer),
             Action::Remember(role, state) => {
                 log.remembered.push((node.to_owned(), state.clone()));

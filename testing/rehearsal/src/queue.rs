@@ -12,7 +12,7 @@ use crate::{Exec, Failure, Http, Response, Subject};
 
 pub(crate) type Answer = Result<Response, Failure>;
 
-/// A step that the host has checked.
+/// A step that an operation has requested, after the host has validated it.
 pub(crate) enum Action {
     Http(Box<Http>, Duration),
     Exec(Exec),

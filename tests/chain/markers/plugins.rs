@@ -94,7 +94,7 @@ impl Plugins {
         Self(plugins.into())
     }
 
-    /// Returns the pointers of a plugin's strings.
+    /// Returns the JSON pointers of the strings that a test plugin controls.
     pub fn strings(&self, plugin: &str, is_selected: impl Fn(&str) -> bool) -> Vec<String> {
         let mut found = Vec::new();
         walk(&self.0[plugin], "", &mut found);

@@ -135,7 +135,7 @@ impl World {
         outcome
     }
 
-    /// Deletes the PVCs and the pod of a node, unless the loss would be beyond repair.
+    /// Deletes the PVCs and the pod of a node. Does nothing if the chain could not recover from losing this node's data.
     pub(super) fn lose_volume(&mut self, node: &str) -> Vec<Outcome> {
         let is_spare = self
             .nodes

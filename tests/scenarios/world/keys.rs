@@ -117,7 +117,8 @@ impl World {
         secret
     }
 
-    /// Gives a node an external source for its key, and erases the stored key. The first attempt to erase is killed at `point`.
+    /// Moves a node's private key to an external store, and erases the key from the node's key Secret. The first attempt to erase the key
+    /// is killed at the given crash point.
     pub(super) fn move_key(&mut self, point: &str, node: &str) -> Checked<Vec<Outcome>> {
         let (id, chain) = (format!("node/{node}"), self.now.clone());
         let facts = &chain.facts[&id]["client"];
@@ -141,7 +142,8 @@ impl World {
             self.succeed(&erase)?,
         ];
         self.settle();
-        // The values of the node's items whose names end with `suffix`.
+        // Define a helper that returns some of the node's stored values, such as its private key. It selects the values whose names end
+        // with `suffix`.
         let values = |chain: &Snapshot, suffix: &str| -> BTreeSet<String> {
             let secrets = chain
                 .secrets

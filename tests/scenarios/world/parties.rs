@@ -13,7 +13,7 @@ use crate::scenarios::process::Process;
 use crate::scenarios::snapshot::{entries, items, text};
 use crate::scenarios::wait_until;
 
-/// The host of all node ports. Nothing connects to it.
+/// The IP address that parties publish together with their NodePorts. The test never connects to this address.
 const HOST: &str = "192.0.2.1";
 
 pub struct Parties {
@@ -203,7 +203,7 @@ impl Parties {
             .try_for_each(|name| self.party(name).step("heal").map(drop))
     }
 
-    /// Heals the network, and starts its stopped nodes.
+    /// Runs the fixes that `doctor` suggests for each party, and starts all stopped nodes.
     fn start_all(&mut self) -> Checked {
         if self.worlds.iter().all(World::is_intact) {
             return Ok(());
@@ -214,8 +214,8 @@ impl Parties {
             .try_for_each(|name| self.party(name).step("start --all").map(drop))
     }
 
-    /// Changes the simulated network directly, without a command. If the change causes a loss of quorum, that does not count as a
-    /// violation.
+    /// Changes the simulated network directly, without a command. If this change causes a loss of quorum, the test does not report an
+    /// invariant violation.
     fn disturb(&mut self, change: impl FnOnce(&mut Network)) {
         let network = self.worlds[0].network();
         let mut network = network.lock().unwrap();

@@ -23,7 +23,8 @@ impl World {
         Ok(doctor)
     }
 
-    /// Runs the first fix that `doctor` suggests, until `doctor` reports nothing. No fix may lead back to an earlier state.
+    /// Repeatedly runs `doctor` and the first fix that it suggests, until `doctor` reports no problem. No fix may return the chain to an
+    /// earlier state.
     pub(super) fn heal(&mut self) -> Checked<Vec<Outcome>> {
         let (mut tried, mut states) = (Vec::new(), BTreeSet::new());
         loop {
@@ -81,7 +82,7 @@ impl World {
         remedies.find(|(remedy, _)| remedy.scope() != Scope::Query)
     }
 
-    /// Runs a suggested fix, which must preserve the data of at least one node.
+    /// Runs a command that was suggested as a fix. The command must preserve the data of at least one node.
     pub(super) fn run_remedy(&mut self, command: Command, line: &str) -> Checked<Outcome> {
         let before = self.copies();
         let outcome = self.run(line);

@@ -63,8 +63,9 @@ fn consenters_of_raft_come_go_and_renew() {
         takes_part(&network, network.orderer(number), 4);
     }
 
-    // Remove the first orderer from the consenter set, and then remove the channel from that orderer explicitly. The other orderers
-    // disconnect it before it receives the config block, so it would need ten minutes to detect its eviction and become a follower.
+    // Remove the first orderer from the consenter set. Then remove the channel from that orderer explicitly, because the orderer does not
+    // learn about its eviction in time. The other orderers disconnect it before it receives the config block. It would then need ten
+    // minutes to detect the eviction and become a follower.
     let goer = network.orderer(0).to_owned();
     network.change(network.orderer(1), |group| {
         let endpoint = Endpoint {

@@ -82,7 +82,7 @@ fn joined(network: &Network, ordering: Ordering) -> Block {
             .query(&peer.name, &system::chain_info(CHANNEL), admin)
             .unwrap();
         assert_eq!(info.height, 1);
-        // The peer reports the hash that our crates compute.
+        // Check that the block hash from the peer equals the hash that our crates compute.
         assert_eq!(info.current_block_hash, hash(&block));
         let theirs: Block = wire
             .query(&peer.name, &system::block(CHANNEL, 0), admin)
@@ -233,7 +233,7 @@ fn works(network: &Network, value: &str) {
         .unwrap();
     assert_eq!(result, value.as_bytes());
     for (_, peer, admin) in &network.orgs {
-        // The other peer may get the block a little later.
+        // Retry the query, because the other organization's peer may receive the block a little later.
         let got = retry(
             || match wire.ask(&peer.name, &call(&["get", "key"]), admin) {
                 Ok(got) if got == value.as_bytes() => Ok(got),
@@ -246,7 +246,8 @@ fn works(network: &Network, value: &str) {
     }
 }
 
-/// Checks that each peer connects to its own organization's server, although the package contains a single address.
+/// Checks that each peer connects to the chaincode server of its own organization. Both peers use the same chaincode package, which
+/// contains only one server address.
 fn each_peer_has_its_own_server(network: &Network) {
     for (org, peer, admin) in &network.orgs {
         let place = network
@@ -397,7 +398,8 @@ fn upgraded(network: &Network, package: &Package) {
     let bytes = newest.encode_to_vec();
     assert!(!bytes.windows(6).any(|window| window == b"secret"));
 
-    // The other organization alone does not satisfy the policy, so the transaction is ordered but marked invalid.
+    // Send a transaction that only the other organization endorses. That does not satisfy the endorsement policy, so the transaction is
+    // ordered but marked invalid.
     let alone = call(&["put", "key", "no"]);
     let invalid = wire.transact(&[network.peer(1)], orderer, &alone, network.admin_of(1));
     let invalid = invalid.unwrap_err();

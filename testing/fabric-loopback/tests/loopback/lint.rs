@@ -161,7 +161,7 @@ fn compare_lint_with_nodes(
             continue;
         };
         let target = Target::new(release).at(now());
-        // A block that cannot be decoded is never sent to a node.
+        // Decode and lint the config block first. The test does not send a block to any node if the block cannot be decoded.
         let (severity, codes) = match open_config_block(block.clone()) {
             Ok(opened) => {
                 let findings = lint_block(&opened, target);

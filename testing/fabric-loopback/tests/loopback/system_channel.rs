@@ -149,7 +149,7 @@ fn whole_life(orderers: usize, consensus: fn(&Plan) -> Consensus) {
         findings.iter().all(|one| one.severity < Severity::Broken),
         "{findings:#?}"
     );
-    // Orderers reject a second creation request like any other invalid config update.
+    // Request the creation of the same channel again. Orderers reject this request like any other invalid config update.
     let again = submit(&network, 0, &channel_creation(&description).unwrap()).unwrap_err();
     assert_eq!(again.verdict(), Verdict::GiveUp, "{again}");
 
@@ -346,7 +346,7 @@ fn chaincodes_of_1_4_live() {
 
         let value = format!("value {version}");
         let put = call(&["put", "key", &value]);
-        // The other peer may get the block of the instantiation a little later.
+        // The second peer may receive the block that instantiates the chaincode a little later than the first peer.
         let peers = network.peers();
         let result = wire.transact(&peers, orderer, &put, admin).unwrap();
         assert_eq!(result, value.as_bytes());

@@ -74,7 +74,8 @@ impl UpdateTest<'_> {
         all
     }
 
-    /// Submits a config update several times: first with each set of signers that should be insufficient, and then with a sufficient set.
+    /// Tests which signatures a config update needs. First submits the update with each set of signers that should be insufficient. Then
+    /// submits the update with enough signers.
     fn change(&self, name: &str, edit: impl FnOnce(&mut ConfigGroup)) {
         let orderer = self.network.orderer(0);
         let config = self.network.config(orderer);
@@ -113,7 +114,7 @@ impl UpdateTest<'_> {
         assert!(now == predicted, "{name}: {now:#?}\n{predicted:#?}");
         println!("{name}: {needed:?}");
 
-        // An update cannot be applied twice.
+        // Check that the same config update is rejected if it is applied a second time.
         let stale = review(&now, &update).unwrap_err();
         assert!(!matches!(stale, UpdateError::Block(_)), "{stale}");
         let refusal = self.submit(&update, &needed).unwrap_err();

@@ -107,7 +107,7 @@ impl TlsMaterial {
         let (names, _) = Names::of(container);
         let read = |name: &str| {
             let path = variable(container, name)?;
-            // Strip the brackets, because orderers take a list of root certificates.
+            // Remove the brackets around the path. An orderer's variable for root certificates holds a list, such as `[ca.crt]`.
             file(container, path.trim_matches(['[', ']']))
         };
         Ok(Self {

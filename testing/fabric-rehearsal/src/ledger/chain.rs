@@ -29,7 +29,8 @@ pub const LSCC: &str = "lscc";
 /// A world state key: the namespace (the chaincode name) and the key within it.
 pub type StateKey = (String, String);
 
-/// The read-write set of a transaction, which endorsers sign. The encoding differs from Fabric's, because no client reads it.
+/// The keys that a transaction reads and writes (its read-write set). Endorsing peers sign this set. The simulator encodes it differently
+/// than Fabric does, which is safe because no client reads it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadWriteSet {
     /// The keys read, each with the number of the block that last wrote it.
@@ -70,7 +71,8 @@ pub struct Chain {
     pub members: Vec<OrgMsp>,
     /// The consenter set.
     pub ordering: Ordering,
-    /// The number of consenters at the last change of the consensus type. If the type never changed, the number of consenters in block 0.
+    /// The number of consenters that the channel had when its consensus type last changed. If the type has never changed, this is the
+    /// number of consenters in block 0.
     pub founders: usize,
     root: ConfigGroup,
     seen: BTreeMap<String, Vec<u8>>,

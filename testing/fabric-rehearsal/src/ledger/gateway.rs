@@ -33,8 +33,8 @@ impl Ledger {
         chain.ok_or_else(|| format!("channel '{channel}' not found"))
     }
 
-    /// Returns the possible endorsers for a chaincode. These are the peers that have the chaincode, and that the queried peer (`viewer`)
-    /// knows through gossip. A peer is included even if its chaincode server is down.
+    /// Returns the peers that can endorse calls to a chaincode. Such a peer has the chaincode, and is known to the queried peer (`viewer`)
+    /// through gossip. A peer is included even if its chaincode server is down.
     fn endorsers(
         &self,
         viewer: &str,
@@ -68,8 +68,9 @@ impl Ledger {
             .collect()
     }
 
-    /// Builds an endorsement plan with one group of endorsers per organization. One candidate layout uses all peers. Each other candidate
-    /// layout uses at most one peer per organization.
+    /// Builds the endorsement plan that the discovery service returns. The plan groups the endorsing peers by organization. It also lists
+    /// layouts, which state how many peers of each group must endorse. This function tries one layout with all peers, and every layout with
+    /// at most one peer per organization.
     fn plan(&self, viewer: &str, chain: &Chain, chaincode: &str) -> EndorsementDescriptor {
         let mut plan = EndorsementDescriptor::default();
         let (mut combinations, mut all) = (vec![Vec::new()], Vec::new());

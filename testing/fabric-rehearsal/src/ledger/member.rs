@@ -124,7 +124,7 @@ impl OrgMsp {
     fn verify_issuer(&self, certificate: &Certificate) -> Result<(), String> {
         let mut parts = vec![certificate.der()];
         parts.extend(self.roots.iter().map(Certificate::der));
-        // An empty part separates the roots from the intermediates in the cache key.
+        // Add an empty entry to the cache key, to separate the root certificates from the intermediate certificates.
         parts.push(&[]);
         parts.extend(self.intermediates.iter().map(Certificate::der));
         known::check("issuer", &parts, || {

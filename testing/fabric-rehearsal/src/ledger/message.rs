@@ -164,7 +164,7 @@ pub fn decode_proposal(signed: &SignedProposal) -> Result<DecodedProposal, Strin
 pub struct Audit {
     /// The number of valid signatures on envelopes, proposals, config updates and endorsements.
     pub verified: u64,
-    /// How many times each definition was committed, by channel, chaincode and sequence.
+    /// How many times each chaincode definition was committed. The map key is the channel name, the chaincode name and the sequence number.
     pub raised: std::collections::BTreeMap<(String, String, i64), u64>,
     /// How many times each channel was created.
     pub created: std::collections::BTreeMap<String, u64>,
@@ -186,7 +186,8 @@ impl Audit {
     /// any verified signature.
     pub fn fault(&self) -> Option<String> {
         let once = self.raised.values().chain(self.created.values());
-        // A config update that is resent after a lost response is rejected as stale. That is not a client bug.
+        // Ignore config updates that were rejected as outdated. A client resends an update if the response was lost, so such a rejection is
+        // not a client bug.
         let mut refused = self.refusals.iter().filter(|refusal| {
             !refusal.contains("error applying config update to existing channel")
         });

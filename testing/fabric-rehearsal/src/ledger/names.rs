@@ -9,10 +9,12 @@ use fabric_channel::read::{channel_model, orderer_endpoints};
 use super::Ledger;
 use super::chain::Chain;
 
-/// Text that appears in the map key of an isolated peer's private copy of a channel. Such a copy receives no new blocks.
+/// Text that marks a key in the `chains` map as belonging to an isolated peer. That peer has its own copy of the channel, and the copy
+/// receives no new blocks.
 const ALONE: &str = " alone on ";
 
-/// The party that owns each namespace and node. If it is empty, every node resolves every name.
+/// Records which party owns each namespace and each node, to simulate DNS. If no owners are recorded, every node can resolve every host
+/// name.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Names {
     /// The owning party, by namespace.
@@ -83,7 +85,8 @@ impl Ledger {
         }
     }
 
-    /// Returns whether a peer can replay a channel's blocks. Each past configuration must list an orderer that has not been removed.
+    /// Returns whether a peer can fetch all blocks of a channel from the start. For that, each past channel configuration must list at
+    /// least one orderer that has not been removed.
     fn can_replay(&self, peer: &str, joined: &Chain) -> bool {
         let Some(chain) = self.chain(&joined.name) else {
             return true;

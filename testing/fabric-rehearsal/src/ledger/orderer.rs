@@ -264,7 +264,7 @@ impl Ledger {
             .map_err(|reason| (403, reason))?;
         match kind {
             Ok(HeaderType::EndorserTransaction) => {
-                // BFT orderers detect duplicate requests.
+                // Do not order the same envelope twice on a BFT channel, because real BFT orderers detect duplicate requests.
                 let known = chain.ordering.bft && chain.has_envelope(envelope);
                 if known {
                     return Ok(());
@@ -281,7 +281,7 @@ impl Ledger {
                     update::apply(&chain.config, &chain.members, parts, now, &mut self.audit);
                 let config = match applied {
                     Ok(config) => config,
-                    // BFT orderers detect duplicate requests.
+                    // Report success if this config update was already applied. Real BFT orderers detect duplicate requests.
                     Err(_) if chain.ordering.bft && chain.was_applied(envelope) => return Ok(()),
                     Err(why) => {
                         let text = format!(
@@ -376,7 +376,7 @@ impl Ledger {
         let Some(chain) = self.chains.get(&key) else {
             return status(404);
         };
-        // Followers do not deliver blocks.
+        // Refuse the request if this orderer is not a consenter. Such an orderer is a follower, and does not deliver blocks.
         if !chain.ordering.has(&orderer.tls) {
             return status(404);
         }

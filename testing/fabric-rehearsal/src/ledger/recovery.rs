@@ -21,22 +21,22 @@ const PEER_PANIC: &str =
 /// The data loss and other damage that tests have injected.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Damage {
-    /// The consenters that lost their Raft log. Each entry is an orderer ID and a channel key. An entry stays for as long as the leader
-    /// remembers the length of the lost log.
+    /// The consenters that lost their Raft log. Each entry is an orderer ID and the channel's key in the `chains` map. An entry stays for
+    /// as long as the Raft leader remembers the length of the lost log.
     lost_logs: BTreeSet<(String, String)>,
-    /// The approvals that no peer has anymore. Approvals are private data, so blocks cannot restore them.
+    /// The chaincode approvals that all peers have lost. Approvals are private data, so a peer cannot restore them from blocks.
     lost_approvals: BTreeSet<StateKey>,
-    /// Orderers that crash on the leader's heartbeat.
+    /// The orderers that crash when they receive a heartbeat from the Raft leader.
     crashing: BTreeSet<String>,
-    /// The peers that are catching up slowly. Each value holds a height, the time when the peer had that height, and the milliseconds
-    /// that the peer needs per block.
+    /// The peers that are catching up slowly. Each value has three parts: a block height, the time when the peer had that height, and the
+    /// milliseconds that the peer needs per block.
     pub slow: BTreeMap<String, (u64, u64, u64)>,
     /// The channel and block range for which each peer lacks private data.
     pub skipped: BTreeMap<String, (String, std::ops::Range<u64>)>,
     /// The config sequence number that each channel had when a peer's metric counters were last reset. The map key is the peer ID and the
     /// channel key.
     pub counted_since: BTreeMap<(String, String), u64>,
-    /// The ledgers that each peer cannot open, as a map from channel name to channel key.
+    /// The ledgers that each peer cannot open. For each peer, maps the channel's name to the channel's key in the `chains` map.
     pub unloaded: BTreeMap<String, BTreeMap<String, String>>,
 }
 
@@ -72,7 +72,8 @@ impl Ledger {
         self.damage.lost_approvals.extend(approvals.cloned());
     }
 
-    /// Returns whether a simulated transaction has read a lost approval. The peers have only the hash of such an approval.
+    /// Returns whether a simulated transaction has read a chaincode approval whose content was lost with a peer's volume. The peers still
+    /// have the hash of such an approval, but not its content.
     pub(super) fn reads_lost_approval(&self, simulated: &ReadWriteSet) -> bool {
         let mut keys = simulated.reads.iter();
         keys.any(|(key, _)| self.damage.lost_approvals.contains(key))
@@ -174,7 +175,7 @@ impl Ledger {
         key
     }
 
-    /// Lets the leaders forget the progress of orderers that are no longer consenters.
+    /// Simulates that each Raft leader forgets the log position of orderers that are no longer consenters.
     pub(super) fn forget_removed_consenters(&mut self) {
         let (orderers, chains) = (&self.orderers, &self.chains);
         self.damage.lost_logs.retain(|(node, key)| {

@@ -82,7 +82,7 @@ pub fn first_block(
     }
 }
 
-/// Builds the signed metadata of a block. The first two slots both hold the number of the latest config block.
+/// Builds the signed metadata of a block. The first two entries of the metadata both hold the number of the latest config block.
 pub(super) fn signed_metadata(
     header: &BlockHeader,
     configured: u64,

@@ -13,8 +13,8 @@ use crate::network::Network;
 use crate::pod;
 
 impl Ledger {
-    /// Replaces the chaincode servers with those that a network renders. Until the first call of this function, every installed
-    /// package has a working server.
+    /// Replaces the simulated chaincode servers with the servers that the plugins render for `network`. Until this function is first
+    /// called, every installed package has a working server.
     ///
     /// Fails if a plugin returns an error.
     pub fn start_servers(&mut self, network: &Network) -> Result<(), Error> {

@@ -56,14 +56,15 @@ impl Ledger {
         }
         orderer.system = None;
         orderer.channels.remove(system);
-        // Drop the channels in which the orderer is not a consenter. It replicated them only because of the system channel.
+        // Remove the channels in which this orderer is not a consenter. The orderer replicated those channels only because it had the
+        // system channel.
         let tls = orderer.tls.clone();
         orderer.channels.retain(|_, key| {
             chains
                 .get(key)
                 .is_some_and(|chain| chain.ordering.has(&tls))
         });
-        // Removing the system channel restarts all other channels of the orderer.
+        // Simulate a restart. When a real orderer removes the system channel, it restarts all of its other channels.
         self.restart(id);
         plain(204, &Value::Null)
     }

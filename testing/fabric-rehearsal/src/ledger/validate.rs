@@ -85,7 +85,8 @@ impl Chain {
         }
         let mut namespaces: Vec<&StateKey> =
             read_write_set.writes.iter().map(|write| &write.0).collect();
-        // A read-only transaction needs endorsements too.
+        // If the transaction writes nothing, check the endorsement policy of its own chaincode. A read-only transaction needs endorsements
+        // too.
         let own = (chaincode, String::new());
         if namespaces.is_empty() {
             namespaces.push(&own);

@@ -28,8 +28,8 @@ impl Ledger {
         });
     }
 
-    /// Stops recording, and returns the zero-based indexes of the requests during which the state changed. This includes changes that
-    /// happened only because time passed. Returns `None` if recording was not started.
+    /// Stops recording, and returns the zero-based indexes of the requests during which the simulated network changed. This includes
+    /// changes that happened only because time passed. Returns `None` if recording was not started.
     pub fn watched(&mut self) -> Option<BTreeSet<usize>> {
         self.watch.take().map(|watch| watch.changing)
     }

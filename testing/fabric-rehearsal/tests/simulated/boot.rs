@@ -68,13 +68,14 @@ fn a_program_without_a_file_or_with_anothers_key_does_not_begin() {
         .keys()
         .filter(|name| !name.ends_with("config.yaml"))
     {
-        // A node does not need `tlscacerts`, because the channel configuration holds the TLS roots.
+        // Skip the files in `tlscacerts`. A node starts without them, because the channel configuration holds the TLS root certificates.
         if path.contains("tlscacerts") {
             continue;
         }
         let mut lacking = orderer.clone();
         lacking.files.remove(path);
-        // Some TLS files are read only for the handshake, not at startup.
+        // Check that the missing file causes an error, either at startup or when the TLS files are loaded. Some TLS files are read only for
+        // the handshake.
         let fails = begins(&lacking).is_err() || TlsMaterial::of(&lacking).is_err();
         assert!(fails, "{path}");
     }

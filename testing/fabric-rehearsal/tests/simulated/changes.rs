@@ -42,14 +42,14 @@ fn brings_up() -> Step {
     ("bring-up", "chain", json!({}))
 }
 
-/// How far the host gets with a change to the spec before the process exits.
+/// The point at which the simulated host exits while it applies a change to the spec.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Until {
-    /// The amendment is requested but not applied.
+    /// The operation has requested the spec change, but the host has not applied it.
     Wished,
     /// The spec is updated and the new nodes have started.
     Started,
-    /// The `after-ready` hook has also run.
+    /// The spec is updated, the new nodes have started, and the `after-ready` hook has run.
     Ended,
 }
 

@@ -39,7 +39,7 @@ fn consenters(ledger: &Ledger) -> usize {
 
 fn audit_faults(ledger: &Ledger) -> Option<String> {
     let audit = &ledger.audit;
-    // A config update that is resent after a lost response is rejected as stale, which is expected.
+    // Ignore config updates that were rejected as outdated. Such a rejection is expected when an update is resent after a lost response.
     let mut refused = audit
         .refusals
         .iter()
@@ -56,7 +56,7 @@ fn an_orderer_comes_and_another_goes() {
         run_operation(&mut network, &mut ledger, "orderer-add", "chain");
         amended(&mut network, &mut ledger);
         assert_eq!(consenters(&ledger), first + 1, "{kind:?}");
-        // The new orderer has fully joined, so `bring-up` has nothing left to do.
+        // Check that `bring-up` adds no block, because the new orderer has already fully joined the channel.
         let blocks = ledger.blocks();
         run_operation(&mut network, &mut ledger, "bring-up", "chain");
         assert_eq!(ledger.blocks(), blocks, "{kind:?}");
@@ -106,7 +106,7 @@ fn the_policy_over_blocks_names_the_consenters_of_now() {
             mapping.iter().map(|consenter| consenter.id).collect();
         assert_eq!(numbers.len(), left);
     }
-    // BFT needs at least four consenters.
+    // Check that an orderer cannot be removed here, because BFT needs at least four consenters.
     let before = (ledger.summary(), ledger.blocks());
     let last = "orderer/orderer0.orderer";
     let none = Faults::none();

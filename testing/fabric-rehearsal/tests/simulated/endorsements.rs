@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::homes::{BASIC, CHANNEL, File, Parties};
 use crate::steps::{BY_ONE, BY_TWO, ONE, TWO, audit_faults, both, run_steps};
 
-/// Returns each party's view of the counter that `add` changes.
+/// Returns the value of the chaincode's counter, as each party reads it. The chaincode function `add` changes this counter.
 fn sums(parties: &mut Parties) -> Vec<String> {
     let get = json!({"call": "get n"});
     let mut all = Vec::new();
@@ -428,8 +428,8 @@ fn a_proposal_grows_old_where_peers_look_at_its_time() {
         if ages {
             let text = format!("{:?}", late.unwrap_err());
             text.assert_contains("is 20 minutes old");
-            // The operation refuses the expired proposal before any node sees it. Only proposals expire: an endorsed transaction, such
-            // as an approval, stays valid for days.
+            // Check that no node has rejected a request, because the operation refuses the expired proposal before it sends anything. Only
+            // proposals expire. An endorsed transaction, such as an approval, stays valid for days.
             assert!(parties.ledger.audit.refusals.is_empty());
         } else {
             late.unwrap();

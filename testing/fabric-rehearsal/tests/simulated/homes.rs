@@ -32,8 +32,8 @@ impl Default for File {
 }
 
 impl File {
-    /// Returns the network as one party sees it. The organizations listed in `away` belong to other parties. All parties use the same
-    /// random seed, so their keys and certificates match.
+    /// Returns the network as one party sees it. The `away` argument lists the organizations that belong to other parties. All parties use
+    /// the same random seed, so their keys and certificates match.
     pub fn home(&self, away: &[&str]) -> Network {
         let mut basic = json!({"name": "basic", "image": "registry.example/basic:1.0", "version": self.version});
         if !self.policy.is_empty() {

@@ -18,7 +18,7 @@ fn raft() -> Spec {
     Spec::new(Release::V2_5, Orderers::Raft, &kinds(3, 2))
 }
 
-/// Returns the smallest network that exercises every step, so that a sweep over all its requests takes only minutes.
+/// Returns the smallest network that exercises every step. Injecting a failure at each of its requests then takes only minutes.
 fn small() -> Spec {
     Spec::new(Release::V2_5, Orderers::Raft, &kinds(1, 1))
 }

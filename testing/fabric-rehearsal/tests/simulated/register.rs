@@ -99,7 +99,7 @@ fn a_name_is_registered_once_and_its_password_shown_once() {
     assert_eq!(shown(&report), Some(server.known["alice"].secret.clone()));
     assert_ne!(shown(&report), Some(secret));
     assert_eq!((server.registered, server.changed), (1, 1));
-    // For a new name, `reset` is a normal registration and does not affect the next run.
+    // Register a new name with `reset`. This must work like a normal registration, and must not affect the next run.
     let mut bob = json!({"org": "org1", "name": "bob", "reset": true});
     let report = registers(&mut network, &mut registry, &bob, &Faults::none()).unwrap();
     let secret = registry.servers[CA].known["bob"].secret.clone();

@@ -18,8 +18,8 @@ macro_rules! target {
     };
 }
 
-/// Writes the parser's valid example inputs to the corpus, which is the first directory among the command-line arguments. Does nothing if
-/// libFuzzer was given only individual files.
+/// Writes the parser's valid example inputs to the fuzzing corpus. The corpus is the first directory among the command-line arguments. Does
+/// nothing if libFuzzer was given only individual files.
 pub fn write_seeds(parser: Parser) {
     let mut arguments = env::args_os().skip(1).map(PathBuf::from);
     let Some(corpus) = arguments.find(|path| path.is_dir()) else {

@@ -1,4 +1,4 @@
-//! Generates inputs by editing the seeds of a parser. Random bytes alone would almost never be valid.
+//! Generates test inputs by editing the valid example inputs of a parser. Random bytes alone would almost never be valid.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -62,7 +62,7 @@ pub fn config() -> Config {
     }
 }
 
-/// Checks the seeds and their mutations. Fails if too few mutations are valid, or too few are invalid.
+/// Checks a parser on its valid example inputs and on mutations of them. Fails if too few mutations are valid, or too few are invalid.
 pub fn run(parser: Parser) {
     let seeds = (parser.seeds)();
     for seed in &seeds {

@@ -17,7 +17,7 @@ fn a_validator_is_voted_in_once_by_each() {
     for kind in ["istanbul", "qbft", "clique"] {
         let snapshot = |network: &Network| {
             assert_eq!(network.voters.members.len(), 5);
-            // If one vote is lost, three of four are still enough.
+            // Check that at least three of the four validators voted, each exactly once. Three votes are enough, so one vote may be lost.
             let cast = &network.voters.cast;
             assert!(
                 cast.len() >= 3 && cast.values().all(|times| *times == 1),

@@ -208,7 +208,7 @@ impl Plan {
 impl Network {
     /// Fetches the latest config block from `orderer`.
     pub fn config(&self, orderer: &str) -> ConfigBlock {
-        // In maintenance mode, only orderer organizations may read blocks.
+        // Read the block as the orderer administrator. In maintenance mode, only orderer organizations may read blocks.
         let reader = &self.admin;
         let newest = self.wire.block(orderer, CHANNEL, Seek::Newest, reader);
         let at = config_block::last_config(&newest).unwrap();

@@ -141,7 +141,7 @@ impl Wire {
         grpc::check(response.status, &response.headers, &response.trailers).unwrap();
     }
 
-    // The orderer admin API.
+    // The following methods call the admin API of an orderer.
 
     pub fn join(&self, orderer: &str, block: &[u8]) -> Result<Channel, ParticipationError> {
         self.try_join(orderer, block).unwrap()
@@ -186,7 +186,7 @@ impl Wire {
         metrics::read(&String::from_utf8(response.body).unwrap()).unwrap()
     }
 
-    // Peers.
+    // The following methods send requests to peers.
 
     pub fn propose(
         &self,
@@ -318,7 +318,7 @@ impl Wire {
         })
     }
 
-    // Orderers.
+    // The following methods send requests to orderers.
 
     pub fn broadcast(&self, orderer: &str, envelope: &Envelope) -> Result<(), BroadcastError> {
         let request = self.rpc(orderer, Method::Broadcast, broadcast::body(envelope));

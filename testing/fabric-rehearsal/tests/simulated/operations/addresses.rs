@@ -118,7 +118,7 @@ fn address_update_and_renewal_keep_each_others_state() {
     }
 }
 
-/// A ledger in which the other consenters cannot reach the first orderer at its external address.
+/// A simulated network in which the other consenters cannot reach the first orderer at its external address.
 struct Unreachable(Ledger);
 
 impl Responder for Unreachable {
@@ -169,7 +169,7 @@ fn an_orderer_that_others_do_not_reach_is_put_back() {
         text.assert_contains(part);
     }
     let mut after = known(&apart.0);
-    // The order of endpoints is irrelevant.
+    // Sort the orderer endpoints before comparing, because their order does not matter.
     after[1].sort();
     assert_eq!(after, before);
     assert!(network.log.remembered.is_empty());
@@ -192,7 +192,7 @@ fn a_name_that_a_certificate_has_not_is_refused_first() {
     assert_eq!(ledger.blocks(), blocks);
 }
 
-/// A ledger whose pods resolve names in the `example` domain and can reach them on port 443.
+/// A simulated network whose pods can resolve host names in the `example` domain, and can reach those hosts on port 443.
 pub struct Routes(pub Ledger);
 
 impl Responder for Routes {
@@ -292,7 +292,7 @@ fn a_peer_is_known_by_its_host_once_its_certificate_has_that() {
     }
 }
 
-/// A responder whose nodes time out and whose pods cannot resolve any name.
+/// A simulated network in which requests to nodes time out, and pods cannot resolve any host name.
 struct Nameless;
 
 impl Responder for Nameless {

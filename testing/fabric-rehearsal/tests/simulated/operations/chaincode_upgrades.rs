@@ -109,7 +109,7 @@ fn the_old_server_stays_until_another_party_has_approved() {
     let warning = &report.notes[1].message;
     warning.assert_ends_with("committed: basic.org1");
 
-    // The next apply makes both organizations local again.
+    // Apply the spec again. Afterward, both organizations belong to this party again.
     apply(&mut network, &mut ledger, &upgraded);
     assert_eq!(servers(&network), ["basic--b", "basic"]);
     finish(&mut network, &mut ledger);
@@ -142,7 +142,7 @@ impl Responder for CatchingUp {
     }
 }
 
-/// Returns a network at sequence 2 in which `peer` has only the genesis block.
+/// Returns a network whose chaincode definition is at sequence number 2. The given peer lags behind, and has only the genesis block.
 fn upgraded_with_lagging(peers: u32, peer: &'static str, lag_ms: u64) -> (Network, CatchingUp) {
     let spec = Spec::new(Release::V2_5, Orderers::Raft, &kinds(1, peers));
     let mut network = Network::new(spec).unwrap();
@@ -171,7 +171,8 @@ fn bring_up(network: &mut Network, nodes: &mut CatchingUp) -> Result<Report, Dia
 
 #[test]
 fn a_peer_that_is_catching_up_is_not_asked_for_the_sequence() {
-    // With two peers the other one answers. With one peer the operation waits.
+    // Test an organization with two peers and with one peer. With two peers, the up-to-date peer answers. With one peer, the operation
+    // waits until that peer has caught up.
     for (peers, lag_ms) in [(2, 1_000_000), (1, 20_000)] {
         let (mut network, mut nodes) = upgraded_with_lagging(peers, "peer/peer0.org1", lag_ms);
         network.amend(&json!({})).unwrap();

@@ -55,7 +55,8 @@ fn who_is_revoked_is_refused_in_every_channel_and_in_later_ones() {
     is_clean(&ledger, "revoked");
 }
 
-/// A peer authorizes requests outside of channels with its local `msp` folder.
+/// The revocation list must also be in the peer's local `msp` folder. A peer uses that folder to authorize requests that belong to no
+/// channel.
 #[test]
 fn peers_have_the_list_in_their_own_folder_where_that_is_wanted() {
     let list = |network: &Network| {

@@ -3,7 +3,8 @@
 use super::*;
 use chain_rehearsal::TextAssertions as _;
 
-/// Marks `orgs` and all their subjects as owned by another party. Their published facts remain available.
+/// Marks the organizations in `orgs`, and everything that belongs to them, as owned by another party. The public data (facts) that their
+/// plugins have published remains available.
 pub fn give_away(network: &mut Network, orgs: &[&str]) {
     let away: Vec<String> = network
         .topology
@@ -123,8 +124,8 @@ fn who_is_removed_is_out_of_everything() {
     is_clean(&ledger, "an organisation");
 }
 
-/// A new party without orderers joins another party's channel. It is told which step is still missing, and continues once it is a channel
-/// member.
+/// A new party without orderers joins another party's channel. The operation tells the new party which step is still missing. The operation
+/// continues once the party is a channel member.
 #[test]
 fn a_party_without_orderers_waits_for_its_membership() {
     let one = json!({"orderers": 1, "orgs": 1, "peers": 1, "channels": [{"name": "mychannel"}]});

@@ -132,7 +132,7 @@ fn health_names_the_command_that_finishes_an_interrupted_removal() {
         "the removal of orderer1.orderer is unfinished",
         "run orderer-remove orderer1.orderer",
     );
-    // The user can still decide to keep the orderer.
+    // Run `repair` to check that the user can still keep the orderer instead of removing it.
     repair(&mut network, &mut ledger, ORDERER1);
     assert_repaired(&mut network, &mut ledger, ORDERER1);
 }

@@ -47,7 +47,7 @@ impl Chain {
         )
     }
 
-    /// Returns the plan with its warnings, or the refusal.
+    /// Returns the planned changes and their warnings as text. Returns the error message if the spec patch is refused.
     fn plan(&mut self, patch: &Value, recovering: bool) -> Result<String, String> {
         let (mut args, blocks) = (
             self.network.planned_changes(patch).unwrap(),

@@ -119,7 +119,7 @@ fn raft_becomes_bft_with_the_same_consenters_and_leaves_maintenance() {
     is_clean(&ledger, "BFT");
 }
 
-/// A ledger in which the last orderer delivers no blocks, so its height is unknown.
+/// A simulated network in which the last orderer delivers no blocks, so the block height of that orderer is unknown.
 struct Behind(Ledger);
 
 impl Responder for Behind {

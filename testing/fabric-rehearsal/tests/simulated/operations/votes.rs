@@ -42,7 +42,8 @@ fn an_added_orderer_votes_until_orderer_remove_has_run() {
         );
         amended(&mut network, &mut ledger);
         let added = format!("orderer/orderer{founders}.orderer");
-        // If a rollback or a spec change removes a node, the host still passes that node to the hook, but without a workload.
+        // Simulate a node that a rollback or a spec change is removing. The host still passes such a node to the `quorum` hook, but with
+        // `workload` set to `None`.
         let answers = |network: &Network, ledger: &mut Ledger| {
             let mut removing = network.clone();
             let mut subjects = removing.topology.subjects.iter_mut();

@@ -56,7 +56,7 @@ fn a_working_network_has_no_notes_and_costs_few_requests() {
     ] {
         let (notes, requests) = notes(&mut network);
         assert!(notes.is_empty(), "{notes:?}");
-        // The check polls three nodes four times each before the next block arrives.
+        // Limit the number of requests. The health check polls each of the three nodes four times before the next block arrives.
         assert!(requests <= 22, "{requests}");
     }
 }
@@ -85,7 +85,7 @@ fn long_rounds_after_an_outage_end_when_the_validators_restart_together() {
 
     // node3 stays stopped, and node4 is not a validator.
     network.silent.remove(&node(2));
-    // With a validator down, the check allows for two round changes.
+    // Because one validator is down, the health check waits long enough for two consensus round changes before it reports a halt.
     let halted = "halted at block 5: no block was produced in 36 s";
     assert_error(&mut network, halted, "run restart-validators");
     let mut resumed = network.clone();
