@@ -19,9 +19,9 @@ use crate::key_pair::{InvalidPrivateKey, KeyPair};
 pub struct Account(KeyPair);
 
 impl Account {
-    /// Generates an account by drawing 32 bytes of entropy until they form a valid scalar.
+    /// Generates a random account. Reads 32 bytes from `entropy`, and repeats until the bytes are a valid private key.
     ///
-    /// Fails if the source returns the wrong number of bytes or never yields a valid scalar.
+    /// Fails if `entropy` returns the wrong number of bytes or never yields a valid key.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         KeyPair::generate(entropy).map(Self)
     }

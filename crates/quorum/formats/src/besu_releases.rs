@@ -12,7 +12,7 @@ use self::Removal::{Harmless, Replaced, Unsupported};
 /// A Besu feature. Once a release has introduced a feature, all later releases have it too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
-    /// Calendar versions. The earlier releases were 1.2 to 1.5.
+    /// Besu's version numbers start with the year, as in 24.1.0. The earlier releases were numbered 1.2 to 1.5.
     CalendarVersions,
     /// The genesis setting `zeroBaseFee`, which London and Paris need.
     ZeroBaseFee,
@@ -26,7 +26,7 @@ pub enum Feature {
     PoolLimits,
     /// Bonsai is the default storage format.
     BonsaiDefault,
-    /// The enterprise profile selects the storage format Forest.
+    /// Besu's `enterprise` profile selects Forest as the database storage format.
     EnterpriseForest,
     /// Shanghai with QBFT and IBFT 2.0.
     Shanghai,
@@ -47,17 +47,18 @@ pub enum Feature {
     Prague,
     /// Applies a transition at a time instead of a block number.
     TimedTransitions,
-    /// The layered pool skips senders without a balance, even if gas is free.
+    /// Besu's layered transaction pool skips transactions whose sender has no balance, even if gas is free.
     BalanceCheck,
     /// The genesis setting `emptyblockperiodseconds`.
     StableEmptyPeriod,
-    /// Reads both encodings, and writes the legacy encoding with [`LEGACY_FLAG`].
+    /// Besu reads BFT messages in both the legacy and the current encoding. It writes the legacy encoding if [`LEGACY_FLAG`] is set.
     BothEncodings,
-    /// Osaka. Earlier releases ignore `pertxgaslimit`, and would reject blocks that later releases accept.
+    /// Support for the Osaka fork. Earlier Besu releases ignore the genesis setting `pertxgaslimit`, so they would reject blocks that later
+    /// releases accept.
     Osaka,
     /// Suggests a gas price without sampling blocks.
     PriceWithoutSampling,
-    /// The layered pool selects free transactions from senders without a balance.
+    /// Besu's layered transaction pool includes zero-price transactions in blocks, even if the sender has no balance.
     FreeLayeredPool,
 }
 
@@ -66,9 +67,9 @@ pub enum Feature {
 pub enum Removal {
     /// No impact: QBFT and IBFT 2.0 networks do not use the setting.
     Harmless,
-    /// Nothing is lost if the node uses this flag instead.
+    /// The setting has a replacement. The string is the flag to use instead.
     Replaced(&'static str),
-    /// The feature with this name is lost.
+    /// The setting has no replacement, so the node loses a feature. The string is the name of that feature.
     Unsupported(&'static str),
 }
 
@@ -219,7 +220,7 @@ pub enum Encoding {
 }
 
 impl Encoding {
-    /// Returns the encoding of a release. A release candidate already has the encoding of its release.
+    /// Returns the BFT message encoding that a Besu version uses. A release candidate uses the same encoding as the final release.
     pub fn of(version: Option<&Version>, writes_legacy: Option<bool>) -> Self {
         let version = version.map(Version::without_pre_release);
         if F::BothEncodings.is_in(version.as_ref()) {
@@ -269,7 +270,8 @@ impl ClientName {
         })
     }
 
-    /// Returns the node's encoding. The legacy flag can be detected only through [`LEGACY_IDENTITY`].
+    /// Returns the node's BFT message encoding. The only sign that the node runs with the legacy encoding flag is that it reports the
+    /// identity [`LEGACY_IDENTITY`].
     pub fn encoding(&self) -> Encoding {
         let has_flag = self.identity.as_deref() == Some(LEGACY_IDENTITY);
         Encoding::of(Some(&self.version), has_flag.then_some(true))

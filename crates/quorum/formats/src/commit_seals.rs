@@ -42,7 +42,8 @@ pub fn signers(block: &Value) -> Option<Vec<Address>> {
     let bytes = |key: &str| hex::decode(text(key)?.strip_prefix("0x")?).ok();
     let extra_data = bytes("extraData")?;
     let Bft { dialect, seals, .. } = Bft::decode(&extra_data).ok()?;
-    // A commit seal signs the header with all commit seals removed. QBFT replaces the seals with an empty list.
+    // Rebuild the header that the validators signed, which is the block header without its commit seals. In QBFT, an empty list takes the
+    // place of the seals.
     let mut unsealed = Item::decode(&extra_data).ok()?.as_list().ok()?.to_vec();
     unsealed.pop();
     if dialect == Dialect::Qbft {

@@ -64,7 +64,7 @@ const REMOVED: [(&str, Release, bool); 20] = [
     ("private.cache.trie.journal", [22, 1, 1], true),
 ];
 
-/// The change that was made to an argument because the client's release does not support it.
+/// Describes how a user's flag was renamed or removed, because the GoQuorum version in use no longer accepts it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FlagChange {
     /// The flag was replaced by its new name.

@@ -81,7 +81,7 @@ impl NodeId {
         Address::of_public_key(&self.0)
     }
 
-    /// The short form by which GoQuorum's log names a peer: the first eight bytes of the key's hash, in hex.
+    /// Returns the short ID that GoQuorum's log uses for this node. The ID is the first eight bytes of the public key's hash, in hex.
     #[must_use]
     pub fn log_name(&self) -> String {
         hex::encode(crate::keccak::keccak256(&self.0))
@@ -115,8 +115,8 @@ impl fmt::Display for NodeId {
 }
 
 impl Endpoint {
-    /// Creates an endpoint for static peer lists. The endpoint has `discport=0`. It also has a Raft port, even if the consensus is not
-    /// Raft, because the client then accepts a host name that does not resolve yet.
+    /// Creates an endpoint for static peer lists, with `discport=0`. The endpoint always has a Raft port, even if the consensus is not
+    /// Raft. With a Raft port, GoQuorum accepts a host name that does not resolve yet.
     ///
     /// Fails if `host` is neither an IP address nor a host name.
     pub fn listed(host: &str, port: u16, raft_port: u16) -> Result<Self, EnodeError> {

@@ -18,7 +18,8 @@ pub fn members(text: &str) -> Result<Vec<(String, &str)>, serde_json::Error> {
     Ok(members)
 }
 
-/// Removes an optional separator and one value from the start of `rest`. Returns the value and its text.
+/// Parses the next JSON value from the remaining input (`rest`), and advances the input past it. Skips a separator before the value, if
+/// there is one. Returns the parsed value and its original text.
 fn take<'a, T: DeserializeOwned>(
     rest: &mut &'a str,
     separator: char,

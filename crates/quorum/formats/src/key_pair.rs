@@ -25,9 +25,9 @@ pub struct KeyPair {
 }
 
 impl KeyPair {
-    /// Generates a key pair by drawing 32 bytes of entropy until they form a valid scalar.
+    /// Generates a random key pair. Reads 32 bytes from `entropy`, and repeats until the bytes are a valid private key.
     ///
-    /// Fails if the source returns the wrong number of bytes or never yields a valid scalar.
+    /// Fails if `entropy` returns the wrong number of bytes or never yields a valid key.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         draw(entropy, |scalar| Self::from_private(scalar).ok())
     }

@@ -55,14 +55,14 @@ pub enum KeystoreError {
     /// The private key does not match the address in the file.
     #[error("the keystore declares account {stated} but contains the key of {held}")]
     Address {
-        /// The address in the file.
+        /// The account address that the keystore file declares.
         stated: Address,
-        /// The address of the key.
+        /// The account address that is derived from the decrypted private key.
         held: Address,
     },
 }
 
-/// How a new file derives its key.
+/// The algorithm that derives the encryption key from the password when a keystore file is created.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Derivation {
     /// scrypt with n = 262144, r = 8, p = 1, which is the clients' default.
@@ -186,7 +186,8 @@ impl Derived {
 }
 
 impl Keystore {
-    /// Encrypts a private key with a password. The three current derivations never fail; the `Result` allows for allocation errors.
+    /// Encrypts a private key with a password. This does not fail with any of the three supported key derivations. It returns a `Result`
+    /// only to allow for memory allocation errors.
     pub fn encrypt(
         pair: &KeyPair,
         password: &Password,

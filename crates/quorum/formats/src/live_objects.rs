@@ -94,7 +94,7 @@ impl<'a> Container<'a> {
         })
     }
 
-    /// Returns the container's own entry in the pod.
+    /// Returns the YAML node that defines this container in the pod spec.
     pub fn node(&self) -> &'a Node {
         self.container
     }
@@ -149,7 +149,7 @@ impl<'a> Container<'a> {
         Some(found.as_ref())
     }
 
-    /// Returns the mount that contains `path`, and the corresponding path within its volume.
+    /// Finds the volume mount that contains `path`. Returns the mount and the file's path inside the mounted volume.
     fn locate(&self, path: &str) -> Option<(&'a Node, String)> {
         let mounted = self.mounts().filter_map(|mount| {
             let at = text(mount, &["mountPath"])?.trim_end_matches('/');
@@ -166,7 +166,7 @@ impl<'a> Container<'a> {
         Some((mount, inner))
     }
 
-    /// Returns the paths of the mounts that contain none of `paths`.
+    /// Returns the mount paths of the container's volumes. Skips each mount that contains one of `paths`.
     pub fn mounts_without(&self, paths: &[&str]) -> Vec<&'a str> {
         let used = paths.iter().filter_map(|path| self.locate(path));
         let used: Vec<&Node> = used.map(|(mount, _)| mount).collect();

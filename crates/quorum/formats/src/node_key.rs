@@ -30,9 +30,9 @@ pub enum NodeKeyError {
 pub struct NodeKey(KeyPair);
 
 impl NodeKey {
-    /// Generates a key by drawing 32 bytes of entropy until they form a valid scalar.
+    /// Generates a random node key. Reads 32 bytes from `entropy`, and repeats until the bytes are a valid private key.
     ///
-    /// Fails if the source returns the wrong number of bytes or never yields a valid scalar.
+    /// Fails if `entropy` returns the wrong number of bytes or never yields a valid key.
     pub fn generate(entropy: &mut EntropySource<'_>) -> Result<Self, EntropyError> {
         KeyPair::generate(entropy).map(Self)
     }

@@ -88,7 +88,7 @@ impl NodeList {
         self.0.iter().any(|node| node.id == *id)
     }
 
-    /// Returns the Raft ID that a node gets when the network first starts: its one-based position in the list.
+    /// Returns a node's initial Raft ID, which is its position in this list, counted from 1.
     #[must_use]
     pub fn raft_id(&self, id: &NodeId) -> Option<usize> {
         let place = self.0.iter().position(|node| node.id == *id)?;

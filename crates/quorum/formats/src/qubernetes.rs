@@ -84,8 +84,8 @@ impl Qubernetes {
         Self::parse_with_nodes(text, None)
     }
 
-    /// Like [`parse`](Self::parse), but also takes the older schema's `nodes.yaml`, which lists the nodes and their key directories.
-    /// Without that file, the nodes get the conventional names.
+    /// Like [`parse`](Self::parse), but also reads the text of `nodes.yaml`. In the older schema, that file lists the nodes and their key
+    /// directories. If `nodes` is `None`, the nodes get default names.
     pub fn parse_with_nodes(text: &str, nodes: Option<&str>) -> Result<Self, QubernetesError> {
         let root = Node::parse(text)?;
         if legacy::is_legacy(&root) {

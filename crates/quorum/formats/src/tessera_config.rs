@@ -131,8 +131,8 @@ pub struct TesseraConfig {
     pub jdbc: Option<Jdbc>,
     /// TLS between peers (0.9 and later). The peer URLs must then start with `https`.
     pub tls: Option<TlsFiles>,
-    /// The node's public key, if the node has multiple private states (21.4.0 and later). The key is assigned to the default private
-    /// state.
+    /// Set this to the node's public key to enable multiple private states (Tessera 21.4.0 and later). The configuration assigns the key to
+    /// the default private state.
     pub private_states_of: Option<String>,
 }
 

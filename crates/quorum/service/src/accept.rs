@@ -19,7 +19,7 @@ use crate::{CHAIN, CLIENT, Nodes, PRIVACY, rpc, timeout};
 /// Milliseconds between two rounds of checks.
 const POLL_INTERVAL_MS: u32 = 2000;
 
-/// What the checks expect.
+/// The state and settings of one run of the `accept` operation.
 struct Accept {
     nodes: Vec<String>,
     needs_peers: bool,

@@ -1,5 +1,5 @@
-//! Controls which nodes may connect. One hook checks a change of the client option `permissioned`. Another hook handles the removal of a
-//! party.
+//! Hooks that control which nodes may connect to the chain. One hook validates a change to the client option `permissioned`. The other hook
+//! runs when a party (another operator of the chain) is removed.
 
 use std::collections::BTreeSet;
 
@@ -98,8 +98,9 @@ pub fn check(
     }))
 }
 
-/// Stores the node IDs of the parties that are being removed. If `can_ban` is set and the option `permissioned` is off, this party's nodes
-/// restart so that they refuse those IDs.
+/// Starts the hook that runs when parties are removed from the chain. The hook stores the node IDs of those parties. It may also restart
+/// this party's nodes, so that they refuse connections from those IDs. The restart happens only if `can_ban` is true and the option
+/// `permissioned` is off.
 pub fn remove_party(
     topology: Topology,
     request: &Request,

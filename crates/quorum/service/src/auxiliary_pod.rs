@@ -37,10 +37,10 @@ pub fn descriptor(
     }
 }
 
-/// Maps this party's nodes with the callback (`of`). Includes only the nodes in the same cluster as the connecting pod (`here`). The
-/// callback receives the node, and the host and port at which that pod reaches the node.
+/// Calls the callback (`of`) for each of this party's nodes, and collects the results. Skips nodes that are not in the same cluster as the
+/// explorer or monitor pod (`here`). The callback receives the node, and the host and port that the pod uses to reach it.
 ///
-/// Fails if a node does not have `port`.
+/// Fails if a node has no port named `port`.
 pub fn map_own_nodes<T>(
     nodes: &Nodes,
     here: &Subject,

@@ -12,8 +12,8 @@ use crate::transitions;
 /// The length of a round if the consensus has no request timeout.
 const DEFAULT_ROUND_MS: u64 = 10_000;
 
-/// The block timing values from the client's facts, which can differ from the consensus options. Each value is in milliseconds, and is the
-/// maximum over all transitions and the imported genesis file.
+/// The block timing that the client plugin reports, in milliseconds. It can differ from the consensus options, because a transition or an
+/// imported genesis file can set other values. Each field holds the largest value that any of them sets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClientPace {
@@ -105,9 +105,9 @@ impl BlockTiming {
         self.idle_period_ms == Some(self.period_ms)
     }
 
-    /// Returns the longest time without a block on a working chain, or `None` if no block is due. The parameter `pending` is true if
-    /// transactions are waiting. The parameter `down` is the number of validators that are down. The result allows one extra round for each
-    /// of these validators, and at least one extra round in any case.
+    /// Returns the longest time that a healthy chain may go without a new block. Returns `None` if no block is expected. Set `pending` to
+    /// true if transactions are waiting. The parameter `down` is the number of stopped validators. The result includes one extra consensus
+    /// round per stopped validator, and always at least one extra round.
     pub fn max_gap_ms(&self, pending: bool, down: usize) -> Option<u64> {
         let period = match self.idle_period_ms {
             // Allow one extra round. While GoQuorum is delaying an empty block, it can need that long to notice a new transaction.

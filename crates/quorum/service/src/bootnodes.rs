@@ -48,13 +48,13 @@ pub struct Peering {
     /// Whether the node runs peer discovery over UDP.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub discovery: bool,
-    /// Whether the node belongs to a network that runs elsewhere.
+    /// Whether the node joins an existing network that runs outside this chain's spec.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub joins_network: bool,
 }
 
 impl Peering {
-    /// The facts of a node. All are false if the client reports none.
+    /// Reads the peering settings that the client plugin reports for a node. All fields are false if the plugin reports nothing.
     pub fn of(host: &dyn Host, node: &Subject) -> Self {
         known(host, &node.id, CLIENT).unwrap_or_default()
     }
@@ -97,7 +97,7 @@ pub struct Bootnodes {
     enodes: Vec<Enode>,
     /// Ethereum node records (`enr:`), which the client decodes.
     pub records: Vec<String>,
-    /// The option that the list comes from.
+    /// The path of the option that lists the bootnodes.
     path: &'static str,
     /// A message for each entry that is left out.
     invalid: Vec<String>,
@@ -194,7 +194,7 @@ impl Bootnodes {
         entries.collect()
     }
 
-    /// The facts of a node with these bootnodes.
+    /// Returns the peering settings (discovery, external peers) that follow from this list of bootnodes.
     pub fn peering(&self, imports_genesis: bool) -> Peering {
         let external_peers = !(self.enodes.is_empty() && self.records.is_empty());
         Peering {

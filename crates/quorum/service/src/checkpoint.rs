@@ -15,14 +15,15 @@ fn besu_rules(folder: &str) -> [Rule; 4] {
     [
         Rule::link(&path("*.sst")),
         Rule::link(&path("*.blob")),
-        // Link all write-ahead logs except the newest, which RocksDB truncates when it starts. RocksDB reuses a log only if it has created
-        // that log since it started.
+        // Hard-link all write-ahead logs except the newest one, because RocksDB truncates the newest log at startup. Linking the older logs
+        // is safe: RocksDB reuses only the logs that the running process has created.
         Rule::link(&path("*.log")).older_than("*.log"),
         Rule::omit(&path("caches/logBloom-*")),
     ]
 }
 
-/// Returns the pod fragment with the rules of both clients. After a migration, a volume has the data of both.
+/// Returns the pod fragment that tells a backup which files it can hard-link. It covers both Besu and GoQuorum, because a volume holds the
+/// data of both clients after a migration.
 pub fn rules() -> Value {
     let rules = [
         // Link only the tables that are older than the manifest. When goleveldb starts, it may overwrite a table that the manifest does not

@@ -8,7 +8,7 @@ pub use plugin_pods::descriptor::{need, text_item as item};
 /// How long a client may take to start: one week. If the client is killed, a database migration or a block import starts over.
 pub const STARTUP_SECONDS: u32 = 604_800;
 
-/// Returns the descriptor entry for an item that is stored for each node.
+/// Declares a value, such as a key, that is generated once for each node and then stored. `secret` marks the value as confidential.
 pub fn kept(name: &str, secret: bool) -> KeptSpec {
     KeptSpec {
         name: name.to_owned(),

@@ -27,10 +27,10 @@ const SECOND_VALUE: u64 = INITIAL_VALUE + 1;
 /// The polling interval in milliseconds.
 const POLL_INTERVAL_MS: u32 = 1000;
 
-/// The maximum number of attempts to clear the stored deployment.
+/// How many times the test tries to delete its saved progress (the sender and nonce of the contract deployment).
 const MAX_CLEAR_ATTEMPTS: u8 = 3;
 
-/// The stored state of an unfinished run.
+/// The sender and nonce of the test contract's deployment. They are saved so that an interrupted test can find the contract again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct PendingDeployment {
     /// The account that deploys.
@@ -50,7 +50,7 @@ pub(crate) struct Contract {
     private_for: Vec<TesseraPublicKey>,
     /// The deployment of this run or of an interrupted run.
     pending: Option<PendingDeployment>,
-    /// Whether `pending` is known to be stored.
+    /// True if `pending` was successfully saved in the chain's state.
     is_stored: bool,
     deadline_ms: u64,
 }
@@ -164,7 +164,8 @@ impl Contract {
         }
     }
 
-    /// Deploys the contract, unless the stored deployment was already sent. Returns the account and the contract.
+    /// Deploys the test contract, unless an earlier attempt has already sent the deployment transaction. Returns the sender's address and
+    /// the contract's address.
     async fn deploy(
         &mut self,
         client: &Client,
@@ -296,7 +297,7 @@ impl Contract {
         Ok(())
     }
 
-    /// Clears the stored deployment, and reports that the test passed.
+    /// Deletes the test's saved progress, and reports that the test passed.
     async fn finish(&self, client: &Client, contract: Address) -> Result<Report, Diagnostics> {
         let mut attempts = 1;
         while let Err(failure) = self.store(client, &Value::Null).await
@@ -324,7 +325,7 @@ impl Contract {
         Ok(report(text, &table, Vec::new()))
     }
 
-    /// Tries to clear the stored deployment, and returns the error for a timeout.
+    /// Handles a timeout of the test. Tries to delete the test's saved progress, and returns the timeout error.
     async fn time_out(&self, client: &Client, reason: &str) -> Diagnostics {
         let _ = self.store(client, &Value::Null).await;
         let hint = "to check that the chain is producing blocks, run: kubectl chain status --probe";

@@ -21,8 +21,8 @@ use crate::rpc::RpcError;
 /// The name of the operation, and of the file that the start scripts read.
 pub const NAME: &str = "drop-transaction";
 
-/// A shell script that writes stdin to the marker file in the data folder. It exits with [`OUTDATED`] if the node's start script (`$1`)
-/// does not support that marker file.
+/// A shell script that writes stdin to a marker file in the data folder. The marker file tells the node's start script (`$1`) which
+/// transaction to drop. Exits with [`OUTDATED`] if the start script is too old to read that file.
 const MARK: &str = r#"grep -q "$0" "$1" || exit 3; cd && cat >"$0.new" && [ "$(wc -l <"$0.new")" -eq 1 ] && mv "$0.new" "$0""#;
 const OUTDATED: i32 = 3;
 
@@ -36,7 +36,7 @@ pub struct Client {
     pub container: &'static str,
     /// The path of the start script.
     pub start_script: &'static str,
-    /// Encodes a transaction for the start script.
+    /// Converts a transaction to the text that the start script looks for in the saved transaction pool.
     pub encode: fn(&Signed) -> String,
 }
 
@@ -145,7 +145,7 @@ impl Removal {
         Err(failures)
     }
 
-    /// The transaction, if it is in the pool of the node.
+    /// Looks up the transaction to drop in the pool of the node `id`. Returns `None` if the pool does not contain it.
     async fn pending(&self, id: &str) -> Result<Option<Signed>, RpcError> {
         let params = json!([self.hash]);
         let call = |method| self.probe.call(&self.runner, id, method, &params);

@@ -84,7 +84,7 @@ pub struct ExternalKey {
     source: Source,
 }
 
-/// The fact that informs the host that a node's key is stored externally.
+/// Plugin output that tells the host that a node's private key is stored outside Kubernetes.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Facts {
@@ -100,7 +100,7 @@ struct Location {
 }
 
 impl Facts {
-    /// Returns the fact of a node, which is empty if the chain stores the node's key.
+    /// Builds the facts that describe a node's external key. The result is empty if the node has no external key.
     pub fn of(key: Option<&ExternalKey>) -> Self {
         let entry = key.map(|key| {
             let (location, option) = match &key.source {
@@ -130,7 +130,7 @@ impl Facts {
 }
 
 impl ExternalKey {
-    /// Reads the options of the node that a call is about. Fails if they are incomplete or contradictory.
+    /// Reads the external key options of the node that this plugin call targets. Fails if the options are incomplete or contradictory.
     pub fn of(nodes: &Nodes, at: &CallContext<'_>) -> Result<Option<Self>, Diagnostics> {
         let (file, token): (FileOptions, TokenOptions) = (at.options()?, at.options()?);
         let node = nodes.name(&at.call.subject);

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::{CHAIN, CONSENSUS, PRIVACY};
 
-/// The client's facts about a node.
+/// The identity of a node (its public key, addresses and enode URL), as reported by the client plugin.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClientFacts {
@@ -29,7 +29,7 @@ pub struct ClientFacts {
     pub enode: String,
 }
 
-/// The client's facts about the chain.
+/// Chain-wide values that the client plugin reports to other plugins, such as the chain ID and the genesis hash.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClientChain {
@@ -42,7 +42,8 @@ pub struct ClientChain {
     /// Whether the genesis block enables privacy enhancements. If so, a client starts only with a privacy manager that supports them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub privacy_enhancements: Option<bool>,
-    /// Whether an existing genesis file contains the block period. `None` for a file that was generated for the client's version.
+    /// Whether the chain's existing genesis file sets the block period. `None` if the genesis file was generated for the current client
+    /// version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub period_in_genesis: Option<bool>,
     /// The JSON-RPC method that lists the consensus members, as addresses or as objects with a `nodeId`.
@@ -54,13 +55,13 @@ pub struct ClientChain {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VoteMethods {
-    /// Takes a block, and lists the addresses of the members.
+    /// The JSON-RPC method that lists the addresses of the validators at a given block.
     pub list: String,
-    /// Returns the node's pending votes: a map from address to `true` (add) or `false` (remove).
+    /// The JSON-RPC method that returns a node's pending votes. Its result maps each address to `true` (add) or `false` (remove).
     pub pending: String,
-    /// Proposes a vote. Takes an address and `true` (add) or `false` (remove).
+    /// The JSON-RPC method that casts a vote. It takes an address and `true` (add) or `false` (remove).
     pub propose: String,
-    /// Discards the pending vote for an address.
+    /// The JSON-RPC method that discards the pending vote for an address.
     pub discard: String,
     /// The method that counts each member's recent blocks. Only older releases of kubectl-chain call this method, but other parties may
     /// still run those releases.
@@ -84,7 +85,8 @@ pub struct ClientSupport {
     /// The supported consensus protocols. If `None`, the client plugin rejects an unsupported protocol itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub consensus: Option<Vec<String>>,
-    /// The supported roles, apart from the consensus. `None` means all roles.
+    /// The plugin roles, such as `privacy`, that the client can be combined with. The consensus role is not listed. `None` means that the
+    /// client supports all roles.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub roles: Option<Vec<String>>,
 }
@@ -155,13 +157,15 @@ pub struct ConsensusFacts {
     pub numbers: BTreeMap<String, u16>,
     /// The fields of the genesis block that the consensus determines.
     pub genesis: GenesisFields,
-    /// The quorum rule, which says how many members must run. Needed only if the rule does not follow from the protocol (`kind`).
+    /// The rule that gives the number of members needed for a quorum. A plugin sets it only if the rule cannot be derived from the protocol
+    /// name (`kind`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quorum: Option<Rule>,
 }
 
 impl ConsensusFacts {
-    /// Returns how many members must run. A protocol that is unknown and declares no rule gets the strictest rule.
+    /// Returns the rule that gives the number of members needed for a quorum. If the protocol is unknown and its plugin declares no rule,
+    /// returns the strictest rule.
     pub fn rule(&self) -> Rule {
         self.quorum.unwrap_or(match self.kind.as_str() {
             "istanbul" | "qbft" | "ibft2" => Rule::TwoThirds,
@@ -209,13 +213,13 @@ pub struct PrivacyChain {
 pub struct PrivacyNode {
     /// The public key that private payloads are addressed to: 32 bytes in base64.
     pub public_key: String,
-    /// The name of the privacy manager's socket on the stack's socket volume. Empty if it has no socket; a client that only supports
-    /// sockets then cannot use it.
+    /// The file name of the privacy manager's Unix socket on the shared socket volume. Empty if the privacy manager has no socket. In that
+    /// case, it cannot work with a client that connects only through a socket.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub socket: String,
 }
 
-/// Returns a provision result with these facts and no new items to store.
+/// Builds a result for the `provision` phase that publishes `facts` to other plugins and stores no new keys.
 pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     Provisioned {
         keep: Vec::new(),
@@ -230,7 +234,8 @@ pub fn text<T: Serialize>(facts: &T) -> String {
     serde_json::to_value(facts).unwrap_or_default().to_string()
 }
 
-/// Returns a role's facts about a subject, or `None` if no plugin fills the role or the plugin provided no facts.
+/// Reads the facts that the plugin in a role has published about a subject, such as a node. Returns `None` if the chain has no plugin in
+/// that role, or if the plugin published nothing.
 pub fn optional<T: DeserializeOwned>(
     at: &CallContext<'_>,
     subject: &str,
@@ -242,7 +247,8 @@ pub fn optional<T: DeserializeOwned>(
     at.fact(subject, role).map(Some)
 }
 
-/// Returns a role's facts about a subject during an operation, or `None` if they are missing or do not deserialize as `T`.
+/// Reads the facts that the plugin in `role` has published about a subject, such as a node. For use in operations. Returns `None` if the
+/// facts are missing or do not deserialize as `T`.
 pub fn known<T: DeserializeOwned>(host: &dyn Host, subject: &str, role: &str) -> Option<T> {
     let (_, text) = host.facts(subject, role).into_iter().next()?;
     serde_json::from_str(&text).ok()
@@ -276,7 +282,8 @@ fn number(least: u8, description: &str) -> Value {
     json!({"type": "integer", "minimum": least, "description": description})
 }
 
-/// Returns the JSON schema of a role's facts about a kind of subject, or null if it has no facts. The schema allows extra properties.
+/// Returns the JSON schema of the facts that a plugin in `role` publishes about a `kind` of subject, such as a node. Returns null if there
+/// are no such facts. The schema allows extra properties.
 pub fn schema(role: &str, kind: &str) -> Value {
     let (properties, required) = match (role, kind) {
         (crate::CLIENT, "node") => (

@@ -10,8 +10,7 @@ use crate::{CHAIN, CLIENT, RELEASE, STACK};
 /// When the chain of [`topology`] was created, in milliseconds since 1970.
 pub const BORN: u64 = 1_700_000_000_000;
 
-/// Returns a topology with `nodes` nodes. The parameter `late` says how many of them, counted from the end, were added after the chain was
-/// created.
+/// Returns a test topology. `nodes` is the total number of nodes. The last `late` nodes count as added after the chain was created.
 pub fn topology(nodes: u32, late: u32) -> Topology {
     let mut subjects = vec![Subject {
         id: CHAIN.to_owned(),
@@ -44,7 +43,7 @@ pub fn topology(nodes: u32, late: u32) -> Topology {
     }
 }
 
-/// Returns the subject of one node. A `late` node was added after the chain was created.
+/// Builds a test node. If `late` is true, the node counts as added after the chain was created.
 pub fn node(ordinal: u32, late: bool) -> Subject {
     let endpoint = |port: &str, number: u16| Endpoint {
         port: port.to_owned(),
@@ -134,7 +133,8 @@ pub fn key(index: u32) -> NodeKey {
     }
 }
 
-/// Returns the client's facts about node `index`. Its node key is key `index`, and its account is key `index + 1`.
+/// Returns the client facts of the test node with this index. The node key is the test key at `index`, and the account key is the test key
+/// at `index + 1`.
 pub fn client(index: u32) -> ClientFacts {
     let node = key(index);
     ClientFacts {
@@ -148,7 +148,7 @@ pub fn client(index: u32) -> ClientFacts {
     }
 }
 
-/// Returns a test host with the client's facts about `nodes` nodes.
+/// Returns a test host that holds the client facts of each node. `nodes` is the node count.
 pub fn host(nodes: u32) -> TestHost {
     (0..nodes).fold(TestHost::new(), |host, index| {
         let facts = serde_json::from_str(&text(&client(index))).unwrap_or_default();

@@ -22,8 +22,8 @@ const MAX_COMPARED_HEIGHTS: usize = 4;
 pub struct Fork {
     /// The height that was compared. The chains may have diverged earlier.
     pub height: u64,
-    /// The IDs of the nodes in the majority. Nodes are grouped by their block hash, and the majority is the group with the most validators.
-    /// In a tie, the group with more nodes wins, and then the group with the longer chain.
+    /// The IDs of the nodes on the majority branch of the fork. The majority branch is the one with the most validators. Ties are broken
+    /// first by the number of nodes, and then by the length of the branch.
     pub majority: Vec<String>,
     /// The IDs of the nodes that have a different block than the majority.
     pub minority: Vec<String>,
@@ -34,8 +34,8 @@ pub struct Fork {
     pub is_proven: bool,
 }
 
-/// Compares the nodes' block hashes at several heights, and returns the lowest height at which the hashes differ. A single comparison at
-/// the lowest node height is not enough. It would miss a fork while one node is syncing from block 0.
+/// Detects a fork by comparing the nodes' block hashes at several heights. Reports the lowest compared height at which the hashes differ.
+/// Comparing only at the height of the slowest node would miss a fork while that node is syncing from block 0.
 pub async fn find(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState]) -> Option<Fork> {
     // With Clique, ignore the newest blocks. They can still be replaced if two signers seal at the same time.
     let reorg_depth = match states.first() {
@@ -86,7 +86,7 @@ pub async fn find(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState])
     None
 }
 
-/// Finds all forks, and removes the nodes of their minorities from `states`.
+/// Finds all forks. Removes from `states` every node that is on a minority branch.
 pub async fn exclude(
     runner: &StepRunner,
     probe: &ChainProbe,

@@ -15,20 +15,21 @@ use crate::container::{item, kept as node_item};
 use crate::fault::at as fault_at;
 use crate::{CHAIN, Nodes, STACK_ROLE};
 
-/// The secret item with the private key: `0x` and 64 hex digits.
+/// The name under which the first funded account's private key is stored. The value is `0x` and 64 hex digits.
 pub const KEY: &str = "funded-key";
 
-/// The public item with the checksummed address.
+/// The name under which the first funded account's checksummed address is stored.
 pub const ADDRESS: &str = "funded-address";
 
-/// The public item with the address of the account that pays for `kubectl chain test`. It exists if the chain was created with a
-/// minimum gas price. The account's key is derived from [`KEY`].
+/// The name under which the test account's address is stored. That account pays for `kubectl chain test`. It exists if the chain was
+/// created with a minimum gas price. Its private key is derived from [`KEY`].
 const TEST_ADDRESS: &str = "test-address";
 
-/// The public item with the comma-separated addresses of the additional signers. Chains from earlier releases lack it.
+/// The name under which the addresses of the additional funded accounts are stored, separated by commas. Chains that earlier releases
+/// created do not have this value.
 const SIGNER_ADDRESSES: &str = "signer-addresses";
 
-/// The number of accounts for applications, as on Anvil.
+/// The number of funded accounts that applications get. Foundry's development node, Anvil, provides the same number.
 const ACCOUNTS: u8 = 10;
 
 /// The name of the public item that stores the version of a node's keys. Only releases that support funded accounts write this item. See
@@ -41,7 +42,7 @@ const NODE_ID: &str = "node-id";
 /// The file that every client configures for the chain.
 pub const GENESIS_FILE: &str = "genesis.json";
 
-/// The option that turns the account off.
+/// The client option that enables or disables the funded accounts.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
@@ -54,7 +55,7 @@ pub struct Options {
     min_gas_price: u64,
 }
 
-/// The entries for the descriptor of a client.
+/// Declares the values that a client plugin stores for the funded accounts, such as the private key and the addresses.
 pub fn kept() -> [KeptSpec; 5] {
     let of_chain = |spec| KeptSpec {
         kinds: vec![CHAIN.to_owned()],
@@ -73,12 +74,13 @@ pub fn kept() -> [KeptSpec; 5] {
     ]
 }
 
-/// Whether the user has explicitly asked for the account.
+/// Returns whether the user has explicitly set the option `fundedAccount` to true.
 pub fn is_requested(at: &CallContext<'_>) -> Result<bool, Diagnostics> {
     Ok(at.options::<Options>()?.funded_account == Some(true))
 }
 
-/// Returns the version item that a client stores together with a node's new keys.
+/// Returns the version number to store with a node's newly generated keys. Later runs use it to tell which genesis defaults applied when
+/// the keys were generated.
 pub fn keys_version() -> Item {
     item(KEYS_VERSION, "3", false)
 }
@@ -104,7 +106,7 @@ pub(crate) fn has_keys_before(version: u8, nodes: &Nodes, at: &CallContext<'_>) 
         .any(|node| kept(&node.id, NODE_ID).is_some() && version_of(&node.id) < Some(version))
 }
 
-/// Returns whether the keys of this call's node were stored with a version number of at least `version`.
+/// Returns whether the current node's stored keys have the version number `version` or higher.
 pub fn has_keys_since(version: u8, at: &CallContext<'_>) -> bool {
     let kept = at.kept_text(KEYS_VERSION);
     kept.and_then(|text| text.parse::<u8>().ok()) >= Some(version)
@@ -145,8 +147,8 @@ pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Dia
             .map(|signer| signer.address().to_string())
             .collect();
         keep.push(item(SIGNER_ADDRESSES, &addresses.join(","), false));
-        // Create the test account if gas has a price. The stack plugin always creates it, because the stack does not know whether its
-        // client charges for gas.
+        // Also create an account that pays for test transactions, if gas is not free. When the stack plugin runs this code, always create
+        // that account, because the stack plugin does not know whether the client charges for gas.
         if options.min_gas_price > 0 || at.call.role == STACK_ROLE {
             let payer = test_key(key.pair().private()).map_err(fault_at("entropy", ""))?;
             keep.push(item(TEST_ADDRESS, &payer.address().to_string(), false));
@@ -159,7 +161,8 @@ pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Dia
     })
 }
 
-/// The addresses that the genesis block must fund. The subject of the call must be the chain.
+/// Returns the account addresses that the genesis block must fund. Call this only when the plugin is invoked for the whole chain, not for a
+/// node.
 pub fn addresses(at: &CallContext<'_>) -> Result<Vec<Address>, Diagnostics> {
     let mut funded = Vec::new();
     for name in [ADDRESS, SIGNER_ADDRESSES, TEST_ADDRESS] {

@@ -10,7 +10,8 @@ use crate::{Nodes, funded_account};
 /// The default gas limit: about a second of computation, or 4,700 transfers.
 pub const DEFAULT: u64 = 100_000_000;
 
-/// GoQuorum raises a lower limit to this value in one block, unless a transition sets another minimum.
+/// GoQuorum's built-in minimum block gas limit. If the limit is lower, GoQuorum raises it to this value within one block. A transition can
+/// set a different minimum.
 pub const GOQUORUM_MINIMUM: u64 = 700_000_000;
 
 /// The default gas limit of earlier releases, for both clients.

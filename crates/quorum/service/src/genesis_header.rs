@@ -11,7 +11,8 @@ use crate::fault::{at as fault_at, refuse};
 
 const PATH: &str = "/genesis";
 
-/// The forks that activate at a timestamp, in order. A fork that the file omits activates together with the next fork.
+/// The Ethereum forks that activate at a timestamp, oldest first. If the genesis file omits a fork, that fork activates at the same time as
+/// the next one.
 const FORKS: [&str; 5] = [
     "shanghaiTime",
     "cancunTime",
@@ -29,7 +30,8 @@ const NO_WITHDRAWALS: &str = "0x56e81f171bcc55a6ff8345e692c0f86e5b48e01b996cadc0
 /// The hash of an empty request list, which is the SHA-256 of empty input (EIP-7685).
 const NO_REQUESTS: &str = "0xe3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
-/// Returns the header fields that follow the nonce, for the `block` of a genesis `file`.
+/// Returns the header fields of block 0 that come after the nonce, such as the base fee. The forks in the genesis file determine which
+/// fields exist.
 pub fn later_fields(file: &Value, block: &Block) -> Result<Vec<Item>, Diagnostics> {
     let fork = |name: &str| setting(setting(file, "config")?, name)?.as_u64();
     let holds = |name: &str| {

@@ -19,7 +19,7 @@ const BLOCK_PERIOD: u64 = 5;
 /// The default of the option `requestTimeout`, and of GoQuorum, in seconds.
 const REQUEST_TIMEOUT: u64 = 10;
 
-/// The client's fact about a node, which carries the settings of an imported genesis file.
+/// The consensus settings of an imported genesis file, as the client plugin publishes them for each node.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Imported {
@@ -28,7 +28,8 @@ pub struct Imported {
     pub genesis_settings: Option<Settings>,
 }
 
-/// The settings after the last transition in the file. Times are in seconds. If a setting is absent, its option applies.
+/// The consensus settings that apply after the last transition in the genesis file. Times are in seconds. If a field is `None`, the value
+/// of the corresponding consensus option is used.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Settings {
@@ -44,7 +45,8 @@ pub struct Settings {
     pub proposer_policy: Option<ProposerPolicy>,
 }
 
-/// A consensus object from the `config` of a genesis file, followed by the transitions of that consensus.
+/// The JSON objects of a genesis file that set consensus rules. The first is the consensus section of `config`, such as `qbft`. The rest
+/// are the transitions of that consensus.
 struct Rules<'a>(Vec<&'a Value>);
 
 impl<'a> Rules<'a> {
@@ -55,7 +57,7 @@ impl<'a> Rules<'a> {
         Self(all)
     }
 
-    /// The values of a setting, starting with the latest.
+    /// Returns every value that the genesis file gives to the setting `key`, starting with the last transition.
     fn values(&self, key: &str) -> impl Iterator<Item = u64> {
         let values = self
             .0
@@ -122,7 +124,8 @@ impl Settings {
             Some(_) => ProposerPolicy::Sticky,
             None => ProposerPolicy::RoundRobin,
         };
-        // If the genesis file has an `istanbul` object, flags set the block period and the timeout.
+        // Handle the `istanbul` section separately. With that section, GoQuorum takes the block period and the round timeout from
+        // command-line flags.
         if let Some(istanbul) = setting(config, "istanbul") {
             let rules = Rules::new(istanbul, None);
             return Some(Self {
@@ -236,7 +239,8 @@ pub fn ignored(option: &str, reason: &str) -> chain_plugin_sdk::Diagnostic {
         .hint("remove the option, or change the genesis file before you create the chain")
 }
 
-/// Replaces the settings in the facts of a consensus with the settings of an imported genesis file. Returns the warnings.
+/// Overwrites the consensus settings in `facts` with the values from the imported genesis file. Returns a warning for each option that the
+/// file overrides.
 pub fn adopt(nodes: &Nodes, at: &CallContext<'_>, facts: &mut ConsensusFacts) -> Diagnostics {
     let imported = nodes
         .own()

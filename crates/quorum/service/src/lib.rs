@@ -104,8 +104,8 @@ pub const P2P: &str = "p2p";
 /// The name of the port of Raft's transport.
 pub const RAFT_ENDPOINT: &str = "raft";
 
-/// The port of Raft's transport. Every GoQuorum enode includes it, because the client then accepts peer host names that do not resolve
-/// yet.
+/// The TCP port for Raft traffic. Every GoQuorum enode URL includes this port, even without Raft. With a Raft port in the URL, GoQuorum
+/// accepts a host name that does not resolve yet.
 pub const RAFT_PORT: u16 = 50401;
 
 /// The port on which clients serve metrics.

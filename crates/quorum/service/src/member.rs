@@ -46,7 +46,8 @@ pub fn descriptor(name: &str, summary: &str, options: Value) -> Descriptor {
     }
 }
 
-/// Returns the facts about a node, for a consensus that identifies its members by address.
+/// Returns the consensus facts of one node: the protocol name, and whether the node is an initial validator. For protocols that identify
+/// validators by address.
 pub fn provisioned(
     nodes: &Nodes,
     at: &CallContext<'_>,

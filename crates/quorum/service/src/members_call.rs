@@ -27,7 +27,8 @@ pub struct MembersCall {
     pub method: String,
     /// The method's parameters.
     pub params: Value,
-    /// Whether a block's `miner` field is the member that produced the block. In GoQuorum, the field may hold the target of a vote.
+    /// Whether a block's `miner` field holds the validator that produced the block. In GoQuorum, the field may instead hold the address
+    /// that is being voted on.
     pub miner_is_author: bool,
 }
 
@@ -42,10 +43,10 @@ fn newest_block(method: &str) -> Value {
 }
 
 impl MembersCall {
-    /// Returns the call for the chain's client, or `None` if its facts have no such method.
+    /// Returns the JSON-RPC call that lists the consensus members. Returns `None` if the client plugin declares no method for that.
     pub fn of(host: &dyn Host) -> Option<Self> {
-        // Prefer the list method of the client's voting API, which always takes a block parameter. Any other list method takes a block
-        // parameter only in GoQuorum.
+        // Choose the method that lists the members. Prefer the method from the client's voting API, which always takes a block parameter.
+        // Other methods take a block parameter only in GoQuorum.
         let votes = known::<ClientVotes>(host, CHAIN, CLIENT).and_then(|client| client.votes);
         if let Some(votes) = votes {
             return Some(Self {

@@ -32,7 +32,7 @@ pub const TOLERATED_LAG: u64 = 2;
 const FORKED: &str = "its ledger differs from yours";
 const NOT_CONNECTED: &str = "not connected to your nodes";
 
-/// A node of any party, or a voter without a known node.
+/// A participant in the network. This is either a node of any party, or a voter that matches no known node.
 #[derive(Debug, Clone, Default)]
 pub struct Member {
     /// The subject ID of the node. If a voter has no known node, this is its checksummed address, or the text `member RAFT_ID`.
@@ -54,7 +54,7 @@ pub struct Member {
 /// The members of a network, as this party's nodes see them.
 #[derive(Debug, Default)]
 pub struct NetworkView {
-    /// The voters in the order of the chain's list, and then the other nodes.
+    /// All members. The voters come first, in the order in which the chain lists them. The non-voting nodes follow.
     pub members: Vec<Member>,
     /// The number of voters that a block needs.
     pub needed: usize,
@@ -111,8 +111,8 @@ impl NetworkView {
             {
                 member.height = None;
             }
-            // Raise the height to the newest block that the member has signed, because validators rarely announce blocks. An old signature
-            // alone is not used, because it does not reveal the node's current height.
+            // If the member has signed a block above its announced height, use that block as its height. Validators rarely announce blocks,
+            // so the announced height can be outdated. An old signature alone does not show the current height, and is not used.
             if member.state == Liveness::Alive
                 && (member.height.is_some() || signatures.is_fresh(&member.id))
             {
@@ -175,8 +175,8 @@ impl NetworkView {
             .filter(|member| member.state == Liveness::Down)
     }
 
-    /// Returns whether too many voters are down to produce a block, even after all lagging voters have caught up. Voters with an unknown
-    /// state do not count as down. In that case, only a new block can prove that the quorum exists.
+    /// Returns whether so many voters are down that the rest cannot form a quorum. Voters that only lag do not count as down. Voters with
+    /// an unknown state do not count as down either, so only a new block proves that a quorum exists.
     pub fn has_lost_quorum(&self) -> bool {
         let waiting = self.voters();
         let waiting = waiting.filter(|member| member.state == Liveness::CatchingUp);
@@ -187,8 +187,8 @@ impl NetworkView {
         self.read(|view| judge(view, &change).outcome() == Outcome::Halts)
     }
 
-    /// Checks whether `change` must be refused because too few voters would run. If so, returns the result of calling `describe` on the
-    /// shortage.
+    /// Checks whether enough voters would still run after `change`. Returns `None` if so. If not, passes the details to the callback
+    /// `describe` and returns its result.
     pub fn refusal<T>(&self, change: &Change, describe: impl Fn(Shortage<'_>) -> T) -> Option<T> {
         self.read(|view| judge(view, change).refusal().map(describe))
     }
@@ -221,7 +221,7 @@ impl NetworkView {
         self.clients.get(id)
     }
 
-    /// Returns why a node or peer cannot take part as a validator, if its version is the reason.
+    /// Explains why the node `id` cannot work as a validator with its Besu version. Returns `None` if no version conflict is known.
     pub fn mismatch(&self, id: &str) -> Option<&Mismatch> {
         self.mismatches.get(id)
     }
@@ -318,7 +318,7 @@ pub fn parties<'a>(ids: impl IntoIterator<Item = &'a str>) -> Option<String> {
     (!parties.is_empty()).then(|| Vec::from_iter(parties).join(" and "))
 }
 
-/// Returns the [`Member::id`] of an address.
+/// Converts a validator address to the ID that identifies the validator in the network view ([`Member::id`]).
 pub fn member_id(probe: &ChainProbe, address: &str) -> String {
     match (probe.node_of(address), address.parse::<Address>()) {
         (Some(node), _) => node.id.clone(),
@@ -346,8 +346,8 @@ fn voter_ids(probe: &ChainProbe, state: &NodeState) -> Vec<String> {
         .collect()
 }
 
-/// Returns whether a validator's connection state contradicts its block signatures. This happens just after the validator has stopped or
-/// started.
+/// Returns whether a validator's connections and its recent block signatures disagree about whether it is running. This happens just after
+/// the validator has stopped or started.
 fn is_doubtful(probe: &ChainProbe, id: &str, peers: &Peers, signatures: &Signatures) -> bool {
     match peers.get(id) {
         Some(peer) => !peer.has_forked && signatures.is_idle(id),
@@ -355,8 +355,8 @@ fn is_doubtful(probe: &ChainProbe, id: &str, peers: &Peers, signatures: &Signatu
     }
 }
 
-/// Returns whether a validator is known only from its block signatures. Such a validator proposes blocks, but no party has listed it in a
-/// bundle. This party's nodes therefore do not dial it.
+/// Returns whether a validator is known only from its block signatures. Such a validator proposes blocks, but it is in no node list
+/// (bundle) that another party has shared. This party's nodes therefore do not connect to it.
 fn signs_indirectly(probe: &ChainProbe, id: &str, signatures: &Signatures) -> bool {
     probe.is_shared() && probe.nodes.subject(id).is_err() && signatures.took_last_turn(id)
 }

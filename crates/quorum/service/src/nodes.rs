@@ -1,4 +1,4 @@
-//! A chain's nodes as the plugins of this stack see them: the founders, the plugin of each role, and enode URLs.
+//! The list of a chain's nodes, with helpers that find the initial nodes, look up plugins and build enode URLs.
 
 use std::ops::Deref;
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::fault::{at as fault_at, refuse_with};
 use crate::{Extra, P2P, RAFT_ENDPOINT, RAFT_PORT};
 
-/// The nodes, with the settings that the stack passes along.
+/// The nodes of a chain, together with the stack's options and the list of the chain's plugins.
 #[derive(Debug)]
 pub struct Nodes {
     /// The topology's `extra`: services and options.
@@ -66,7 +66,7 @@ impl Nodes {
         }
     }
 
-    /// A command for a hint, such as `kubectl chain repair node0 --chain demo -n prod`.
+    /// Builds a command line to suggest to the user, such as `kubectl chain repair node0 --chain demo -n prod`.
     pub fn command(&self, words: &str) -> String {
         self.chain_command(&format!("{words} --chain"))
     }
@@ -126,11 +126,11 @@ pub fn enode(nodes: &Nodes, node: &Subject, id: NodeId) -> Result<Enode, Diagnos
     Ok(Enode::new(id, endpoint))
 }
 
-/// Returns how many peers a node needs to become ready. The node needs one peer if another node was created earlier or at the same time.
-/// Nodes that were added later do not count, so adding a node changes no other pod.
+/// Returns how many peers a node needs to become ready. The result is 1 if the chain has another node that is at least as old. Newer nodes
+/// are ignored, so that adding a node does not change the existing pods.
 ///
-/// A node needs no peer if nodes connect through external Services, as they do in chains with several clusters or parties. Those Services
-/// route only to ready pods, so the nodes would wait for each other forever.
+/// The result is 0 if nodes connect through external Services, as in chains with several clusters or parties. Those Services route only to
+/// ready pods, so the nodes would wait for each other forever.
 pub fn min_peers(nodes: &Nodes, node: &Subject) -> u8 {
     let from_outside = nodes.extra.peers_outside() || nodes.clusters().len() > 1;
     let is_older = |other: &Subject| other.id != node.id && other.born_ms <= node.born_ms;
@@ -154,7 +154,7 @@ mod tests {
     use crate::fixture;
     use serde_json::json;
 
-    /// Returns a chain with `peersOutside`, in which the given ports have external addresses.
+    /// Returns a test chain with the option `peersOutside` enabled. The given ports have external addresses.
     fn outside(ports: &[(&str, u16)]) -> Nodes {
         let mut topology = fixture::topology(2, 0);
         topology.extra = json!({"options": {"peersOutside": true}}).to_string();

@@ -15,7 +15,8 @@ use crate::{CHAIN, DATA_VOLUME, PRIVACY, RELEASE, SOCKET_VOLUME, STACK};
 
 /// The name of the private key file.
 pub const KEY: &str = "tm.key";
-/// The name of the public key file. Later runs can read this file because it is public. They use it to detect that the key pair exists.
+/// The name of the public key file. The plugin can read this file in later runs because it is not secret. If the file exists, the key pair
+/// was already generated.
 pub const PUBLIC_KEY: &str = "tm.pub";
 /// The name of the socket.
 pub const SOCKET: &str = "tm.ipc";
@@ -129,8 +130,8 @@ pub fn bind_files(
             mounted,
             roll,
         )
-        // A change to the peer list restarts no pod, although the list is read only at startup. Peers that are added later open the
-        // connection themselves.
+        // Mount the peer list so that changing it does not restart the pod. The privacy manager reads the list only at startup, but that is
+        // enough: a new peer connects to the existing nodes by itself.
         .bind(
             container,
             &format!("/etc/quorum/peers/{list}"),

@@ -28,7 +28,7 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-/// A run of the `backup` or `repair` hook. Both hooks answer without running steps.
+/// The result of the `backup` or `repair` hook. Both hooks compute their result immediately, without contacting a node.
 #[derive(Debug)]
 pub struct PrivateData {
     text: String,

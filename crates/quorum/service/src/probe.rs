@@ -90,8 +90,8 @@ pub enum Progress {
     Idle,
     /// A block was due, and none arrived within this many milliseconds.
     Stalled(u64),
-    /// The newest block is older than expected. Holds the block's age in milliseconds. This variant is used if the block period is so long
-    /// that the check cannot wait for a new block.
+    /// The newest block is older than expected. The value is the block's age in milliseconds. Used if the block period is too long to wait
+    /// for the next block.
     Overdue(u64),
 }
 
@@ -152,7 +152,7 @@ impl ChainProbe {
         self.consensus.kind == "raft"
     }
 
-    /// Whether the consensus works in rounds that get longer while no block is agreed on.
+    /// Returns whether the consensus uses rounds, as the BFT protocols do. Each failed round makes the next round longer.
     pub fn has_rounds(&self) -> bool {
         matches!(self.consensus.kind.as_str(), "qbft" | "istanbul" | "ibft2")
     }
@@ -192,13 +192,13 @@ impl ChainProbe {
         validators.any(|address| self.is_identity_of(address, id))
     }
 
-    /// Returns whether this party is waiting to be admitted to a chain that it has joined. Its nodes have no blocks until the other parties
-    /// add these nodes.
+    /// Returns whether this party has joined a chain but the other parties have not yet added its nodes. Until they do, its nodes have no
+    /// blocks.
     pub fn awaits_admission(&self, top: &NodeState) -> bool {
         top.height == 0 && !self.is_raft() && self.nodes.all().any(|node| node.foreign)
     }
 
-    /// A client for the port that serves all APIs.
+    /// Returns a JSON-RPC client for the nodes' unfiltered port, which also serves the administrative APIs.
     pub fn client(&self, runner: &StepRunner) -> rpc::Client {
         rpc::Client::new(runner.clone(), self.port.clone(), REQUEST_TIMEOUT_MS)
     }
@@ -283,8 +283,8 @@ impl ChainProbe {
         self.nodes.own().map(|node| node.id.as_str())
     }
 
-    /// Waits for a block if one is due. `states` must be in the order that [`Self::states`] returns. The parameter `down` is the number of
-    /// voters that are down.
+    /// Checks whether the chain is producing blocks. If a block is expected, waits for it. `states` must be sorted by height, as
+    /// [`Self::states`] returns them. The parameter `down` is the number of stopped voters.
     pub async fn progress(
         &self,
         runner: &StepRunner,

@@ -6,8 +6,8 @@
 
 use quorum_formats::address::Address;
 
-/// The number of leading hex digits that are assumed to decide the sort order. Two addresses rarely have that many leading digits in
-/// common.
+/// The number of leading hex digits of an address that are checked for a stable sort order. Two addresses rarely share that many leading
+/// digits, so later digits rarely affect the order.
 const DECIDING_DIGITS: usize = 5;
 
 /// Returns whether the first digits of the checksummed address contain no capital letter. Such addresses sort in the same order whether

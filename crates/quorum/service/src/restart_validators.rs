@@ -107,8 +107,8 @@ async fn restart(
         return Ok(report(text, &table, failures));
     }
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, RESUME_TIMEOUT_MS).report_changes();
-    // If the chain is still producing blocks, read its height again and add a margin. The chain has grown since the first read, and adds
-    // one or two more blocks while the validators shut down.
+    // Choose the height that the chain must exceed after the restart. If the chain is still producing blocks, read its height again and add
+    // a margin, because it adds one or two blocks while the validators shut down.
     let mut height = top.height;
     if progress == Progress::Advancing {
         let now = probe.states(runner, validators.iter().copied()).await;
@@ -161,7 +161,8 @@ pub(crate) async fn terminate(runner: &StepRunner, id: &str, container: &str) ->
         tty: false,
     });
     let reason = match runner.act(step(id, "restarting", 0, exec)).await.answer {
-        // Accept a signal exit code. The container can end before the shell does, which kills the shell.
+        // Also treat an exit code above 128 (killed by a signal) as success. The container may stop before the shell exits, which kills the
+        // shell.
         Ok(response) if response.code == 0 || response.code > 128 => return Vec::new(),
         Ok(response) => format!("`kill 1` exited with {}", response.code),
         Err(failure) => failure.message,

@@ -41,7 +41,8 @@ const LIST_TIMEOUT_MS: u64 = 300_000;
 const ACCOUNTS_STAY_VALID: &str =
     "an Ethereum account cannot be revoked; move its funds and contract roles to a new account";
 
-/// Declares the keys that both clients have.
+/// Adds the key declarations that Besu and GoQuorum share to a client's descriptor. The node key can be rotated. The key of the funded
+/// account cannot.
 pub fn with_keys(client: Descriptor) -> Descriptor {
     client
         .with_key(NODE, &Key::coordinated(&["nodekey", NODE_ID]))
@@ -51,8 +52,8 @@ pub fn with_keys(client: Descriptor) -> Descriptor {
         )
 }
 
-/// Returns the descriptor entry of a key rotation that may run commands in GoQuorum's container. A plugin needs that to wait until GoQuorum
-/// has reread its node lists.
+/// Declares a key rotation operation that has permission to run commands in GoQuorum's container. The operation uses that permission to
+/// wait until GoQuorum has reread its node lists.
 pub fn goquorum_operation(name: &str) -> Operation {
     Operation {
         exec: vec![GOQUORUM.to_owned()],
@@ -65,7 +66,8 @@ pub fn staged_node_id(host: &dyn Host, node: &str) -> Option<String> {
     String::from_utf8(host.kept(&reference(CLIENT, node, &rotate::staged(NODE_ID)))?).ok()
 }
 
-/// Returns the old node IDs that key rotations have replaced. A client must refuse these IDs if it has no list of permitted nodes.
+/// Returns the node IDs (public keys) that were retired by key rotations. A client without an allowlist of nodes must refuse connections
+/// from these IDs.
 pub fn banned_node_ids(host: &dyn Host) -> Vec<String> {
     Vec::from_iter(StoredChain::read(host).banned_nodes)
 }
@@ -160,7 +162,7 @@ impl PeerList {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Step {
-    /// Votes on the node's current address.
+    /// The step that votes to add or remove the node's current address as a validator.
     Vote {
         join: bool,
     },
@@ -228,7 +230,8 @@ pub fn start(
             Ok(AsyncOperation::ready(Report::from_table(&Plan::default())))
         }
         None => {
-            // Look up the old identity only if a client plugin runs this hook. The stack plugin cannot make the nodes refuse a peer.
+            // Look up the node's current identity, so that the other nodes can refuse it after the rotation. Skip this if the stack plugin
+            // runs the hook, because only a client plugin can make nodes refuse a peer.
             let old = known(host, &subject, CLIENT)
                 .filter(|_| key == NODE && request.role != crate::STACK_ROLE);
             let may_vote = vote::check_no_contract(request);
@@ -309,7 +312,7 @@ async fn plan(
         Some(old) if has_node_list => PeerList::Refuse(old).add_to(&mut plan),
         Some(old) => {
             plan.call("ban the old key", &Step::Ban(old.node_id));
-            // Activate the key a second time. It is already active, so this step only rolls out the changed pods.
+            // Add a second activation step to roll out the changed pods. The key is already active, so the step has no other effect.
             plan.add(
                 "restart all nodes one at a time, so that they refuse the old key",
                 Action::Activate,
@@ -341,8 +344,8 @@ pub fn parties_warning(probe: &ChainProbe) -> Option<Diagnostic> {
     })
 }
 
-/// Finds the parties that are not connected to the node `id`, and returns an instruction for them to accept the node's new key. They cannot
-/// connect until they have that key. Returns `None` if all parties are connected.
+/// Returns a message that asks other parties to accept the new key of the node `id`. It names the parties that are not connected to the
+/// node, since they cannot connect without that key. Returns `None` if all parties are connected.
 async fn missing_bundle(runner: &StepRunner, probe: &ChainProbe, id: &str) -> Option<Wait> {
     probe.nodes.all().find(|node| node.foreign)?;
     let view = NetworkView::observe(runner, probe, &probe.states(runner, [id]).await).await;

@@ -181,7 +181,8 @@ pub fn results(outcome: &Outcome) -> Result<BTreeMap<String, Value>, RpcError> {
         .as_ref()
         .map_err(|failure| RpcError::Unreachable(failure.message.clone()))?;
     let Ok(Value::Array(answers)) = serde_json::from_slice(&response.body) else {
-        // A client without batch support, or a server that is not a client, sends a single error response.
+        // Extract the error from a response that is not a list. A server answers a batch with a single error if it does not support
+        // batches, or if it is not an Ethereum client.
         let why = result(Some(outcome)).err();
         let unknown = || {
             RpcError::Unreachable(

@@ -31,8 +31,8 @@ const FILES: [(&str, &str); 4] = [
     ("start.sh", include_str!("rpc_proxy/start.sh")),
 ];
 
-/// Seconds that the client keeps serving in a terminating pod. That is enough for Services to drop the pod, and for open connections to
-/// reach their `keepalive_time`. The kubelet stops the proxy after the client.
+/// How many seconds the client keeps serving requests after its pod starts to terminate. In this time, Services remove the pod, and open
+/// connections reach the proxy's `keepalive_time`. The kubelet stops the proxy only after the client has exited.
 const DRAIN_SECONDS: u32 = 6;
 
 /// The entry for the `images` of a client. The image must include the njs module. Images with a `slim` tag lack that module.
@@ -43,8 +43,8 @@ pub fn image() -> Image {
     }
 }
 
-/// Returns the proxy's entry for the `ports` of a client. The port is declared as reachable only inside the pod, because the stack opens it
-/// only if the proxy is enabled.
+/// Returns the proxy's port, for the `ports` list of a client descriptor. The port is declared as pod-internal. The stack plugin makes it
+/// reachable from outside the pod only if the proxy is enabled.
 pub fn port() -> Port {
     Port {
         operators: vec![crate::STACK_ROLE.to_owned()],
@@ -62,8 +62,9 @@ pub fn guards_node(extra: &Extra) -> bool {
     is_enabled(extra) && extra.options.get("rpcAdmin") == Some(&Value::Bool(false))
 }
 
-/// Returns the address and port at which the client serves JSON-RPC over HTTP, if the proxy occupies the default port. The client and the
-/// proxy cannot share a port number, because Besu checks at startup that its port is free on all addresses.
+/// Returns the loopback address and port on which the client must serve HTTP JSON-RPC when the proxy uses the default port. Returns `None`
+/// if the client keeps the default port. The two need different port numbers, because Besu checks at startup that its port is free on all
+/// addresses.
 pub fn client_address(extra: &Extra) -> Option<(&'static str, &'static str)> {
     guards_node(extra).then_some(("127.0.0.1", "8544"))
 }

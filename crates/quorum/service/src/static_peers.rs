@@ -1,4 +1,4 @@
-//! Keeps a running client's static peers equal to the current members. A script next to the client does this.
+//! A script that runs in the client's pod and updates the client's static peers whenever the chain's members change.
 
 use chain_plugin_sdk::{CallContext, Change, Delivery, RenderedBuilder};
 
@@ -8,8 +8,10 @@ use crate::CHAIN;
 /// script.
 pub const NAME: &str = "peers.sh";
 
-/// The text of the script that updates the static peers. Any edit restarts all nodes. Besu remembers a failed dial, so it dials a peer at
-/// most once in 30 s. A comment in the script says otherwise, and is wrong.
+/// The source of the script that updates the static peers. Any edit to the script restarts all nodes.
+///
+/// One comment in the script is wrong about how often Besu dials. Besu remembers a failed attempt, and dials each peer at most once in 30
+/// s.
 pub const SCRIPT: &str = include_str!("static_peers/peers.sh");
 
 /// Mounts the static peers script in `folder`. The client plugin renders that script once for the whole chain.

@@ -19,7 +19,7 @@ pub(crate) fn deadline_ms(request: &Request, seconds: u64) -> u64 {
     request.now_ms.saturating_add(seconds.saturating_mul(1000))
 }
 
-/// Starts a loop that expires when `deadline_ms` is in the past.
+/// Returns a retry helper that pauses for `pause_ms` between attempts and gives up at `deadline_ms`.
 pub(crate) fn retry(runner: &StepRunner, pause_ms: u32, deadline_ms: u64) -> Retry {
     let timeout_ms = deadline_ms
         .saturating_add(1)

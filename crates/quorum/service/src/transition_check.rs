@@ -35,7 +35,7 @@ const MAX_ASKED_NODES: usize = 3;
 /// The time allowed for one node's restart, in milliseconds. Nodes restart one at a time.
 pub const RESTART_MS: u64 = 60_000;
 
-/// The shortest block period to assume if only transactions trigger blocks.
+/// The block period to assume, as a lower bound in milliseconds, for a chain that produces blocks only when there are transactions.
 const LEAST_PERIOD_MS: u64 = 50;
 
 /// The call data of `getValidators()`.
@@ -235,7 +235,8 @@ impl Query {
         Ok(notes)
     }
 
-    /// Checks the validators that the contract lists. Fails if the validators with known nodes are too few for a quorum.
+    /// Checks the validator list in the validator contract. Fails if too few of the listed addresses belong to known nodes to form a
+    /// quorum.
     async fn check_contract(&self, runner: &StepRunner, contract: &str) -> Result<(), Diagnostics> {
         let params = json!([{"to": contract, "data": GET_VALIDATORS}, "latest"]);
         let answer = self.ask(runner, "eth_call", &params).await;
@@ -301,7 +302,7 @@ impl Query {
         Err(last)
     }
 
-    /// Formats the line of the plan that describes the changes at `start`.
+    /// Returns a one-line description of the rule changes at one activation block or time (`start`). The line is shown in the plan.
     fn line(&self, start: Start, height: u64) -> String {
         let rules = match self.after.get(&start) {
             Some(transition) => {

@@ -48,7 +48,7 @@ impl fmt::Display for Start {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Transition {
-    /// The first block under the new rules; 0 if the transition has a time.
+    /// The first block that uses the new rules. It is 0 if the transition activates at a time instead of a block number.
     pub block: u64,
     /// The timestamp from which blocks use the new rules.
     #[serde(skip_serializing_if = "Option::is_none")]

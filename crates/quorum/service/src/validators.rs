@@ -77,7 +77,8 @@ pub fn start(
     }))
 }
 
-/// Returns the nodes that the hook may ask, in order.
+/// Returns the IDs of the ready nodes, which the hook can query. If the request does not list the ready nodes, returns all of this party's
+/// nodes.
 pub fn ready_nodes(probe: &ChainProbe, request: &Request) -> Result<Vec<String>, Diagnostics> {
     let args: ViewArguments =
         serde_json::from_str(&request.args).map_err(fault_at("args", "/ready"))?;
@@ -113,8 +114,8 @@ pub async fn answer(
     } else {
         NetworkView::observe(runner, probe, &states).await
     };
-    // Separate the orphans from the other members. An orphan is a voter whose node was removed without a vote. A voter is not an orphan if
-    // it is seen running, or if the chain joins an external network.
+    // Separate the orphans from the other members. An orphan is a validator whose node was deleted without being voted out. A running
+    // validator is never an orphan. A chain that joins an external network has no orphans.
     let (orphans, others): (Vec<_>, Vec<_>) = view.others().partition(|member| {
         !probe.joins_network
             && member.state != Liveness::Alive
@@ -154,8 +155,8 @@ fn reported(observed: &network::Member) -> Member {
     member
 }
 
-/// Returns the quorum entry of one of this party's nodes. A node that did not respond counts as unknown, because its pod is ready and
-/// it may still vote.
+/// Returns the entry for one of this party's nodes in the quorum report. If the node did not respond, its state is reported as unknown
+/// instead of down. Its pod is ready, so it may still be voting.
 fn own_member(observed: &network::Member, forks: &[Fork]) -> Member {
     let id = &observed.id;
     match forks.iter().find(|fork| fork.minority.contains(id)) {

@@ -30,13 +30,13 @@ use crate::rpc::Client;
 use crate::voting::{StoredChain, methods, parse_validator};
 use crate::{CHAIN, rpc, timeout, transitions};
 
-/// Milliseconds between two rounds.
+/// The pause between two iterations of the voting loop, in milliseconds.
 const POLL_INTERVAL_MS: u32 = 2000;
 
 /// The maximum number of attempts to discard a pending vote.
 const MAX_DISCARD_ATTEMPTS: u8 = 3;
 
-/// After this many consecutive rounds without a quorum, validators that do not respond count as down.
+/// The number of consecutive quorum checks that may fail. After that, validators that do not respond count as down.
 const MAX_QUORUM_FAILURES: u8 = 3;
 
 /// A vote on one address.
@@ -48,18 +48,19 @@ pub(crate) struct Vote {
     /// The address that is voted on.
     target: Address,
     probe: ChainProbe,
-    /// Whether the vote is a step of a key rotation. A rotation waits for other parties even if this party has no vote.
+    /// Whether the vote is part of a key rotation. In a rotation, the operation waits for the other parties to vote even if this party runs
+    /// no validator.
     is_rotation: bool,
     /// What the other parties must do before they vote.
     preparation: Option<Wait>,
     /// Whether to vote even if too few validators would run afterwards.
     allow_quorum_loss: bool,
-    /// The number of rounds in which the vote would have left too few validators running.
+    /// How many checks have found that too few validators would be running after the vote.
     quorum_failures: u8,
     /// The deadline for the new validator to connect and catch up.
     connect_by_ms: u64,
-    /// How long to wait for votes that other parties cast before this operation started. By this time, such votes must have appeared in
-    /// blocks.
+    /// The time by which votes that other parties cast earlier must have appeared in blocks. The operation waits until then to count those
+    /// votes.
     counted_by_ms: Option<u64>,
     deadline_ms: u64,
     last_error: String,
@@ -172,7 +173,8 @@ impl Vote {
         Err(self.timed_out())
     }
 
-    /// Refuses a new validator whose encoding is incompatible with the other validators. Each of its turns would cost a round change.
+    /// Fails if the new validator's BFT message encoding is incompatible with the other validators. If that validator were added, the
+    /// consensus round would time out whenever it is the proposer.
     fn check_encoding(&self, view: &NetworkView) -> Result<(), Diagnostics> {
         let target = self.target_id();
         let mismatch = view.mismatch(&target).filter(|found| found.is_certain);
@@ -185,8 +187,9 @@ impl Vote {
         Err(refuse_with("encoding", "", message, hint))
     }
 
-    /// Describes what the new validator must still do before the vote can start. The vote waits because an inactive validator would cause a
-    /// round change in each of its turns. Fails if the validator is still catching up at the deadline.
+    /// Checks that the node to add is connected and in sync. If it is not, returns a description of what the vote is waiting for. An
+    /// inactive validator would make the round time out whenever it is the proposer. Fails if the node is still catching up at the
+    /// deadline.
     fn awaited_target(
         &self,
         view: &NetworkView,
@@ -331,8 +334,9 @@ impl Vote {
         Ok(report(text, &table, notes))
     }
 
-    /// Warns if the other parties can commit blocks without this party. This party's nodes could then lose their blocks in a fork. A
-    /// GoQuorum node is protected against a longer branch only if the chain already had other parties when the node started.
+    /// Returns a warning if the other parties have enough validators to commit blocks without this party. In a fork, this party's nodes
+    /// could then lose their blocks. A GoQuorum node refuses a longer branch only if the chain already had other parties when that node
+    /// started.
     fn fork_warning(&self, members: &[String]) -> Option<Diagnostic> {
         let nodes = members
             .iter()
@@ -364,8 +368,8 @@ impl Vote {
         member_id(&self.probe, &self.lowercase_target())
     }
 
-    /// Returns an error message if the vote could break the quorum, because too few validators are known to run afterward. Returns `None`
-    /// if the chain has certainly lost its quorum already.
+    /// Checks that enough validators are known to be running to form a quorum after the vote. Returns an error message if there are too
+    /// few. Returns `None` if the quorum is already lost, because the vote then cannot break it.
     fn quorum_loss(&self, view: &NetworkView) -> Option<String> {
         let mut change = Change::default();
         let changed = if self.join {

@@ -19,7 +19,8 @@ use crate::{CHAIN, CLIENT, Nodes, timeout};
 use chain_plugin_sdk::descriptor::Changes;
 
 impl VoteMethods {
-    /// Returns the methods of a JSON-RPC namespace. `istanbul` and `clique` follow GoQuorum, and the others follow Besu.
+    /// Returns the names of the voting methods in a JSON-RPC namespace. Uses GoQuorum's method names for `istanbul` and `clique`, and
+    /// Besu's method names for any other namespace.
     pub fn in_namespace(namespace: &str) -> Self {
         let names = match namespace {
             "istanbul" => [
@@ -50,7 +51,7 @@ impl VoteMethods {
     }
 }
 
-/// Returns the client's fact `rpcNamespace`.
+/// Returns the JSON-RPC namespace of the consensus methods, such as `qbft`. The client plugin publishes it as `rpcNamespace`.
 pub(crate) fn namespace(host: &dyn Host) -> Option<String> {
     let facts: Value = known(host, CHAIN, CLIENT)?;
     Some(facts.get("rpcNamespace")?.as_str()?.to_owned())

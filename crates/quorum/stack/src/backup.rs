@@ -13,8 +13,8 @@ use crate::options::Options;
 /// The name of the operation.
 pub const NAME: &str = "backup-rules";
 
-/// The files that are specific to one node. The list includes key files. The clients read their keys from Secrets, but a volume that
-/// another deployment tool created can still contain keys.
+/// The files on a node's volume that belong to that node alone, and must not be copied to other nodes. Key files are included. The clients
+/// read their keys from Secrets, but a volume from another deployment tool can still contain keys.
 const OWN_FILES: [&str; 11] = [
     "besu/key",
     "besu/txpool.dump",
@@ -46,7 +46,7 @@ pub fn operation() -> Operation {
     plugin_pods::descriptor::backup(NAME, "list the nodes that can be restored from one copy")
 }
 
-/// Answers the hook.
+/// Runs the `backup` hook. Reports which nodes can be restored from a single node's backup.
 pub fn describe(topology: Topology, host: &dyn Host) -> Result<Report, Diagnostics> {
     let nodes = Nodes::new(topology);
     let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);

@@ -22,7 +22,8 @@ pub const NAME: &str = "connect";
 /// The name that `--user` accepts for the funded account.
 const USER: &str = "funded";
 
-/// How many nodes get a variable with their privacy key. The host limits the number of variables.
+/// The maximum number of nodes for which the hook returns an environment variable with the privacy manager's public key. The limit exists
+/// because the host accepts only a limited number of variables.
 const MAX_PRIVACY_KEYS: usize = 200;
 
 /// Returns the descriptor entry of the operation.
@@ -34,7 +35,7 @@ pub fn operation() -> Operation {
     }
 }
 
-/// The descriptor's request for the key of the funded account.
+/// Declares that the plugin needs to read the funded account's private key during operations.
 pub fn key_request() -> SecretRequest {
     SecretRequest {
         role: CLIENT.to_owned(),
@@ -43,7 +44,7 @@ pub fn key_request() -> SecretRequest {
     }
 }
 
-/// Returns the settings. Fails if the user names an unknown account.
+/// Returns the connection settings for applications: URLs, chain ID and accounts. Fails if the user names an unknown account.
 pub fn describe(
     topology: Topology,
     request: &Request,
@@ -66,7 +67,8 @@ pub fn describe(
             answer.endpoints.push(endpoint);
         }
     }
-    // Without these variables, `forge script` and Hardhat silently use a simulated chain, and report success.
+    // Set the environment variables that select the network in Foundry and Hardhat. Without them, `forge script` and Hardhat silently use a
+    // simulated chain and report success.
     if let Some(rpc) = answer.endpoints.iter().find(|found| found.name == "rpc") {
         answer.variables.extend([
             Variable::new("FOUNDRY_ETH_RPC_URL", args.url(rpc)),
@@ -121,8 +123,8 @@ fn endpoint(
     })
 }
 
-/// Returns a chain-wide item that the client plugin has stored. If the client inherits the item from the stack, the stack has stored it
-/// instead.
+/// Reads a stored chain-wide value, such as the funded account's address. Normally the client plugin stores the value. For a third-party
+/// client, the stack plugin may have stored it instead.
 pub fn client_item(host: &dyn Host, name: &str) -> Option<String> {
     let bytes = [STACK_ROLE, CLIENT]
         .into_iter()
@@ -169,8 +171,8 @@ fn add_account(
     Ok(Vec::new())
 }
 
-/// Returns variables with the public keys of the privacy managers. One variable is for the node that the connection URLs point to. In
-/// addition, each node gets a variable that contains its name.
+/// Returns environment variables that hold the public keys of the privacy managers. There is one variable per node, with the node's name in
+/// the variable name. An extra variable holds the key of the node that the connection URLs point to.
 fn privacy_keys(nodes: &Nodes, host: &dyn Host) -> Vec<Variable> {
     let key = |node: &Subject| Some(known::<PrivacyNode>(host, &node.id, PRIVACY)?.public_key);
     let own = preferred_nodes(nodes).first().and_then(|node| key(node));

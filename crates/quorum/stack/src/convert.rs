@@ -83,7 +83,7 @@ impl Client {
         ]
     }
 
-    /// The locations of the key files of [`formats`](Self::formats).
+    /// Returns where the host must look for the key files that accompany each of the [`formats`](Self::formats).
     pub fn key_locations(self) -> Vec<CompanionLocation> {
         let mut all = genesis_tool::LOCATIONS
             .map(|location| (GENESIS_TOOL, location))
@@ -202,7 +202,7 @@ impl Notes {
         });
     }
 
-    /// Warns about keys or files that have no effect, if there are any.
+    /// Adds a warning that the settings or files in `names` have no effect. Does nothing if `names` is empty.
     fn no_effect(&mut self, names: &[impl AsRef<str>], reason: &str) {
         let verb = match names.len() {
             0 => return,

@@ -16,8 +16,8 @@ use crate::exposure::{Exposure, ServiceType};
 use crate::names;
 use crate::options::{self, Options};
 
-/// The kinds of subject, other than nodes, that have their own pod. For these subjects, the kind and the name both equal the name of the
-/// role that renders the pod.
+/// The auxiliary components that run in their own pod: the explorer and the monitor. Each string serves as the component's kind, its name,
+/// and the role of the plugin that renders its pod.
 pub const AUXILIARY_KINDS: [&str; 2] = [EXPLORER, MONITOR];
 
 struct NewSubjects<'a> {
@@ -30,7 +30,8 @@ struct NewSubjects<'a> {
     exposure: Exposure,
 }
 
-/// Returns all subjects of the chain. Their files are under the directory `root`, which is the name of the stack.
+/// Lists everything that the spec defines (the subjects): the chain itself, its nodes, and the explorer and monitor pods. Their files go
+/// under the directory `root`, which is named after the stack.
 pub fn expand(
     root: &str,
     spec: &ExpandSpec,
@@ -84,7 +85,7 @@ impl<'a> NewSubjects<'a> {
         self.next.get(kind).copied().unwrap_or(0)
     }
 
-    /// Builds a subject that exists only once per chain.
+    /// Builds a component (subject) of which each chain has at most one, such as the explorer or the monitor.
     fn single(&self, id: &str, kind: &str, name: &str, workload: Option<String>) -> Subject {
         let old = self.find(id);
         let folder = format!("{}/{}", self.root, self.spec.chain);

@@ -72,7 +72,7 @@ impl Exposure {
         }
     }
 
-    /// Applies the options of the stack.
+    /// Returns these settings with the value of the stack option `exposePeersOnly` applied.
     pub fn with(self, options: &Options) -> Self {
         Self {
             peers_only: options.expose_peers_only,

@@ -39,7 +39,8 @@ const REPORT_EVERY_MS: u64 = 15_000;
 /// How long to wait for connections. GoQuorum dials a peer again after 35 s, Besu after 60 s.
 const PEERS_TIMEOUT_MS: u64 = 90_000;
 
-/// If one proposer rotation takes longer than this, the check accepts any new block instead of waiting for the node's own block.
+/// The longest time to wait for the restarted node's turn to propose, in milliseconds. If a full cycle through all validators takes longer,
+/// the check accepts a new block from any validator.
 const MAX_ROTATION_MS: u64 = 120_000;
 
 /// After this many overdue blocks in a row, the chain counts as halted. That is enough for three round changes.
@@ -101,7 +102,7 @@ fn check_key(probe: &ChainProbe, state: Option<&NodeState>) -> Result<(), Diagno
     })
 }
 
-/// What the node still lacks.
+/// The condition that the restarted node has not met yet, and that the check is waiting for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Missing {
     Blocks(u64),
@@ -132,7 +133,7 @@ struct Gate<'a> {
     start_height: u64,
     /// The number of other nodes that answered when the check started.
     peers: u64,
-    /// The height up to which blocks have been searched. The restarted node has proposed none of the searched blocks.
+    /// The last block that was checked for a proposal by the restarted node. No such proposal has been found so far.
     scanned_height: u64,
     /// The height at which the check started to wait for the node's proposal. Set once all other conditions are met.
     waiting_since: Option<u64>,
@@ -290,8 +291,8 @@ impl Gate<'_> {
         Err(refuse_with(NAME, "", message, probe.nodes.command(&remedy)))
     }
 
-    /// Handles an overdue block. If this restart did not cause the halt, returns the actual cause. The rollout then continues, because it
-    /// may fix that cause. Fails if the chain halted after the restart.
+    /// Called when an expected block does not arrive. Fails if the chain halted after this node's restart. If the halt has a different
+    /// cause, returns that cause. The rollout then continues, because it may be the fix.
     async fn halted_anyway(
         &self,
         height: u64,
@@ -327,7 +328,7 @@ impl Gate<'_> {
     }
 }
 
-/// A report that lets the restarts continue with a warning.
+/// Builds the report for a node whose health could not be verified. The report has a warning, but lets the rolling restart continue.
 fn unverified(message: String) -> Report {
     let notes = vec![warning(NAME, "", message.clone())];
     report(message, &json!({}), notes)

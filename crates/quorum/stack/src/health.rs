@@ -30,11 +30,11 @@ use crate::rpc_service;
 /// The name of the operation.
 pub const NAME: &str = "health";
 
-/// A node that imports blocks is not ready while it lags by more than this many blocks.
+/// The lag, in blocks, above which a syncing node counts as not ready.
 const FAR_BEHIND: u64 = 10;
 
-/// The codes of the errors that mean that the chain cannot commit transactions. An error that concerns only one node does not count, even
-/// if it has such a code.
+/// The error codes that indicate an outage, in which the chain cannot commit transactions. An error about a single node is never an outage,
+/// even with one of these codes.
 const OUTAGES: [&str; 6] = [
     "quorum",
     "stalled",
@@ -47,7 +47,7 @@ const OUTAGES: [&str; 6] = [
 /// Returns the descriptor entry of the operation.
 pub fn operation() -> Operation {
     Operation {
-        // The hook reads the client's log, which reveals a fork between parties.
+        // Request permission to run commands in GoQuorum's container. The hook reads GoQuorum's log to detect a fork between parties.
         exec: vec![GOQUORUM.to_owned()],
         ..plugin_pods::descriptor::health("check that the network can commit transactions")
     }
@@ -179,8 +179,9 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     findings
 }
 
-/// Returns whether to report a lost quorum. Returns false if errors about individual nodes already explain the loss. Also returns false if
-/// voters do not respond but still produce blocks. That happens when only the API server of their cluster is unreachable.
+/// Returns whether the health check should report a lost quorum. It should not if errors about individual nodes already explain the
+/// problem. It also should not if the unreachable voters still produce blocks. In that case, only the API server of their cluster is
+/// unreachable.
 async fn has_lost_quorum(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -196,7 +197,7 @@ async fn has_lost_quorum(
         || probe.progress(runner, states, 0).await != Progress::Advancing
 }
 
-/// Checks that the blocks that are due arrive, and that they contain the waiting transactions.
+/// Checks that the chain produces blocks on schedule, and that the blocks include the pending transactions.
 async fn commits(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -265,7 +266,7 @@ fn fork_errors(probe: &ChainProbe, fork: &Fork) -> Diagnostics {
     errors.collect()
 }
 
-/// The note for a chain that does not produce the blocks that are due.
+/// Returns the diagnostic for a stalled chain, in which an expected block did not arrive.
 fn stall(
     probe: &ChainProbe,
     view: &NetworkView,
@@ -293,8 +294,8 @@ fn stall(
             );
             error("stalled", "", message)
         }
-        // An overdue first block is not an error. After it starts, GoQuorum waits a whole empty-block period, but it still commits a
-        // transaction immediately.
+        // Do not report a late block 1. After startup, GoQuorum waits for a full empty-block period before it produces an empty block. It
+        // would still commit a transaction immediately.
         Progress::Overdue(_) if top.height == 0 => return None,
         Progress::Overdue(age) => {
             let message = format!("the newest block is {} s old", age / 1000);

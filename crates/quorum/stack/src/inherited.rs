@@ -1,8 +1,10 @@
-//! What a third-party client inherits from the stack.
+//! The features that the stack plugin provides on behalf of a third-party client plugin.
 //!
-//! Every client gets the [`operations`]. A client that lists the stack under `needs` also gets the [`genesis`] file, funded
-//! accounts, the peer list and the RPC proxy. Besu and GoQuorum call the shared code from their own plugins, because existing
-//! chains store their keys, files and votes under the client's role.
+//! Every client gets the [`operations`]. A client that lists the stack under `needs` in its descriptor also gets the [`genesis`] file,
+//! funded accounts, the peer list and the RPC proxy.
+//!
+//! The Besu and GoQuorum plugins call the shared code directly instead, because existing chains store their keys, files and votes under the
+//! client's role.
 
 pub mod genesis;
 pub mod operations;
@@ -21,7 +23,7 @@ use crate::rpc_service::proxy_port;
 /// The JSON-RPC port that the proxy's start script expects.
 const RPC_PORT: u16 = 8545;
 
-/// Adds the inherited parts to the descriptor of a stack.
+/// Extends the stack's descriptor with the features that the stack provides for third-party clients.
 pub fn declare(mut stack: Descriptor) -> Descriptor {
     let phases = [Phase::Provision, Phase::Configure];
     stack
@@ -66,7 +68,8 @@ pub fn declare(mut stack: Descriptor) -> Descriptor {
     stack
 }
 
-/// The features that depend on the client's plugin.
+/// Lists the optional features, such as validator health checks. Each entry names the facts or hooks through which a client plugin can
+/// enable the feature.
 fn features() -> Value {
     json!([
         {

@@ -44,7 +44,7 @@ pub use crate::descriptor::StackProfile;
 use crate::exposure::Exposure;
 use crate::options::Options;
 
-/// A session of a stack plugin.
+/// The stack plugin's state while it works on one chain.
 #[derive(Debug)]
 pub struct Network {
     nodes: Nodes,
@@ -64,7 +64,8 @@ impl Network {
         })
     }
 
-    /// Returns all subjects of a chain. The chain's files are under the directory `root`.
+    /// Lists everything that the spec defines (the subjects): the chain itself, its nodes, and the explorer and monitor pods. The chain's
+    /// files go under the directory `root`.
     pub fn expand(
         root: &str,
         spec: &ExpandSpec,
@@ -85,7 +86,7 @@ impl Network {
         inherited::genesis::configure(&self.nodes, at)
     }
 
-    /// Renders a subject's objects that belong to no single role.
+    /// Renders the Kubernetes objects that the stack itself owns for a node or for the chain, such as Services and Ingresses.
     pub fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let subject = self.nodes.subject(&at.call.subject)?;
         let builder = inherited::render(RenderedBuilder::new(), &self.nodes, subject, at)?;
@@ -96,7 +97,8 @@ impl Network {
         }
         let name = names::workload_of(subject);
         let mut labels = BTreeMap::from([(objects::NODE, name)]);
-        // Choose the pod's spread group from the spec, and ignore later validator votes. Changing this label would restart the pod.
+        // Choose the label that groups pods for topology spreading. Base it on whether the spec lists the node as an initial validator.
+        // Later validator votes are ignored, because changing the label would restart the pod.
         if !is_initial_validator(subject) {
             labels.insert(SPREAD_GROUP, "non-validator");
         }

@@ -18,7 +18,7 @@ const HOST_CHAIN: &str = "chain.dev/chain";
 /// The pod label that holds the name of the subject's workload.
 pub const NODE: &str = "quorum/node";
 
-/// Marks an external Service. The host adds the user's annotations to Services with this mark.
+/// The annotation that identifies an external Service. The host adds the user's own annotations to each Service that has it.
 const EXPOSE: &str = "chain.dev/expose";
 
 /// Returns the labels that select all pods of the chain, or only the pods of one workload.

@@ -218,7 +218,8 @@ fn minter(members: &[Value]) -> Option<&str> {
         .as_str()
 }
 
-/// Returns the signer of a Clique block if it signed in turn, which gives the block a difficulty of 2.
+/// Returns the signer of a Clique block, if the block was signed by the signer whose turn it was. Such a block has a difficulty of 2.
+/// Returns `None` for any other block.
 fn in_turn(signers: &[Value], height: u64, difficulty: u64) -> Option<&str> {
     let turn = height.checked_rem(u64::try_from(signers.len()).ok()?)?;
     let signer = signers.get(usize::try_from(turn).ok()?)?;

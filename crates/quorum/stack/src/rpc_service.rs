@@ -9,10 +9,11 @@ use crate::exposure::{Exposure, ServiceType};
 use crate::options::{Ingress, Options};
 use crate::{names, objects};
 
-/// The end of the Service's name. In Ingresses, it takes the place of a node's name.
+/// The suffix of the Service name `<chain>-rpc`. Ingress hosts and paths for this Service use the suffix where they would otherwise use a
+/// node name.
 pub const SUFFIX: &str = "rpc";
 
-/// The host's pod label with the kind of the subject.
+/// The pod label that says what a pod runs, such as `node` or `explorer`. The host sets this label.
 const HOST_KIND: &str = "chain.dev/kind";
 
 /// The port of the RPC proxy, if the nodes have one.
@@ -21,13 +22,15 @@ pub fn proxy_port(nodes: &Nodes) -> Option<&Port> {
     port.filter(|_| rpc_proxy::is_enabled(&nodes.extra))
 }
 
-/// Returns the port that applications use for `port`: the proxy's port for the client's JSON-RPC, and otherwise `port` itself.
+/// Returns the port that applications must use to reach `port`. If `port` is the client's JSON-RPC port and the RPC proxy is enabled, that
+/// is the proxy's port. Any other port is returned unchanged.
 pub fn public_port<'a>(nodes: &'a Nodes, port: &'a Port) -> &'a Port {
     let is_rpc = nodes.extra.port(CLIENT, "rpc") == Some(port);
     proxy_port(nodes).filter(|_| is_rpc).unwrap_or(port)
 }
 
-/// The name of the Service, if the chain has one. The Service of a node named `rpc` takes precedence.
+/// Returns the name of the Service `<chain>-rpc`. Returns `None` if the nodes have no RPC proxy. Also returns `None` if a node is named
+/// `rpc`, because that node's own Service already has this name.
 pub fn name(nodes: &Nodes) -> Option<String> {
     let is_free = nodes.own().all(|node| node.name != SUFFIX);
     let exists = is_free && proxy_port(nodes).is_some();

@@ -85,7 +85,7 @@ pub fn start(
 
 /// Why an attempt committed nothing.
 enum Failure {
-    /// The chain's rules exclude the transaction.
+    /// The chain's rules forbid the test transaction, for example because of its gas price or its sender.
     Excluded(String),
     /// The transaction is still in the pool.
     Pending { hash: String, is_underpriced: bool },
@@ -171,8 +171,8 @@ impl Test {
         Err(error(NAME, "", message).hint(nodes.chain_command("doctor")))
     }
 
-    /// Returns whether the validators may be refusing a transaction that `node` has accepted. That is possible if the validators may have
-    /// stricter rules than `node`. Returns false if the chain is not producing blocks.
+    /// Returns whether the validators might be rejecting a transaction that `node` accepted into its pool. This can happen if the
+    /// validators have stricter rules than that node. Returns false if the chain is not producing blocks.
     async fn validators_may_refuse(&self, node: &NodeState, is_underpriced: bool) -> bool {
         let probe = &self.probe;
         let is_observer =
@@ -222,7 +222,7 @@ impl Test {
         })
     }
 
-    /// Tries each sender that may be able to commit, until the node accepts one.
+    /// Sends the test transaction. Tries the possible sender accounts one after another, until the node accepts a transaction.
     async fn attempt(&self, node: &NodeState, retry: &mut Retry) -> Result<Commit, Failure> {
         let suggested = self.number(node, "eth_gasPrice", json!([])).await?;
         let mut senders = Vec::new();
@@ -316,7 +316,7 @@ impl Test {
     }
 }
 
-/// The parameters that select an account in the newest block.
+/// Returns the JSON-RPC parameters that query the account of `key` at the latest block.
 fn latest(key: &KeyPair) -> Value {
     json!([key.address().to_string(), "latest"])
 }

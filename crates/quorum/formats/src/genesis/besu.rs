@@ -18,7 +18,7 @@ pub fn parse(json: &str) -> Result<Block, BlockError> {
     let file = File::parse(json)?;
     let root = Value::Object(file.merged_fields());
     let mut alloc = BTreeMap::new();
-    // `alloc` is the only key whose case matters.
+    // Find the `alloc` key by its exact spelling. Besu ignores the case of all other JSON keys.
     let accounts = file.allocs.into_iter().rfind(|(key, _)| key == "alloc");
     for (key, account) in accounts.into_iter().flat_map(|(_, accounts)| accounts) {
         let address = padded(&key).ok_or_else(|| BlockError::invalid("address in alloc", &key))?;
@@ -164,7 +164,8 @@ fn allocation(account: &Value) -> Result<Allocation, BlockError> {
     })
 }
 
-/// Returns the validators in `extra_data`, or `None` if Besu's decoder for `dialect` rejects it. The vanity may have any length.
+/// Decodes the validator addresses from the `extraData` of a genesis block. Returns `None` if Besu would reject the data for this BFT
+/// protocol (`dialect`). The first field of the data, called vanity, may have any length.
 #[must_use]
 pub fn validators(extra_data: &[u8], dialect: Dialect) -> Option<Vec<Address>> {
     let item = Item::decode(extra_data).ok()?;

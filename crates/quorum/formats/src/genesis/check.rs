@@ -72,7 +72,8 @@ pub enum ConfigError {
     /// A validator or signer is listed twice.
     #[error("the genesis block lists {0} twice")]
     MemberTwice(Address),
-    /// The extra data belongs to another consensus, or lists validators although a contract manages them.
+    /// The genesis `extraData` is invalid. Either it has the format of another consensus, or it lists validators although a contract
+    /// manages the validators.
     #[error("the extra data does not match the consensus")]
     ExtraData,
     /// The configuration sets `qibftBlock`, which no released client reads.

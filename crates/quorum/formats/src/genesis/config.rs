@@ -11,7 +11,8 @@ use crate::genesis::consensus::Consensus;
 use crate::genesis::transition::Transition;
 use crate::version::Version;
 
-/// The activation block of each fork that the client supports. London is missing because the newest client is based on geth 1.10.3.
+/// The activation block of each Ethereum fork that GoQuorum supports. There is no field for the London fork, because the newest GoQuorum is
+/// based on geth 1.10.3, which predates London.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Forks {
     /// `homesteadBlock`.
@@ -39,7 +40,7 @@ pub struct Forks {
 /// The contract size limit, in units of 1024 bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CodeSize {
-    /// The client's default of 24.
+    /// The genesis file sets no limit, so the client uses its default of 24 KiB.
     Default,
     /// `maxCodeSize` and `maxCodeSizeChangeBlock`, for clients before 2.6.0. Later clients reject them in `geth init`.
     Single {

@@ -28,9 +28,9 @@ pub struct IstanbulConfig {
     pub epoch: u64,
     /// The proposer policy: 0 for round robin, 1 for sticky.
     pub policy: u64,
-    /// The first block that needs ceil(2N/3) confirmations instead of 2F + 1. With 2, 3 or 6 validators, 2F + 1 is not a majority, so both
-    /// sides of a network partition can produce blocks. Here, `None` means that the chain always uses 2F + 1. In `ibft` and `qbft`, `None`
-    /// does not mean that.
+    /// The first block at which the quorum is ceil(2N/3) validators instead of 2F + 1. With 2, 3 or 6 validators, 2F + 1 is not a majority,
+    /// so both sides of a network partition can produce blocks. `None` means that the chain always uses 2F + 1. This meaning of `None`
+    /// applies only to the `istanbul` object, not to `ibft` or `qbft`.
     #[serde(rename = "ceil2Nby3Block", skip_serializing_if = "Option::is_none")]
     pub ceil_2n_by_3_block: Option<u64>,
     /// The first block that uses QBFT (clients 21.7 and later). If it is 0, the genesis block has QBFT extra data.
@@ -81,7 +81,7 @@ pub struct QbftConfig {
         skip_serializing_if = "Option::is_none"
     )]
     pub selection_mode: Option<SelectionMode>,
-    /// Validators for the `blockheader` mode, listed separately from the extra data.
+    /// The validator addresses, as an alternative to listing them in `extraData`. Used if the validator selection mode is `blockheader`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub validators: Vec<Address>,
     /// The reward per block, in wei.
@@ -119,9 +119,9 @@ pub enum SelectionMode {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum BeneficiaryMode {
-    /// The proposer.
+    /// The validator that proposed the block gets the reward.
     Validator,
-    /// The account in `miningBeneficiary`.
+    /// The account in `miningBeneficiary` gets the reward.
     Fixed,
 }
 

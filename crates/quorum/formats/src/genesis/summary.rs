@@ -16,7 +16,7 @@ use crate::genesis::block::{Block, BlockError, BlockHash, File, Object};
 pub enum Kind {
     /// `istanbul`, with IBFT from the first block on.
     Istanbul,
-    /// `istanbul` with `testQBFTBlock` 0, which means QBFT starting at the first block.
+    /// The file has an `istanbul` object with `testQBFTBlock` set to 0. The chain therefore uses QBFT from the first block.
     IstanbulQbft,
     /// `ibft`.
     Ibft,
@@ -128,7 +128,8 @@ impl Summary {
     }
 }
 
-/// Refuses JSON numbers in the header and in accounts. The client reads only strings there.
+/// Fails if a block header field or an account field in the genesis file is an unquoted number. GoQuorum accepts only strings for these
+/// fields.
 fn check_quotes(file: &File) -> Result<(), BlockError> {
     let check = |object: &Value, keys: &[&'static str]| {
         keys.iter().try_for_each(|key| match setting(object, key) {
@@ -151,7 +152,7 @@ fn check_quotes(file: &File) -> Result<(), BlockError> {
     })
 }
 
-/// The algorithm that a transition at block 0 selects.
+/// Returns the consensus algorithm that the `transitions` list sets for block 0, if any.
 fn first_algorithm(config: &Object<'_>) -> Result<Option<String>, BlockError> {
     let first = config.get("transitions")?.and_then(|all| all.get(0));
     let first = first.filter(|first| setting(first, "block").and_then(Value::as_u64) == Some(0));

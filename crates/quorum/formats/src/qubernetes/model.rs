@@ -55,7 +55,7 @@ pub struct Genesis {
     pub qbft_block: Option<u64>,
     /// The client version, which determines the keys of the genesis file.
     pub quorum_version: String,
-    /// The privacy manager's version. Two examples in qubernetes omit it.
+    /// The version of the privacy manager. It is optional because two example files of qubernetes do not set it.
     pub tm_version: Option<String>,
     /// The chain ID.
     pub chain_id: u64,
@@ -64,7 +64,7 @@ pub struct Genesis {
 /// The repository and version of a container image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Image {
-    /// The version, which is the tag.
+    /// The version, which is also the image tag.
     pub version: String,
     /// The repository. Defaults to `quorumengineering`.
     pub repository: String,
@@ -86,7 +86,7 @@ impl Image {
 /// The kind of privacy manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Manager {
-    /// Tessera. Any name other than Constellation selects it.
+    /// Tessera. Every name in the file other than Constellation is treated as Tessera.
     Tessera,
     /// Constellation.
     Constellation,
@@ -196,7 +196,7 @@ pub enum IngressStrategy {
 pub struct Ingress {
     /// The layout. If it is not set, qubernetes creates no Ingress.
     pub strategy: Option<IngressStrategy>,
-    /// The host, or the domain of the hosts.
+    /// The host name of the Ingress. If each node has its own host name, this is their parent domain.
     pub host: Option<String>,
     /// Whether to add a path for WebSocket connections.
     pub ws: bool,
@@ -275,7 +275,7 @@ impl Default for Kubernetes {
 /// The section `cakeshop`. The explorer is deployed only if it has a version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cakeshop {
-    /// The version, which is the tag.
+    /// The Cakeshop version, which is also the image tag.
     pub version: String,
     /// The repository of the image.
     pub repository: String,
@@ -283,7 +283,8 @@ pub struct Cakeshop {
     pub service: ServiceKind,
     /// A fixed `nodePort` for the Service.
     pub node_port: Option<u16>,
-    /// The Ingress, if any, with its host. An Ingress without a host matches every host.
+    /// The explorer's Ingress. `None` means no Ingress. `Some(Some(host))` is an Ingress for that host, and `Some(None)` is an Ingress that
+    /// matches every host.
     pub ingress: Option<Option<String>>,
 }
 
@@ -319,8 +320,8 @@ pub struct ExternalNodes {
 }
 
 impl Qubernetes {
-    /// Renders `nodes` as the `external_nodes` YAML that another cluster needs to join them. Addresses are quoted, so that no parser
-    /// reads them as numbers.
+    /// Renders `nodes` as the YAML section `external_nodes`. Another cluster uses that section to connect to these nodes. Addresses are
+    /// quoted, so that no YAML parser reads them as numbers.
     #[must_use]
     pub fn render_external(nodes: &[ExternalNode]) -> String {
         let mut lines = vec!["external_nodes:".to_owned()];

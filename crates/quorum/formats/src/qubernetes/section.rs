@@ -29,7 +29,7 @@ pub(super) struct LocatedNode<'a> {
 }
 
 impl<'a> LocatedNode<'a> {
-    /// Wraps a value that has no key.
+    /// Wraps a YAML value that is not under a map key, such as a list item.
     const fn item(yaml: &'a Node) -> Self {
         Self {
             line: yaml.mark.line,

@@ -1,6 +1,6 @@
 use std::path::Path;
 
-/// Runs the script before `echo started`, and returns its output.
+/// Runs the key script with `echo started` in place of the client's command. Returns the output.
 fn run(folder: &Path, variables: &[(&str, &str)]) -> String {
     let mut command = pod_shell::inline(include_str!("key.sh"));
     command

@@ -26,8 +26,8 @@ pub enum Rejection {
     ByPeer,
 }
 
-/// Searches the log of this party's node (`own`) for a node of another party that is on an incompatible branch. Returns that node's ID, and
-/// which side rejects the blocks. Reads the log only if a node of another party is disconnected or ahead.
+/// Detects a fork between parties by reading the log of this party's node (`own`). Returns the ID of the other party's node, and which of
+/// the two nodes rejects the other's blocks. The log is read only if some node of another party is disconnected or has more blocks.
 pub async fn rejection<'a>(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -69,7 +69,7 @@ fn find_in(log: &str, peer: &str) -> Option<Rejection> {
     if lines().any(|line| line.contains("retrieved ancestor is invalid")) {
         return Some(Rejection::ByOwnNode);
     }
-    // A single timeout closes a connection in the same way as a refusal, so require several.
+    // Count how often the peer closed the connection. One occurrence does not prove a fork, because a timeout looks the same in the log.
     let refusals = lines()
         .filter(|line| line.contains("Removing p2p peer"))
         .take_while(|line| line.contains("req=true") && line.contains("useless peer"));

@@ -28,11 +28,11 @@ pub struct Client {
 /// The reason why a node cannot, or possibly cannot, take part as a validator.
 #[derive(Debug, Clone)]
 pub struct Mismatch {
-    /// The node's own client.
+    /// The Besu version and message encoding of the affected node.
     pub client: Client,
     /// The ID of a validator that this node is incompatible with. That validator counts toward the quorum.
     pub other: String,
-    /// The other validator's client.
+    /// The Besu version and message encoding of the validator that the node is incompatible with.
     pub other_client: Client,
     /// False if the mismatch is only possible, because it depends on a Besu flag whose value is unknown.
     pub is_certain: bool,
@@ -51,7 +51,7 @@ impl Client {
 }
 
 impl Mismatch {
-    /// Returns the reason for the node's state.
+    /// Returns the text that explains the version conflict in the node's status.
     pub fn reason(&self) -> String {
         let verb = if self.is_certain { "cannot" } else { "may not" };
         format!(
@@ -120,8 +120,8 @@ pub(super) async fn classify(
     if let Some(top) = states.first().filter(|_| is_in_doubt) {
         learn_from_seals(runner, probe, top, &mut clients).await;
     }
-    // A node of this party that reports no identity does not have the legacy encoding flag. The plugin sets an identity together with that
-    // flag, unless the user has set a custom identity.
+    // Determine which of this party's nodes run with Besu's legacy encoding flag. The plugin sets `--identity` together with that flag,
+    // unless the user has set a custom identity. So a node that reports no identity does not have the flag.
     for state in states {
         if let Some((client, name)) = clients.get_mut(&state.id).zip(state.client.as_ref())
             && let Encoding::Both { writes_legacy } = &mut client.encoding
@@ -186,8 +186,8 @@ fn mismatches(clients: &BTreeMap<String, Client>, voters: &[&str]) -> BTreeMap<S
         let members = voters.clone().filter(|(_, voter)| belongs(voter.encoding));
         members.collect()
     };
-    // In a tie, the last group wins, which is the group that writes the legacy encoding. The validators outside that group need only a flag
-    // to join it. If another group won, the excluded validators would need an upgrade.
+    // List the candidate groups of compatible validators. The group that writes the legacy encoding is last, so that it wins a tie. The
+    // other validators can join that group by setting a flag, while joining another group would require an upgrade.
     let groups = [
         group(|encoding| encoding > Encoding::Current),
         group(|encoding| encoding.writes_legacy() == Some(false)),

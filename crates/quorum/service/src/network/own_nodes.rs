@@ -14,7 +14,8 @@ use crate::raft_cluster;
 /// The reason to report for a node that has no connections although another node of this party is running.
 pub const NO_PEERS: &str = "no peers";
 
-/// Sets the state of this party's members in `view`. The states of all other members must already be set.
+/// Determines whether each of this party's nodes is alive, and records the result in `view`. The view must already contain the states of
+/// all other members.
 pub(super) async fn classify(
     runner: &StepRunner,
     probe: &ChainProbe,

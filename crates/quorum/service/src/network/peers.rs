@@ -14,7 +14,7 @@ use crate::rpc;
 /// A connected node of another operator.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Peer {
-    /// The peer's height. It is exact on a new connection, and only a lower bound later.
+    /// The peer's block height. The value is exact just after the peer has connected. Later, the real height may be greater.
     pub height: Option<u64>,
     pub is_behind: bool,
     pub has_forked: bool,
@@ -37,7 +37,7 @@ pub(super) struct Peers {
 /// The block that a peer has announced.
 struct Head<'a> {
     hash: &'a str,
-    /// The height derived from what the peer itself announced.
+    /// The peer's block height, computed from the block that the peer announced.
     height: Option<u64>,
 }
 

@@ -16,7 +16,8 @@ const MAX_WATCH_MS: u64 = 30_000;
 
 const POLL_INTERVAL_MS: u32 = 500;
 
-/// The signatures in the last two proposer rotations, and in the blocks that arrive during [`Signatures::watch`].
+/// Records which validators have signed recent blocks. It covers enough past blocks for each validator to propose twice, and the blocks
+/// that arrive during [`Signatures::watch`].
 #[derive(Debug, Default)]
 pub(super) struct Signatures {
     /// The newest block that each member has signed, by member ID.
@@ -54,8 +55,8 @@ impl Signatures {
         signatures
     }
 
-    /// Waits until these validators sign a new block, but at most for one proposer rotation. Returns immediately if no block is
-    /// expected.
+    /// Waits until the given validators sign a new block. Gives up after every validator has had one turn to propose. Returns immediately
+    /// if no block is expected.
     pub async fn watch(
         &mut self,
         runner: &StepRunner,
@@ -121,7 +122,7 @@ impl Signatures {
             && self.newest(id) > Some(self.end.saturating_sub(self.validators))
     }
 
-    /// Whether a validator has missed its last two turns.
+    /// Returns whether the validator `id` has missed its last two turns to propose a block.
     pub fn is_idle(&self, id: &str) -> bool {
         self.is_complete && self.newest(id).is_none()
     }

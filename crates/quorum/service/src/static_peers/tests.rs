@@ -8,12 +8,12 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 
-/// Resolves the names in the file `hosts`.
+/// A fake `getent` command that looks up host names in the test's file `hosts`.
 const GETENT: &str = r#"
 if [ "$1" = ahostsv4 ]; then pattern='^[0-9.]*'; else pattern='^[0-9a-f:]*'; fi
 grep "$pattern $2\$" "${0%/*}/hosts""#;
 
-/// Drops the option `-T 20`, on which Debian's `BusyBox` crashes. Alpine's `BusyBox` supports that option.
+/// A wrapper for `wget` that removes the option `-T 20`. That option works in Alpine's `BusyBox`, but crashes Debian's `BusyBox`.
 const WGET: &str = r#"wget() { [ "$1 $2" = '-q -T' ] && shift 3 && command wget -q "$@"; }"#;
 
 fn url(key: char, host: &str) -> String {
@@ -76,7 +76,7 @@ impl Node {
         self.write("nodes.json", &format!("{:#}", json!(all)));
     }
 
-    /// Answers requests until the script has made a whole round with the current files.
+    /// Answers the script's JSON-RPC requests until the script has completed one full loop iteration with the current files.
     fn settle(&mut self) -> Vec<String> {
         let mut rounds = 0;
         while rounds < 3 {
@@ -149,7 +149,7 @@ fn a_name_that_resolves_late_or_changes_is_dialed_at_its_current_address() {
 fn members_are_added_moved_and_dropped_without_ending_other_connections() {
     let hosts = "10.0.0.1 one\n10.0.0.2 two\n10.0.0.3 three\n";
     let mut node = Node::start(hosts, &[url('a', "one"), url('b', "two")]);
-    // `c` has dialed this node before it was listed, and `f` is not a member.
+    // Simulate two inbound connections. Peer `c` connected before it was added to the peer list. Peer `f` is not a member of the chain.
     node.connected = vec!['a', 'b', 'c', 'f'];
     node.list(&[url('a', "two"), url('c', "three")]);
     assert_eq!(node.settle(), [url('a', "10.0.0.1"), url('c', "10.0.0.3")]);

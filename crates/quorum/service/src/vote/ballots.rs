@@ -12,7 +12,7 @@ use crate::facts::Identity;
 use crate::network::member_id;
 use crate::probe::{ChainProbe, NodeState};
 
-/// An entry of `votes` in a snapshot of GoQuorum.
+/// One recorded vote, from the `votes` list in GoQuorum's consensus snapshot.
 #[derive(Deserialize)]
 struct Ballot {
     #[serde(alias = "signer")]
@@ -42,7 +42,8 @@ pub async fn supporters(
             .and_then(|votes| Vec::<Ballot>::deserialize(votes).ok())
             .unwrap_or_default()
     } else {
-        // Besu has no snapshot, but a validator repeats its vote in the blocks that it proposes.
+        // With Besu, read the votes from recent blocks, because Besu has no method that lists the recorded votes. A validator includes its
+        // vote in the blocks that it proposes.
         let heights = (1..=top.height).rev().take(2 * top.validators.len());
         let params = heights.map(|height| json!([format!("{height:#x}"), false]));
         let blocks = probe

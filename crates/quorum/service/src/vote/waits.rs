@@ -1,4 +1,4 @@
-//! What other parties must do to decide a vote.
+//! Tells the user which other parties must still vote, and which command they must run.
 
 use std::cmp::Reverse;
 

@@ -19,7 +19,8 @@ const FORKS_WITH_BASE_FEE: [&str; 6] = [
     "london",
 ];
 
-/// The compiler target for chains with an older fork. Berlin added no opcodes, and GoQuorum does not activate it by default.
+/// The EVM version that Solidity must target if the chain's fork is older than London. It is Istanbul instead of Berlin, because Berlin
+/// added no opcodes and GoQuorum does not activate Berlin by default.
 const LEGACY_FORK: &str = "istanbul";
 
 /// Returns the examples, with the settings that the chain's fork requires.
@@ -55,7 +56,7 @@ pub fn all(nodes: &Nodes, host: &dyn Host) -> Vec<Snippet> {
     ]
 }
 
-/// The newest fork that the client reports for the genesis block or in its schedule.
+/// Returns the newest Ethereum fork that the chain uses, either from the genesis block or through a scheduled upgrade.
 fn fork(nodes: &Nodes, host: &dyn Host) -> &'static str {
     let fact =
         |subject: &str, name: &str| known::<Value>(host, subject, CLIENT)?.get(name).cloned();

@@ -11,7 +11,7 @@ use super::{CODE, Client, Listing, Notes, text};
 /// Where Besu's tutorials write the generated keys.
 pub const GENERATED_KEYS: &str = "networkFiles/keys";
 
-/// Returns the spec of a chain with new keys.
+/// Converts Besu's `qbftConfigFile.json` or `ibftConfigFile.json` to a chain spec. The chain's nodes get newly generated keys.
 pub fn read(file: &Blob, generated: &Listing, notes: &mut Notes) -> Result<Value, Diagnostics> {
     let invalid = |error| refuse(CODE, "", format!("invalid JSON: {error}"));
     let (mut genesis_text, mut blockchain) = (None, Value::Null);

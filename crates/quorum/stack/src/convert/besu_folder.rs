@@ -18,7 +18,7 @@ pub const KEYS: &str = "keys";
 /// The size of a private key file: 64 hex digits, an optional `0x` and white space. A public key has 128 digits.
 const PRIVATE_KEY_SIZE: RangeInclusive<u64> = 64..=100;
 
-/// Returns the spec of a chain with one node for each private key.
+/// Converts the output folder of Besu's `generate-blockchain-config` to a chain spec. The spec has one node per private key file.
 pub fn read(file: &Blob, listing: &Listing, notes: &mut Notes) -> Result<Value, Diagnostics> {
     let genesis = Genesis::parse("genesis file", text(file)?)?;
     let client = genesis.client();
@@ -28,8 +28,9 @@ pub fn read(file: &Blob, listing: &Listing, notes: &mut Notes) -> Result<Value, 
     }
     let validators = validators(&genesis).unwrap_or_default();
     let is_listed = |folder: &str| {
-        // Treat the node as a validator if the genesis file lists no validators, because a contract may list them. Do the same if the
-        // folder name is not an address, because the folder may have been renamed. The client plugin checks the keys later.
+        // Decide whether the node is a validator. Assume that it is if the genesis file lists no validators, because a contract may list
+        // them. Also assume so if the folder name is not an address, because the folder may have been renamed. The client plugin checks the
+        // keys later.
         let address = folder.parse::<Address>();
         validators.is_empty()
             || address
@@ -67,7 +68,8 @@ pub fn read(file: &Blob, listing: &Listing, notes: &mut Notes) -> Result<Value, 
     Ok(json!({"stack": client.stack(), "nodes": entries, "services": services}))
 }
 
-/// The name of the private key file in each folder. `--private-key-file-name` can set any name.
+/// Maps each key folder to the name of its private key file. The file can have any name, because Besu has the flag
+/// `--private-key-file-name`.
 fn private_keys(listing: &Listing) -> BTreeMap<&str, &str> {
     let mut keys = BTreeMap::new();
     for (path, size) in listing {

@@ -16,7 +16,7 @@ const LOW_GAS_LIMIT: u64 = 1_000_000;
 #[derive(Debug)]
 pub struct Genesis(Value);
 
-/// Returns a value of an object. Both clients ignore the case of keys.
+/// Looks up the key `name` in a JSON object. Ignores the case of the key, as Besu and GoQuorum do.
 fn get<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
     let mut entries = object.as_object()?.iter();
     let (_, value) = entries.find(|(key, _)| key.eq_ignore_ascii_case(name))?;
@@ -29,7 +29,7 @@ fn number(value: &Value) -> Option<u64> {
 }
 
 impl Genesis {
-    /// Parses the text. `name` is for errors.
+    /// Parses the text of a genesis file. `name` is the file name to show in error messages.
     pub fn parse(name: &str, text: &str) -> Result<Self, Diagnostics> {
         let invalid = |error| refuse(CODE, "", format!("invalid {name}: {error}"));
         let mut file = Map::new();
@@ -118,7 +118,7 @@ impl Genesis {
         ]))
     }
 
-    /// Warns about a gas limit that prevents the deployment of contracts, such as the default of quorum-genesis-tool.
+    /// Warns if the block gas limit is too low to deploy a contract. The default limit of quorum-genesis-tool is that low.
     fn warn_about_gas_limit(&self, prefix: &str, notes: &mut Notes) {
         let gas = self.field("gasLimit").and_then(number);
         if let Some(gas) = gas.filter(|gas| *gas < LOW_GAS_LIMIT) {

@@ -15,7 +15,7 @@ const GOQUORUM_GENESIS: &str = "goQuorum/genesis.json";
 
 /// The files that identify the folder. `userData.json` repeats the settings of the genesis files, so it is not parsed.
 pub const FILES: [&str; 3] = ["userData.json", BESU_GENESIS, GOQUORUM_GENESIS];
-/// The folders that the host lists. The first must exist.
+/// Glob patterns for the subfolders whose files the host lists for the converter. A folder that matches the first pattern must exist.
 pub const LOCATIONS: [&str; 5] = ["validator*", "bootnode*", "member*", "besu*", "goQuorum*"];
 
 /// The prefixes of the node folders, in the order in which quorum-genesis-tool lists the nodes in `static-nodes.json`.
@@ -23,7 +23,7 @@ const NODE_KINDS: [&str; 3] = ["validator", "bootnode", "member"];
 /// The fewest Raft members that tolerate a failure.
 const MIN_RAFT_MEMBERS: usize = 3;
 
-/// Returns the spec of a chain with one node for each node folder.
+/// Converts the output folder of quorum-genesis-tool to a chain spec. The spec has one node per node folder.
 pub fn read(
     files: &[Blob],
     listing: &Listing,
@@ -128,7 +128,7 @@ fn select_genesis(
     }
 }
 
-/// The entry of the node whose keys are in the folder `name`.
+/// Builds the `spec.nodes` entry for the node whose key files are in the folder `name`.
 fn entry(
     name: &str,
     is_validator: bool,

@@ -1,4 +1,5 @@
-//! Files that are recognized but not converted. The error says what the file is and where to start.
+//! Error messages for files that the converter recognizes but cannot convert, such as Helm values. Each message names the file type and
+//! suggests how to proceed.
 
 use chain_plugin_sdk::Diagnostics;
 use quorum_formats::yaml::Node;
@@ -8,7 +9,7 @@ use super::{CODE, Client};
 
 /// The `network.yaml` of Hyperledger Bevel, for any platform.
 pub const BEVEL: &str = "bevel";
-/// The keys that identify [`BEVEL`].
+/// The YAML keys by which a file is recognized as a Hyperledger Bevel `network.yaml` ([`BEVEL`]).
 pub const BEVEL_KEYS: [&str; 2] = [
     "/network/type /network/organizations",
     "/network/type /network/env",
@@ -16,7 +17,7 @@ pub const BEVEL_KEYS: [&str; 2] = [
 
 /// The values of a Helm chart for Besu or GoQuorum, such as those of quorum-kubernetes and Bevel.
 pub const HELM_VALUES: &str = "evm-helm-values";
-/// The keys that identify [`HELM_VALUES`].
+/// The YAML keys by which a file is recognized as Helm values for Besu or GoQuorum ([`HELM_VALUES`]).
 pub const HELM_KEYS: [&str; 10] = [
     "quorumFlags",
     "rawGenesisConfig",

@@ -25,8 +25,8 @@ pub const STATIC_NODES: &str = "static-nodes";
 /// The maximum number of entries in a list.
 const MAX_NODES: usize = 1000;
 
-/// Returns a bundle that describes the party that runs the listed nodes. `files` contains the node list and, optionally, the genesis file.
-/// Without a genesis file, the bundle uses the stack of `client`.
+/// Converts another operator's `static-nodes.json` to a bundle, which is the public description of that operator's nodes. `files` holds the
+/// node list and, optionally, the genesis file. Without a genesis file, `client` determines the bundle's stack.
 pub(super) fn read(
     files: &[Blob],
     client: Client,
@@ -119,8 +119,8 @@ fn dialable(list: &Blob, notes: &mut Notes) -> Result<Vec<Enode>, Diagnostics> {
     Ok(enodes)
 }
 
-/// Builds the subject for an entry. The list does not say which nodes vote, so no node counts as a validator until the running chain
-/// reports it.
+/// Converts one enode URL from the list to a node description. The list does not say which nodes are validators. So the node counts as a
+/// non-validator until the running chain reports otherwise.
 fn subject(enode: &Enode, name: &str, ordinal: u32) -> Value {
     let endpoints = enode.endpoint.iter().flat_map(|endpoint| {
         let ports = [
@@ -150,7 +150,7 @@ fn subject(enode: &Enode, name: &str, ordinal: u32) -> Value {
     })
 }
 
-/// Returns the client of a genesis file, and the hash of block 0, which is the fingerprint of a chain.
+/// Returns the client (Besu or GoQuorum) that a genesis file was written for, and the hash of block 0. That hash identifies the chain.
 fn network(file: &Blob) -> Result<(Client, String), Diagnostics> {
     let source = text(file)?;
     let genesis = Genesis::parse(&file.name, source).ok();

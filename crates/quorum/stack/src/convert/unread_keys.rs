@@ -4,7 +4,8 @@ use serde_json::Value;
 
 use super::Client;
 
-/// The keys that a client reads, in lower case, by the path of their object.
+/// The genesis file settings that a client reads. Each entry has the path of a JSON object and the lowercase keys that the client reads in
+/// that object.
 type KnownKeys = &'static [(&'static [&'static str], &'static str)];
 
 const BESU: KnownKeys = &[

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-/// The reason that two profile rules report. Both rules use the same text, so that `doctor` prints only one finding.
+/// The explanation that two rules of the production profile share. They use identical text so that `doctor` merges them into one finding.
 const UNLOCKED: &str = "any client can send transactions from a node's account";
 
 const UNKNOWN_PEERS: &str =
@@ -30,7 +30,8 @@ fn availability() -> Vec<Value> {
             "hint": "move the chain to Besu; see docs/guides/migrate-qubernetes.md",
             "reason": "GoQuorum is no longer maintained",
         }),
-        // Six nodes are only a default. Four validators are enough if they run in four zones, and `doctor` checks the actual placement.
+        // Default to six nodes, but do not require six. Four validators are enough if they run in four zones. `doctor` checks the actual
+        // placement.
         json!({
             "path": "/nodes", "value": 6, "compare": "at-least",
             "when": {"/nodes": [null], "/services/consensus/plugin": ["qbft", "istanbul", "ibft2"], "/services/client/options/bootnodes": [null, []]},
@@ -115,8 +116,8 @@ fn access() -> Vec<Value> {
             "when": {"/expose/type": ["NodePort", "LoadBalancer"]},
             "reason": UNKNOWN_PEERS,
         }),
-        // Lock the account only if the consensus is certainly not Clique, because Clique signs blocks with the unlocked account. An
-        // imported genesis file may still select Clique after the profile is applied.
+        // Lock the node's account, unless the consensus could be Clique. Clique needs the unlocked account to sign blocks. An imported
+        // genesis file can still select Clique after the profile is applied.
         json!({
             "path": "/services/client/options/unlock", "value": false,
             "when": {"/services/consensus/plugin": ["qbft", "istanbul", "raft"], "/services/client/options/genesis": [null]},

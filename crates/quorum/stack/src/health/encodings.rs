@@ -10,8 +10,9 @@ use quorum_service::probe::ChainProbe;
 /// The code of the notes.
 pub const CODE: &str = "encoding";
 
-/// Returns up to two notes about nodes with an incompatible encoding. The first note lists the voters that do not count toward the quorum.
-/// It is an error if the chain has no quorum without them. The second note lists the nodes that must not be voted in yet.
+/// Reports Besu nodes whose BFT message encoding is incompatible with the other validators. Returns up to two diagnostics. The first lists
+/// the affected validators, and is an error if the chain has no quorum without them. The second lists the affected non-validators, which
+/// must not be voted in yet.
 pub fn check(probe: &ChainProbe, view: &NetworkView) -> Diagnostics {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for member in &view.members {

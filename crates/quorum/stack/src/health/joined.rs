@@ -4,7 +4,8 @@ use chain_plugin_sdk::{Diagnostic, error};
 use quorum_service::network::NetworkView;
 use quorum_service::probe::{CLOCK_SKEW_MS, ChainProbe, NodeState, Progress};
 
-/// Whether the chain joins a network, and its own validators are too few for a quorum.
+/// Returns whether the chain depends on outside validators. That is true if it joins an existing network and its own validators are too few
+/// for a quorum.
 pub fn needs_network(probe: &ChainProbe, top: &NodeState) -> bool {
     let validators = top.validators.iter();
     let own = validators

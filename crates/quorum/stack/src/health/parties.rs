@@ -47,8 +47,8 @@ pub fn fork_remedy(probe: &ChainProbe, other: &str) -> String {
     )
 }
 
-/// Checks that this party's voters are directly connected to the running voters of other parties. Returns one warning for each of those
-/// voters that lacks a direct connection.
+/// Checks that this party's validators are directly connected to the running validators of other parties. Returns one warning per validator
+/// of another party that is missing a connection.
 pub fn missing_connections(probe: &ChainProbe, view: &NetworkView) -> Diagnostics {
     let nodes = &probe.nodes;
     // Skip the check if the chain joins a network through bootnodes, because such a network need not be a full mesh.

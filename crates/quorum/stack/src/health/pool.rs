@@ -22,7 +22,7 @@ const MAX_SENDERS: usize = 500;
 /// How many transactions are simulated to find an endless loop.
 const MAX_SIMULATED: usize = 32;
 
-/// The gas threshold for a heavy transaction. A transaction with less gas finishes too quickly to delay a block.
+/// The amount of gas above which a transaction counts as heavy. A transaction with less gas finishes too quickly to delay a block.
 const HEAVY_GAS: u128 = 30_000_000;
 
 /// A transaction in the result of `txpool_content`.
@@ -85,8 +85,8 @@ pub async fn executable(
         .ok()?;
     let suggested = rpc::wei(&client.call(id, "", "eth_gasPrice", &no_params).await.ok()?)?;
     let base_fee = u128::from(node.base_fee);
-    // Detect free gas from the pool: a pool accepts the price 0 only if gas is free. The node's suggested price is not reliable, because it
-    // follows recent blocks even if gas is free.
+    // Decide whether gas is free by looking for a pooled transaction with a gas price of 0. A pool accepts that price only if gas is free.
+    // The node's suggested price cannot be used, because it follows recent blocks even if gas is free.
     let is_free = base_fee == 0
         && queues
             .iter()
@@ -154,8 +154,8 @@ fn drop_command(probe: &ChainProbe, pending: &Pending) -> String {
     ))
 }
 
-/// An error if blocks stay empty while a validator has executable transactions. Other nodes are not asked, because they may accept
-/// transactions that the validators refuse.
+/// Returns an error if blocks stay empty although a validator's pool has executable transactions. The pools of non-validators are not
+/// checked, because those nodes may accept transactions that the validators refuse.
 pub async fn empty_blocks(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -235,13 +235,14 @@ pub async fn empty_blocks(
     Some(error(CODE, "", message).hint(hint))
 }
 
-/// Returns a warning if the gas limit is too high. Besu gets no warning while it is lowering the limit to a target.
+/// Returns a warning if the block gas limit is too high. Returns no warning if Besu is already lowering the limit toward a configured
+/// target.
 pub async fn high_gas_limit(
     runner: &StepRunner,
     probe: &ChainProbe,
     top: &NodeState,
 ) -> Option<Diagnostic> {
-    // Raft has no time limit for a block.
+    // Skip the warning if the gas limit is at most the default. Also skip it for Raft, which has no time limit for building a block.
     if probe.is_raft() || top.gas_limit <= gas_limit::DEFAULT {
         return None;
     }

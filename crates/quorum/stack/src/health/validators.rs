@@ -5,8 +5,8 @@ use chain_plugin_sdk::{Diagnostics, error, warning};
 use quorum_service::network::NetworkView;
 use quorum_service::probe::{ChainProbe, NodeState};
 
-/// Returns a note for each absent validator that matches no node of any party. Returns nothing if the chain joins an external network,
-/// because the host reports the validators of such a network.
+/// Returns a diagnostic for each validator that is down and belongs to no known node. Returns nothing if the chain joins an external
+/// network, because kubectl-chain itself reports that network's validators.
 pub fn without_node(probe: &ChainProbe, view: &NetworkView, top: &NodeState) -> Diagnostics {
     if probe.joins_network || top.height == 0 {
         return Diagnostics::new();

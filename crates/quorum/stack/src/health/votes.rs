@@ -70,8 +70,8 @@ async fn has_just_passed(
     supporters(runner, probe, top, target, join).await.len() > top.validators.len() / 2
 }
 
-/// Returns the note about an unfinished vote. If completing the vote is safe, the hint suggests the command that completes it. If it is not
-/// safe, the hint suggests the opposite command, which only discards the pending proposals.
+/// Returns the diagnostic for a validator vote that was started but not completed. If completing the vote is safe, the hint gives the
+/// command for that. If not, the hint gives the opposite command, which only discards the pending votes.
 fn unfinished(
     probe: &ChainProbe,
     view: &NetworkView,

@@ -1,4 +1,5 @@
-//! The operations that depend only on the protocol. The host runs each one unless the client defines an operation with the same name.
+//! Operations that work with any client, because they use only standard JSON-RPC methods of the consensus protocol. A client plugin can
+//! override one by defining an operation with the same name.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation;
@@ -15,7 +16,7 @@ use quorum_service::{
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The container whose first process `restart-validators` terminates.
+/// The name of the client's container. The operation `restart-validators` terminates process 1 in this container.
 pub const CONTAINER: &str = "client";
 
 /// Returns the entries for the descriptor.
@@ -71,7 +72,8 @@ pub fn start(
     }
 }
 
-/// Answers the hook `quorum` for a consensus whose members the stack cannot query.
+/// Answers the `quorum` hook with the initial validators from the spec. Used if the stack cannot ask the running nodes for the current
+/// validators.
 fn validators_of_spec(nodes: &Nodes, consensus: &ConsensusFacts) -> AsyncOperation {
     let voters = nodes.all().filter(|node| is_initial_validator(node));
     let quorums = vec![Group {
@@ -83,8 +85,8 @@ fn validators_of_spec(nodes: &Nodes, consensus: &ConsensusFacts) -> AsyncOperati
     AsyncOperation::ready(Report::from_table(&Groups { quorums }))
 }
 
-/// Checks whether the key to rotate is the node's voting key. If so, replaces the key's name in the request with the standard name, so that
-/// the rotation includes a vote. This is needed because a template plugin can give its keys any name.
+/// If the request rotates the key that the node votes with, renames that key in the request to the standard name. The rotation includes a
+/// validator vote only for the standard name, but a template plugin can give its keys any name.
 fn with_standard_key(
     request: Request,
     host: &dyn Host,

@@ -89,7 +89,7 @@ mod tests {
 
     use super::*;
 
-    /// A node whose block 7 has 30 transactions, and whose blocks 5 and 9 have two.
+    /// Answers a JSON-RPC call as a fake node. Block 7 of that node has 30 transactions. Blocks 5 and 9 have two each.
     fn respond(call: &Value) -> Value {
         let first = &call["params"][0];
         let count = match first.as_str().unwrap() {
@@ -112,7 +112,7 @@ mod tests {
         }
     }
 
-    /// Returns the batch, and the number of calls in each request.
+    /// Polls the fake node for recent transactions. Returns the transactions, and the number of JSON-RPC calls in each HTTP request.
     fn poll(height: u64, cursor: Option<u64>) -> (Option<Batch>, Vec<usize>) {
         let mut operation = AsyncOperation::new(0, move |runner| async move {
             let client = Client::new(runner, "rpc".to_owned(), 1000);

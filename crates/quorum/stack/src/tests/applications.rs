@@ -1,4 +1,4 @@
-//! What applications get: the proxy behind published ports, the Service of all nodes, and the hook `connect`.
+//! Tests for the features that applications use: the RPC proxy, the Service `<chain>-rpc`, and the `connect` hook.
 
 use chain_plugin_sdk::connect::Answer;
 use quorum_service::container::item;
