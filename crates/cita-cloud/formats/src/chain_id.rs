@@ -11,10 +11,10 @@ use thiserror::Error;
 pub struct ChainId([u8; 32]);
 
 impl ChainId {
-    /// The chain ID 1, which `runner_k8s` writes for every chain.
+    /// The chain ID 1. CITA-Cloud's original deployment tool, `runner_k8s`, gives this ID to every chain.
     ///
-    /// The ID is the only thing that ties a transaction to its chain, so chains should have different IDs. Prefer [`ChainId::of_name`]
-    /// unless you need this exact value.
+    /// Chains should have different IDs, because only the ID ties a transaction to its chain. Prefer [`ChainId::of_name`] unless you need
+    /// this exact value.
     pub const SEED: Self = Self(one());
 
     /// Derives the ID as the SHA-256 hash of the chain's name, as `runner_k8s` has done since 2021-04-16.
@@ -74,8 +74,8 @@ mod tests {
                 ChainId::of_name(name).to_string(),
                 text(&case, "runner_k8s_v5")
             );
-            // Two major releases later, `cloud-config` derives the chain ID as the SM3 hash of the name. `ChainId` has no method for that,
-            // so compute the hash here and compare it with the test vector.
+            // Check the chain ID that CITA-Cloud's newer `cloud-config` tool derives: the SM3 hash of the chain's name. `ChainId` has no
+            // method for this hash, so the test computes it.
             assert_eq!(
                 hex::encode(sm3::Sm3::digest(name)),
                 text(&case, "cloud_config")

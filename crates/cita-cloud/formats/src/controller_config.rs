@@ -39,7 +39,7 @@ pub struct ControllerConfig {
     pub kms_port: u16,
     /// gRPC port of the executor.
     pub executor_port: u16,
-    /// Blocks between proposal and finality; see [`BLOCK_DELAY_NUMBER`].
+    /// The number of blocks between the proposal of a block and its finalization. See [`BLOCK_DELAY_NUMBER`].
     pub block_delay_number: u32,
 }
 

@@ -155,8 +155,9 @@ impl Password {
         output
     }
 
-    /// Decrypts `encrypted` as a KMS of this `generation` would, and returns whether the result is the private key of `public`. The
-    /// services never make this check, so they would sign with the wrong key (test vector `kms_cross_generation`).
+    /// Returns whether decrypting `encrypted` yields the private key that matches the public key (`public`). `generation` selects the KMS
+    /// release whose decryption is used. CITA-Cloud's services never make this check, so they would sign with a wrong key (test vector
+    /// `kms_cross_generation`).
     #[must_use]
     pub fn opens(&self, generation: Generation, encrypted: &[u8; 32], public: &[u8; 64]) -> bool {
         Account::from_private(&self.decrypt(generation, encrypted))

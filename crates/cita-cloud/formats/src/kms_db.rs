@@ -1,7 +1,8 @@
 //! Reads and writes `kms.db`, the database in which the KMS stores its password hash and a node's keys.
 //!
-//! A new database is the same as after `kms create`. It has two tables, which use the SQL statements of `kms_sm` v4.0.0, and one account
-//! with key ID 1. The KMS writes to the file when it creates more accounts (test vector `kms_db_schema`).
+//! A new database has the same content as a database that the command `kms create` writes. It has two tables and one account with key ID 1.
+//! The tables are defined by the SQL statements of `kms_sm` v4.0.0. The KMS writes to the file when it creates more accounts (test vector
+//! `kms_db_schema`).
 
 use thiserror::Error;
 

@@ -1,8 +1,8 @@
-//! `<service>-log4rs.yaml`: the log configuration of a service.
+//! Renders `<service>-log4rs.yaml`, the log configuration of a service.
 //!
-//! Each service logs to `logs/<service>-service.log`, which rotates at 50 MB and keeps five compressed archives.
-//! The `stdout` appender is always declared but, as in `runner_k8s`, used only on request. Without it, `kubectl logs` shows almost
-//! nothing.
+//! Each service logs to `logs/<service>-service.log`. The log rotates at 50 MB, and five compressed archives are kept. As in `runner_k8s`,
+//! the file always declares the `stdout` appender, but enables it only if the caller asks for it. Without that appender, `kubectl logs`
+//! shows almost nothing.
 
 use crate::service::Service;
 
@@ -93,7 +93,8 @@ mod tests {
         serde_yaml::from_str(&render(service, level, stdout)).unwrap()
     }
 
-    /// Returns the expected configuration of a service. The test vector covers only `network`; other services differ in two paths.
+    /// Returns the expected log configuration of a service. The test vector covers only the `network` service, so this function replaces
+    /// the service name in the two log file paths.
     fn golden(service: Service) -> Value {
         let golden = vector("golden_log4rs")["network"].to_string();
         let path = format!("logs/{}-service", service.name());

@@ -1,4 +1,4 @@
-//! `network-config.toml`: the listening port and the other nodes.
+//! Renders `network-config.toml`, which holds a node's listening port and the addresses of the other nodes.
 
 use core::fmt::Write as _;
 
@@ -62,7 +62,7 @@ impl NetworkConfig<'_> {
         text
     }
 
-    /// Renders the same values with one line per peer, so that removing a line removes that peer.
+    /// Renders the file with each peer on a single line. A script can then remove a peer by deleting that line.
     #[must_use]
     pub fn render_lines(&self) -> String {
         let mut text = self.head() + "peers = [\n";
@@ -88,7 +88,7 @@ fn push_basic_string(text: &mut String, value: &str) {
                 text.push(c);
             }
             c if c.is_ascii_control() => {
-                // Writing to a string cannot fail.
+                // Ignore the result, because writing to a `String` cannot fail.
                 let _ = write!(text, "\\u{:04X}", u32::from(c));
             }
             c => text.push(c),

@@ -42,8 +42,8 @@ impl NetworkKey {
         Zeroizing::new(["0x", digits.as_str()].concat())
     }
 
-    /// Returns the public key that other nodes see in a session, as a compressed point of 66 hex digits.
-    /// No service reads this value. It identifies sessions and shows that the secret exists.
+    /// Returns the public key that other nodes see when they connect, as a compressed point of 66 hex digits. No CITA-Cloud service reads
+    /// this value. The plugin stores it to identify the node's sessions, and to record that the private key exists.
     #[must_use]
     pub fn public_key(&self) -> String {
         hex::encode(self.0.public_key().to_sec1_point(true).as_bytes())

@@ -20,7 +20,7 @@ pub struct Hash {
     pub hash: Vec<u8>,
 }
 
-/// The header of a block. The height (tag 3) is omitted: we encode only block 0.
+/// The header of a block. The height field (tag 3) is omitted, because this crate encodes only the header of block 0.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct BlockHeader {
     /// The hash of the previous block.
@@ -74,7 +74,7 @@ pub struct SystemConfig {
     /// The addresses of the validators, in order.
     #[prost(bytes = "vec", repeated, tag = "5")]
     pub validators: Vec<Vec<u8>>,
-    /// Whether the chain accepts only the super admin's changes.
+    /// Whether the emergency brake is on. If it is on, the chain accepts only the super admin's configuration transactions.
     #[prost(bool, tag = "6")]
     pub emergency_brake: bool,
     /// The hash of the last transaction that changed the super admin.
@@ -129,7 +129,7 @@ impl SystemConfig {
     }
 }
 
-/// A change of one setting. The super admin signs the hash of its encoding.
+/// A transaction that changes one setting of the chain. The super admin signs the hash of the encoded transaction.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct UtxoTransaction {
     /// The transaction format version.
@@ -138,7 +138,7 @@ pub struct UtxoTransaction {
     /// The hash of the last transaction that changed the setting.
     #[prost(bytes = "vec", tag = "2")]
     pub pre_tx_hash: Vec<u8>,
-    /// The new value.
+    /// The new value of the setting that the transaction changes.
     #[prost(bytes = "vec", tag = "3")]
     pub output: Vec<u8>,
     /// The lock ID, which identifies the setting.
@@ -157,13 +157,13 @@ pub struct Witness {
     pub sender: Vec<u8>,
 }
 
-/// A signed change of one setting.
+/// A signed transaction that changes one setting of the chain.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct UnverifiedUtxoTransaction {
-    /// The change that the witnesses signed.
+    /// The transaction that changes the setting. Its signatures are in `witnesses`.
     #[prost(message, optional, tag = "1")]
     pub transaction: Option<UtxoTransaction>,
-    /// The hash of the encoded change.
+    /// The hash of the protobuf encoding of `transaction`.
     #[prost(bytes = "vec", tag = "2")]
     pub transaction_hash: Vec<u8>,
     /// The signatures of `transaction_hash`.
@@ -171,7 +171,7 @@ pub struct UnverifiedUtxoTransaction {
     pub witnesses: Vec<Witness>,
 }
 
-/// An application's transaction, without data. The sender signs the hash of its encoding.
+/// An ordinary transaction from an application. This type omits the `data` field. The sender signs the hash of the encoded transaction.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Transaction {
     /// The transaction format version.
@@ -200,7 +200,7 @@ pub struct Transaction {
 /// A signed transaction of an application.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct UnverifiedTransaction {
-    /// The transaction that the witness signed.
+    /// The transaction itself. Its signature is in `witness`.
     #[prost(message, optional, tag = "1")]
     pub transaction: Option<Transaction>,
     /// The hash of the encoded transaction.
@@ -217,7 +217,7 @@ pub struct RawTransaction {
     /// The transaction of an application.
     #[prost(message, optional, tag = "1")]
     pub normal_tx: Option<UnverifiedTransaction>,
-    /// The change of a setting.
+    /// A transaction that changes a setting of the chain.
     #[prost(message, optional, tag = "2")]
     pub utxo_tx: Option<UnverifiedUtxoTransaction>,
 }

@@ -21,7 +21,8 @@ const PAGE_SIZE: u16 = 4096;
 const MAX_LOCAL_PAYLOAD: usize = 4096 - 35;
 /// The page type of a table b-tree leaf.
 const TABLE_LEAF: u8 = 0x0d;
-/// The `SQLite` version that is recorded in the header. The value is only informational. It dates from the time of KMS v4.0.0.
+/// The `SQLite` version that is recorded in the file header. The value is only informational. This version was current when KMS v4.0.0 was
+/// released.
 const SQLITE_VERSION: u32 = 3_033_000;
 
 /// A table and its rows.
@@ -83,8 +84,8 @@ fn schema_row(table: &Table, root_page: i64) -> Vec<Value> {
     ]
 }
 
-/// Encodes the 100-byte file header. The counters in the header assume that each table and each row was written in a separate transaction,
-/// because the KMS writes them that way.
+/// Encodes the 100-byte file header. The KMS uses a separate transaction to write each table and each row. The header's counters get the
+/// values that those transactions would produce.
 fn header(tables: &[Table]) -> Vec<u8> {
     let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
     let rows: usize = tables.iter().map(|table| table.rows.len()).sum();

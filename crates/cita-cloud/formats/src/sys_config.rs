@@ -12,7 +12,7 @@ pub struct SysConfig {
     pub chain_id: ChainId,
     /// The super admin, who may change this configuration later.
     pub admin: Address,
-    /// Seconds between blocks. The service rounds up by at most one second.
+    /// The number of seconds between blocks. The actual interval can be up to one second longer, because CITA-Cloud rounds it up.
     pub block_interval: u32,
     /// The validators, in node order.
     pub validators: Vec<Address>,

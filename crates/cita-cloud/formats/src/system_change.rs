@@ -23,7 +23,7 @@ pub enum Change {
 }
 
 impl Change {
-    /// Returns whether `config` already has this value.
+    /// Returns whether the chain's settings (`config`) already contain the new value, so that no transaction is needed.
     #[must_use]
     pub fn is_made(&self, config: &SystemConfig) -> bool {
         match self {
@@ -34,7 +34,7 @@ impl Change {
         }
     }
 
-    /// Returns the lock ID of the setting, and the hash of its last change.
+    /// Returns the lock ID that identifies the setting, and the hash of the last transaction that changed the setting.
     fn lock<'a>(&self, config: &'a SystemConfig) -> (u64, &'a [u8]) {
         match self {
             Self::Admin(_) => (1002, &config.admin_pre_hash),
@@ -50,7 +50,7 @@ impl Change {
             Self::BlockInterval(seconds) => seconds.to_be_bytes().to_vec(),
             Self::Validators(all) => all.concat(),
             Self::Admin(address) => address.clone(),
-            // Any non-empty value means on, and an empty value means off.
+            // Encode "brake on" as one byte and "brake off" as no bytes. The controller treats any non-empty value as "on".
             Self::EmergencyBrake(on) => vec![0; usize::from(*on)],
         }
     }
@@ -96,7 +96,8 @@ impl Change {
 mod tests {
     use super::*;
 
-    /// Returns the settings of a new chain with three validators. The hashes of the last changes are 33 zero bytes.
+    /// Returns the settings of a new chain with three validators. No setting has changed yet, so each previous transaction hash is 33 zero
+    /// bytes.
     fn config() -> SystemConfig {
         SystemConfig {
             admin: vec![2; 20],
@@ -153,8 +154,8 @@ mod tests {
         }
     }
 
-    /// The controller hashes its own encoding of the change, so our encoding must be identical. The transaction that releases the
-    /// emergency brake has no output field.
+    /// This crate must encode a transaction exactly as the controller does, because the controller encodes it again to compute the hash.
+    /// For example, the transaction that turns the emergency brake off must omit the empty `output` field.
     #[test]
     fn transactions_have_the_canonical_encoding() {
         let config = SystemConfig {

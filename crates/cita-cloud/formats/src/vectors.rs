@@ -4,13 +4,13 @@ use serde_json::Value;
 
 const VECTORS: &str = include_str!("../../../../tests/fixtures/cita-cloud/vectors.json");
 
-/// Returns the value of a top-level key.
+/// Returns the entry named `key` in the JSON file of test vectors.
 pub fn vector(key: &str) -> Value {
     let all: Value = serde_json::from_str(VECTORS).unwrap();
     all[key].clone()
 }
 
-/// Returns the `cases` array under a top-level key.
+/// Returns the `cases` array of the entry named `key` in the JSON file of test vectors.
 pub fn cases(key: &str) -> Vec<Value> {
     vector(key)["cases"].as_array().unwrap().clone()
 }
@@ -27,7 +27,7 @@ pub fn bytes<const N: usize>(value: &Value, key: &str) -> [u8; N] {
     hex::decode(digits).unwrap().try_into().unwrap()
 }
 
-/// A file that `runner_k8s` wrote for one node of a scenario.
+/// A reference file (golden file) that the `runner_k8s` tool wrote for one node in a test scenario.
 pub struct GoldenFile {
     pub scenario: String,
     pub node: usize,

@@ -32,10 +32,11 @@ pub const ADD_VALIDATOR: &str = "add-validator";
 pub const REMOVE_VALIDATOR: &str = "remove-validator";
 /// The operation that sets the block interval, in seconds.
 pub const SET_BLOCK_INTERVAL: &str = "set-block-interval";
-/// The operation that blocks or unblocks all other transactions.
+/// The name of the operation that turns the emergency brake on or off. While the brake is on, the chain accepts only the super admin's
+/// configuration transactions.
 pub const EMERGENCY_BRAKE: &str = "emergency-brake";
 
-/// The maximum number of nodes to try until one responds.
+/// The maximum number of nodes that an operation queries while it looks for a node that responds.
 const MAX_ASKED_NODES: usize = 4;
 
 /// The time limit for a node's response, in milliseconds.
@@ -47,7 +48,8 @@ const PAUSE_MS: u32 = 1_000;
 /// The timeout for a change to be committed, in milliseconds. The timeout is extended if [`LIMIT_BLOCKS`] blocks take longer.
 const LIMIT_MS: u64 = 120_000;
 
-/// How many blocks to wait for a change. The next block may have been proposed before the change arrived.
+/// The number of blocks to wait for a settings transaction to be committed. One block is not enough, because the next block may have been
+/// proposed before the transaction arrived.
 const LIMIT_BLOCKS: u64 = 3;
 
 /// The key of a super admin.
@@ -67,9 +69,10 @@ impl std::fmt::Debug for Signer {
 }
 
 impl Signer {
-    /// Loads the super admin's private key from the user's file. Without a file, reads the stored item whose name is given in `key`.
+    /// Loads the super admin's private key from the file that the user passed. If the user passed no file, reads the private key from the
+    /// chain's stored secrets. `key` is the name of that secret.
     ///
-    /// Fails if neither exists or the private key is invalid.
+    /// Fails if the private key is missing or invalid.
     pub fn of(
         what: &Request,
         host: &dyn Host,
@@ -176,7 +179,8 @@ enum Update {
 }
 
 impl Update {
-    /// Converts the update to a change of the current settings.
+    /// Computes the new value of the chain setting from the user's request and the current settings (`config`). For example, adding a
+    /// validator yields the complete new validator list.
     fn change(&self, config: &SystemConfig) -> Result<Change, Diagnostics> {
         let mut validators = config.validators.clone();
         match self {
@@ -299,7 +303,7 @@ impl AdminOperation {
         )))
     }
 
-    /// Advances the operation with the outcomes of the previous turn.
+    /// Passes the results of the previous steps (`outcomes`) to the operation, and returns what the operation does next.
     pub fn next(&mut self, outcomes: Vec<Outcome>) -> Turn {
         self.0.next(outcomes)
     }
@@ -324,7 +328,8 @@ async fn record(
     Some(warning("validators", "", message))
 }
 
-/// Makes the change unless it is already in effect. Returns a description of the result, and the settings after the change.
+/// Changes a setting of the chain, unless the setting already has the requested value. Returns a description of the result, and the chain's
+/// new settings.
 async fn change(
     runner: &StepRunner,
     chain: &ChainInfo,

@@ -1,7 +1,7 @@
-//! The account that applications sign with. This module also implements the part of the `connect` hook that returns the account.
+//! The account with which applications sign transactions. This module also adds that account to the output of the `connect` hook.
 //!
-//! The account belongs neither to a node nor to the super admin, and its key is not mounted into any pod. CITA-Cloud charges no fees, so
-//! the account needs no entry in the genesis block.
+//! The account is separate from the accounts of the nodes and of the super admin. Its private key is not mounted into any pod. CITA-Cloud
+//! charges no fees, so the account needs no entry in the genesis block.
 
 use chain_plugin_sdk::connect::{Answer, Arguments, Variable};
 use chain_plugin_sdk::descriptor::{KeptSpec, Operation};
@@ -19,7 +19,8 @@ use serde_json::json;
 use crate::kms::{ADMIN_KEY, NODE_ADDRESS};
 use crate::{CHAIN, SUPER_ADMIN, recorded_validators};
 
-/// The name of the operation. The name `connect` is already used by the stack's operation that returns the endpoints.
+/// The name of the operation that returns the account. It cannot be `connect`, because the stack plugin uses that name for the operation
+/// that returns the endpoints.
 pub const OPERATION: &str = "connect-account";
 
 /// The name of the chain's secret item that holds the private key, as 64 hex digits.
@@ -28,7 +29,7 @@ const KEY: &str = "app_key";
 /// The name of the chain's public item that holds the address, as 40 hex digits.
 const ADDRESS: &str = "app_address";
 
-/// An account that `--user` can name, and the stored items that hold it.
+/// An account that the user can select with `--user`. The fields say where its address and private key are stored.
 struct User {
     name: &'static str,
     subject: &'static str,
@@ -50,7 +51,8 @@ const ADMIN: User = User {
     key: ADMIN_KEY,
 };
 
-/// Returns the permissions for the environment variables of the `connect` hook. A derived plugin inherits them.
+/// Returns the permissions that allow the `connect` hook to set the account's environment variables, such as `CITA_CLOUD_ADDRESS`. A plugin
+/// that is derived from this plugin inherits the permissions.
 #[must_use]
 pub fn permissions() -> Vec<String> {
     ["ADDRESS", "CRYPTO", "PRIVATE_KEY"]
@@ -58,7 +60,8 @@ pub fn permissions() -> Vec<String> {
         .into()
 }
 
-/// Declares the items that the host stores for the account. These are the entries of the descriptor's `kept` field.
+/// Declares the two values that the host stores for the application account: the private key and the address. The result goes into the
+/// `kept` field of the plugin descriptor.
 #[must_use]
 pub fn kept() -> [KeptSpec; 2] {
     [(KEY, true), (ADDRESS, false)].map(|(name, secret)| KeptSpec {
@@ -150,7 +153,7 @@ pub fn describe(request: &Request, host: &dyn Host, family: Family) -> Result<Re
     let variables = &mut answer.variables;
     variables.push(Variable::new("CITA_CLOUD_ADDRESS", address));
     if args.credentials {
-        // In v4.0.0, the super admin's key exists only inside its `kms.db`.
+        // Fail if the private key is not stored as text. For example, v4.0.0 stores the super admin's key only inside a `kms.db` file.
         let message = format!("the chain does not store the private key of {name} as text");
         let key = hex_item(user, user.key).ok_or_else(|| refuse("user", "", message))?;
         variables.push(Variable::private("CITA_CLOUD_PRIVATE_KEY", key));

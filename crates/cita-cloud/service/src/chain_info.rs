@@ -18,8 +18,8 @@ const PROPOSER_BYTES: usize = 20;
 /// every 3 seconds whether it is the leader.
 const ELECTION_MS: u64 = 25_000;
 
-/// The number of block intervals that one block may take if the validators take turns as proposer. With `consensus_overlord`, four
-/// intervals pass before a stopped validator's turn ends.
+/// The maximum time to produce one block, in block intervals, if the validators take turns as proposer. The time allows for a stopped
+/// proposer: `consensus_overlord` waits four intervals before it moves to the next proposer.
 const INTERVALS_IN_TURN: u64 = 6;
 
 /// The longest block interval, in seconds, for which operations wait for a new block.
@@ -33,12 +33,13 @@ pub struct ChainInfo {
     /// Whether the consensus is Raft. Any other consensus is treated as a BFT consensus.
     pub is_raft: bool,
     rule: Needs,
-    /// The node IDs, by hex proposer address.
+    /// Maps each proposer address (in hex, as found in block headers) to the ID of its node.
     by_address: BTreeMap<String, String>,
 }
 
 impl ChainInfo {
-    /// Reads the topology and the facts of the roles `consensus` (release 6.7) or `kms` (older releases).
+    /// Collects the chain's nodes and their validator addresses. The addresses are published by the consensus plugin in release 6.7, and by
+    /// the KMS plugin in older releases.
     #[must_use]
     pub fn new(topology: Topology, host: &dyn Host) -> Self {
         let nodes = Nodes::new(topology);
@@ -112,7 +113,8 @@ impl ChainInfo {
         )
     }
 
-    /// Returns the milliseconds without a block after which the chain counts as halted. This allows for one election or round change.
+    /// Returns how long the chain may go without a new block before it counts as halted, in milliseconds. The time includes one leader
+    /// election or round change.
     #[must_use]
     pub fn block_timeout_ms(&self, interval_seconds: u64) -> u64 {
         let intervals = if self.is_raft { 1 } else { INTERVALS_IN_TURN };

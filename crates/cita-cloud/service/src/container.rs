@@ -77,8 +77,8 @@ pub fn listens(port: u16) -> [String; 3] {
 
 /// Returns a probe that runs `command` in the container.
 ///
-/// The containers have no liveness probe, because a person should examine a hung service. Some services are known not to recover from a
-/// hang, and `run.sh` restarts those services.
+/// The probe is not used for liveness, because an operator should examine a hung service before it restarts. The exceptions are known
+/// failures from which a service never recovers. The `run.sh` script restarts the service in those cases.
 #[must_use]
 pub fn probe(command: &[String], period: u32, failures: u32) -> Value {
     json!({

@@ -1,7 +1,7 @@
-//! The facts that a node's services publish to each other, and their JSON schemas.
+//! Defines the data (facts) that the plugins of a node's services publish to each other, and the JSON schemas of that data.
 //!
-//! Facts describe a service's interface, not the configuration of one implementation. For example, a service reads its dependency's
-//! port from the facts, so another implementation can listen on a different port.
+//! Facts describe a service's interface, so they do not depend on one implementation. For example, the controller plugin reads the storage
+//! service's port from the facts. Another storage plugin can therefore use a different port.
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Provisioned};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -15,7 +15,7 @@ pub struct Grpc {
     pub grpc_port: u16,
 }
 
-/// The network service's facts about a node.
+/// The data (facts) that the network plugin publishes about a node for other plugins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NetworkFacts {
@@ -28,7 +28,7 @@ pub struct NetworkFacts {
     pub public_key: Option<String>,
 }
 
-/// The KMS's facts about a node or an account.
+/// The data (facts) that the KMS plugin publishes about a node or an account for other plugins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct KmsFacts {
@@ -41,7 +41,7 @@ pub struct KmsFacts {
     pub grpc_port: Option<u16>,
 }
 
-/// The controller's facts about the chain.
+/// The data (facts) that the controller plugin publishes about the chain for other plugins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ChainFacts {
@@ -59,7 +59,7 @@ pub struct ChainFacts {
     pub release: Option<String>,
 }
 
-/// The stack's facts about a node.
+/// The data (facts) that the stack plugin publishes about a node's Syncthing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SyncFacts {
@@ -67,7 +67,7 @@ pub struct SyncFacts {
     pub device_id: String,
 }
 
-/// Returns a `provision` result that publishes `facts` and stores no new items.
+/// Returns a `provision` result that only publishes `facts` for other plugins. The result contains no keys or certificates to store.
 pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     Provisioned {
         keep: Vec::new(),
@@ -114,7 +114,8 @@ fn hex(digits: u8, description: &str) -> Value {
     json!({"type": "string", "pattern": pattern, "description": description})
 }
 
-/// Returns the JSON schema of a role's facts about a kind of subject, or null if there are no such facts. It allows extra properties.
+/// Returns the JSON schema of the data (facts) that a plugin publishes. `role` is the plugin's role, such as `kms`. `kind` is what the
+/// facts describe, such as `node`. Returns null if the role publishes no such facts. The schema allows extra properties.
 pub fn schema(role: &str, kind: &str) -> Value {
     let grpc_port = || port("gRPC port inside the pod");
     let address = || hex(40, "account address: 0x followed by 40 hex digits");

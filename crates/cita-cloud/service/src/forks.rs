@@ -5,10 +5,10 @@ use chain_plugin_sdk::async_operation::{StepRunner, join, join_all};
 use crate::ChainInfo;
 use crate::query::{self, Heights};
 
-/// How many branches are compared. The limit keeps the number of requests linear in the number of nodes.
+/// The maximum number of fork branches to compare. The limit keeps the number of requests linear in the number of nodes.
 const MAX_BRANCHES: usize = 4;
 
-/// Nodes that share blocks which no other node has.
+/// One branch of a forked chain: a group of nodes that have the same blocks after the fork.
 #[derive(Debug)]
 pub struct Branch {
     /// Ids of the nodes.

@@ -19,7 +19,7 @@ pub const NAME: &str = "catch-up";
 /// The maximum number of other nodes to query for their height.
 const MAX_ASKED_NODES: usize = 4;
 
-/// Milliseconds that the node gets to fetch the blocks that it missed.
+/// The time limit for a restarted node to fetch the blocks that it missed, in milliseconds.
 const CATCH_UP_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 
 /// How many elections or round changes may pass without a block before the rollout stops.

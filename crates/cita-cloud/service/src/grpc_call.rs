@@ -20,7 +20,8 @@ pub fn call(path: &str, message: &[u8]) -> Vec<u8> {
 pub fn opening(path: &str) -> Vec<u8> {
     let mut all = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
     all.extend(frame(SETTINGS, 0, 0, &[]));
-    // In the HPACK static table, entries 3 and 6 are `POST` and `http`. The table also has the names of the next three headers.
+    // Encode the headers with indexes into the HPACK static table. Index 3 means `:method: POST`, and index 6 means `:scheme: http`. The
+    // next three headers take only their names from the table.
     let mut headers = vec![0x83, 0x86];
     headers.extend(header(&[0x04], path));
     headers.extend(header(&[0x01], "127.0.0.1"));

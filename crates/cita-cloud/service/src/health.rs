@@ -1,4 +1,4 @@
-//! The hook `health` of the stack: checks that the chain can commit transactions and that every node follows it.
+//! The stack plugin's `health` hook. It checks that the chain can commit transactions and that every node receives new blocks.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join};
 use chain_plugin_sdk::health::{Answer, Arguments, PERMANENT};
@@ -19,7 +19,7 @@ use crate::{ChainInfo, RELEASE, forks, network, progress};
 /// transaction's expiry from the node's height.
 const FAR_BEHIND: u64 = 20;
 
-/// The codes of the errors that keep the chain from committing.
+/// The error codes that mean that the chain cannot commit transactions.
 const OUTAGES: [&str; 2] = ["no-quorum", "halted"];
 
 const ASK_OTHERS: &str = "ask the other parties to start their nodes; if the nodes are running, exchange new bundles, and check the firewalls";
@@ -60,7 +60,8 @@ pub fn running_nodes(chain: &ChainInfo, request: &Request) -> Result<Vec<String>
     Ok(ids.filter(|id| arguments.is_running(id)).collect())
 }
 
-/// Builds the report of a `health` hook. If there are no notes, the report's text is the `healthy` argument.
+/// Builds the report of a `health` hook from the errors and warnings in `notes`. If `notes` is empty, the report shows the message in
+/// `healthy`.
 #[must_use]
 pub fn report(healthy: &str, notes: Vec<Diagnostic>) -> Report {
     let errors = notes.iter().filter(|note| note.severity == Severity::Error);
@@ -79,7 +80,7 @@ pub fn report(healthy: &str, notes: Vec<Diagnostic>) -> Report {
     }
 }
 
-/// One run of the checks.
+/// The inputs of one health check of the chain.
 struct Check<'a> {
     runner: &'a StepRunner,
     chain: &'a ChainInfo,
@@ -95,7 +96,8 @@ impl Check<'_> {
     async fn run(&self) -> Vec<Diagnostic> {
         let newest = self.heights.values().copied().max().unwrap_or_default();
         if newest == 0 && self.chain.has_other_parties() {
-            // Only warn, because each party creates its nodes before it can join the other parties.
+            // Report a chain without blocks as a warning, not as an error. In a multi-party chain this state is normal at first, because
+            // each party must create its nodes before it can connect to the other parties.
             let message = "the chain has no block yet; it may need the nodes of the other parties";
             return vec![warning("no-block", "", message)];
         }
@@ -185,7 +187,7 @@ impl Check<'_> {
         })
     }
 
-    /// Returns the IDs of the nodes that are not on the main branch, and an error for each.
+    /// Finds the nodes that have forked from the main branch of the chain. Returns their IDs and one error per node.
     async fn forked_nodes(&self) -> (Vec<String>, Vec<Diagnostic>) {
         let validators = &self.config.validators;
         let branches = forks::branches(self.runner, self.chain, self.heights, validators).await;
@@ -209,7 +211,7 @@ impl Check<'_> {
         (forked, notes)
     }
 
-    /// Returns an error if so many validators are stopped that waiting for a block is pointless.
+    /// Returns an error if too few validators are running for a quorum. In that case, the health check need not wait for a new block.
     fn lost_quorum(&self) -> Option<Diagnostic> {
         let validators = &self.config.validators;
         let nodes = validators

@@ -52,7 +52,7 @@ pub struct Kind {
     pub images: Images,
 }
 
-/// A session of a KMS plugin.
+/// An instance of the KMS plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Kms {
     kind: &'static Kind,
@@ -60,7 +60,7 @@ pub struct Kms {
     release: Release,
 }
 
-/// Returns the key derivation that a release's KMS uses.
+/// Returns the method by which the KMS of this release derives its encryption key from the password.
 const fn generation(release: Release) -> Generation {
     match release {
         Release::V4 => Generation::V4,
@@ -139,7 +139,7 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
 }
 
 impl Kms {
-    /// Opens a session.
+    /// Creates the KMS plugin's state for one chain. `kind` selects `kms_sm` or `kms_eth`.
     #[must_use]
     pub fn open(topology: Topology, kind: &'static Kind) -> Self {
         let release = Release::of(&topology);
@@ -154,7 +154,7 @@ impl Kms {
         }
     }
 
-    /// Creates the subject's account if it does not exist yet, and publishes the address.
+    /// Creates the account of a node or of the super admin, unless the account exists. Publishes the account's address for other plugins.
     pub fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         if at.call.subject == CHAIN {
             return app_account::provision(at, self.kind.family);
@@ -166,7 +166,8 @@ impl Kms {
                 .unwrap_or_else(|| kms_db::KEY_ID_FILE.to_owned());
             (Vec::new(), address, key_id)
         } else {
-            // v4.0.0 does not verify the signer, so it needs no copy of the super admin's key.
+            // Store a copy of the super admin's private key, except in v4.0.0. That release does not verify who signed a settings change,
+            // so it needs no copy.
             let keeps_key = is_account && self.release != Release::V4;
             account::create(at, self.kind.family, generation(self.release), keeps_key)?
         };
@@ -189,7 +190,8 @@ impl Kms {
     pub fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let container = ServiceContainer {
             service: SERVICE,
-            // The copy on the volume inherits the mounted Secret's file mode. Restrict it to the KMS user.
+            // Make `kms.db` accessible only to its owner. The file is copied from a mounted Secret to the volume, and would otherwise keep
+            // the Secret's file mode.
             run: Run::new("kms", &["kms", "run", "-p", "50005", "-k", "/kms/key_file"])
                 .folder("logs")
                 .file(kms_db::FILE_NAME)

@@ -20,7 +20,7 @@ use crate::{ChainInfo, STACK_ROLE, forks};
 /// The name of the port of Syncthing's REST API.
 pub const SYNC_API_PORT: &str = "sync-api";
 
-/// The roles whose operations use this module. They need access to [`SYNC_API_PORT`] and to the network service.
+/// The plugin roles that check which nodes are active. Their operations need access to [`SYNC_API_PORT`] and to the network service.
 pub const OBSERVERS: [&str; 3] = [STACK_ROLE, "consensus", "kms"];
 
 /// How many nodes are asked for their connections.
@@ -42,7 +42,7 @@ pub(crate) async fn isolated(
     join_all(requests).await.into_iter().flatten().collect()
 }
 
-/// Returns the state of this party's nodes in `ids`. `validators` are the IDs of the voters.
+/// Returns the state of each local node in `ids`. `validators` holds the node IDs of the validators.
 pub(crate) async fn observe_own(
     runner: &StepRunner,
     chain: &ChainInfo,
@@ -106,7 +106,7 @@ pub(crate) async fn observe(
         return Vec::new();
     }
     let asked = running.iter().take(MAX_ASKED_NODES);
-    // Query the peer count of all of this party's nodes, because even a node that is not ready can be connected to other nodes.
+    // Ask every local node for its peer count. Include the nodes that are not ready, because they can still be connected to other nodes.
     let own = chain.nodes.own().filter(|_| !running.is_empty());
     let (lists, counts) = join(
         join_all(asked.map(|node| {
@@ -201,7 +201,8 @@ mod tests {
     use crate::simulator::{Fault, Network, Start};
     use crate::{health, v6};
 
-    /// Returns a network of two parties. This party has node0. The other party has three nodes, and one of them is the leader.
+    /// Returns a simulated chain that two parties share. The local party runs node0. The other party runs three nodes, including the
+    /// leader.
     fn shared(stopped: &[usize]) -> Network {
         let mut network = Network::new(4);
         (network.release, network.own, network.leader) = ("v5.0.0", 1, 1);

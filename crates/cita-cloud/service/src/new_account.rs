@@ -43,7 +43,8 @@ pub fn operation() -> Operation {
     }
 }
 
-/// Generates an account for the release of the topology (`all`). The `usual` argument is the default crypto family.
+/// Generates an account in the format of the chain's release, which is read from the topology (`all`). The `usual` argument is the default
+/// crypto family.
 ///
 /// Fails if the password is invalid or the random seed is too short.
 pub fn create(all: &Topology, what: &Request, usual: Family) -> Result<Report, Diagnostics> {

@@ -28,7 +28,8 @@ const LIST_PATH: &str = "/etc/cita-cloud/peers.toml";
 /// A cluster and a namespace.
 type Site = (String, String);
 
-/// Returns, for each phase, the kinds of subjects for which the host calls a network plugin. All plugins that use [`Peers`] share this map.
+/// Declares when the host calls a network plugin. Maps each phase, such as `Provision`, to the kinds of objects to call it for, such as
+/// `node`. All plugins that use [`Peers`] share this map.
 #[must_use]
 pub fn phases() -> BTreeMap<Phase, Vec<String>> {
     let (chain, node) = (CHAIN.to_owned(), "node".to_owned());
@@ -46,15 +47,16 @@ pub struct Peers {
     pub nodes: Nodes,
     /// See [`NetworkConfig::enable_tls`].
     enable_tls: Option<bool>,
-    /// Whether this plugin is the network plugin of the whole chain. If only some nodes use a plugin, the host calls it for those nodes,
-    /// but not for the chain itself.
+    /// Whether this plugin is configured as the network plugin of the whole chain. If only individual nodes use the plugin, the host never
+    /// calls it to render chain-level files.
     is_of_chain: bool,
     /// The peer entries of all nodes. There is one list for each site (cluster and namespace) from which nodes connect.
     lists: BTreeMap<Site, OnceCell<Result<Vec<Peer>, Diagnostics>>>,
 }
 
 impl Peers {
-    /// Creates the peer lists for `plugin`. Each list is built lazily, because `provision` needs none.
+    /// Prepares the peer lists for the network plugin named `plugin`. Each list is built on first use, because the `provision` phase does
+    /// not need the lists.
     #[must_use]
     pub fn new(plugin: &str, nodes: Nodes, enable_tls: Option<bool>) -> Self {
         let extra: Value = serde_json::from_str(&nodes.topology.extra).unwrap_or_default();
@@ -69,7 +71,7 @@ impl Peers {
         }
     }
 
-    /// Renders the chain-level files: one peer list per site.
+    /// Renders the shared peer list files. There is one file for each combination of cluster and namespace in which nodes run.
     pub fn of_chain(&self) -> Result<RenderedBuilder, Diagnostics> {
         let mut builder = RenderedBuilder::new();
         for site in self.lists.keys() {
@@ -96,7 +98,8 @@ impl Peers {
             .follow(LIST_PATH, NetworkConfig::FILE_NAME)
             .idle("blocks");
         container.run = run.without(self.peer(this, this)?.line());
-        // Also render the node's own file, as `runner_k8s` writes it to the node's folder.
+        // Also render a `network-config.toml` that lists every node except this one. `runner_k8s` writes the same file to the node's
+        // folder.
         let others = self.nodes.all().zip(all);
         let others = others.filter(|(other, _)| !std::ptr::eq(*other, this));
         let own = self.config(others.map(|(_, peer)| peer)).render();
@@ -157,7 +160,8 @@ mod tests {
     use super::*;
     use crate::Run;
 
-    /// Returns the peer lists of a plugin named `mine`. The `of_chain` argument names the network plugin of the whole chain.
+    /// Returns the peer lists for a test plugin that has the name "mine". The `of_chain` argument is the name of the network plugin that
+    /// the chain uses.
     fn peers(of_chain: &str) -> Peers {
         let nodes = [
             ("chain", CHAIN),

@@ -1,4 +1,4 @@
-//! Watches whether a chain produces blocks, and whether its nodes follow.
+//! Checks whether a chain produces new blocks, and whether all its nodes receive them.
 
 use chain_plugin_sdk::async_operation::{Retry, StepRunner};
 
@@ -16,7 +16,7 @@ const MAX_POLLED_NODES: usize = 3;
 /// The number of blocks by which a working node may lag. The readiness probe of release 6.7 allows the same lag.
 pub const MAX_LAG: u64 = 2;
 
-/// Milliseconds that a lagging node gets to fetch its next block.
+/// The time limit for a lagging node to fetch its next block, in milliseconds. After this time, the node counts as stuck.
 const STUCK_TIMEOUT_MS: u64 = 15_000;
 
 /// Milliseconds of clock skew that are tolerated when a block's timestamp is compared with the local clock.

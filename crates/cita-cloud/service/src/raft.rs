@@ -25,13 +25,14 @@ pub const CONTAINER: &str = "consensus";
 /// How far back to search the log, in milliseconds. The kubelet restarts a crashing container at least every five minutes.
 const LOG_WINDOW_MS: u64 = 10 * 60 * 1000;
 
-/// Bytes at the end of the log that are searched. The panic message follows the backtrace.
+/// The number of bytes to search at the end of the log. The end is enough, because the panic message comes after the backtrace.
 const LOG_TAIL_BYTES: u32 = 16 * 1024;
 
 /// Milliseconds that a step in the consensus container may take.
 const STEP_TIMEOUT_MS: u32 = 10_000;
 
-/// Ends the consensus process, which the kubelet or `run.sh` then restarts. Fails if no such process exists.
+/// A shell script that terminates the consensus process. The kubelet or `run.sh` then restarts the process. The script fails if the process
+/// is not running.
 const TERMINATE_SCRIPT: &str = r#"for process in /proc/[0-9]*; do
   case $(tr '\0' ' ' 2>/dev/null <"$process/cmdline") in
     'consensus run '*) kill "${process#/proc/}"; exit ;;
@@ -58,8 +59,8 @@ pub fn operations() -> [Operation; 2] {
     [health, leader]
 }
 
-/// Starts the `health` hook, which detects lost Raft logs. Without this hook, the stack would report such a node only as stuck. That would
-/// be misleading, because a restart usually fixes a stuck node.
+/// Starts the `health` hook that detects nodes that have lost their Raft log. Without this hook, the general health check would report such
+/// a node as stuck. That would be misleading, because a restart fixes most stuck nodes but does not fix a lost log.
 ///
 /// Fails if the arguments are invalid.
 pub fn check_logs(

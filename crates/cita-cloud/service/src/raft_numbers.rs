@@ -19,8 +19,8 @@ pub const FIRST_JOINED: u32 = 1_000_000;
 /// The size of the range of Raft numbers that each joining party gets.
 const BLOCK: u32 = 1_000;
 
-/// The number of ranges of Raft numbers. A party's range is selected by its join time in milliseconds, modulo this value (about half an
-/// hour). Two parties collide only if they get the same result.
+/// The number of available ranges of Raft numbers. A party gets the range with the index `join time in ms % BLOCKS`. The index repeats
+/// about every half hour. Two parties have conflicting numbers only if they get the same index.
 const BLOCKS: u64 = 2_000_000;
 
 /// Returns the first Raft number in the range of a party that joins at `now_ms` (Unix time).
@@ -36,7 +36,7 @@ pub fn is_joined(node: &Subject) -> bool {
     node.ordinal >= FIRST_JOINED
 }
 
-/// Returns a joined node's zero-based position in its party's range of Raft numbers.
+/// For a node of a party that joined an existing chain, returns the node's zero-based position in that party's range of Raft numbers.
 #[must_use]
 pub const fn place_in_block(node: &Subject) -> u32 {
     node.ordinal % BLOCK
@@ -51,11 +51,13 @@ pub fn of_node(nodes: &Nodes, id: &str) -> Result<u32, Diagnostics> {
     nodes.number(id)
 }
 
-/// Returns the IDs of the nodes that are numbered from 0, in order.
+/// Returns the IDs of the nodes that have the Raft numbers 0, 1, 2 and so on, in that order. These are normally the nodes of the party that
+/// founded the chain.
 #[must_use]
 pub fn counted(nodes: &Nodes) -> Vec<String> {
     let ids = |all: Vec<&Subject>| all.into_iter().map(|node| node.id.clone()).collect();
-    // A party that joined with an earlier version of the stack also numbered its nodes from 0, and keeps those numbers.
+    // If no local node has a number from a joining party's range, return all nodes. This includes a party that joined with an earlier
+    // plugin version, which numbered every party's nodes from 0.
     if !nodes.own().any(is_joined) {
         return ids(nodes.all().collect());
     }
@@ -84,7 +86,8 @@ mod tests {
 
     use super::*;
 
-    /// Creates local and foreign nodes with these ordinals. Foreign nodes below [`FIRST_JOINED`] are founders.
+    /// Creates test nodes with the given ordinals. `own` lists the local nodes, and `foreign` lists the nodes of other parties. A foreign
+    /// node counts as a founder of the chain if its ordinal is less than [`FIRST_JOINED`].
     fn nodes(own: &[u32], foreign: &[(&str, u32)]) -> Nodes {
         let mut topology = TestHost::topology(&[("chain", "chain")]);
         let born_ms = topology.subjects[0].born_ms;

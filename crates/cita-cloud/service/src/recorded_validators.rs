@@ -18,7 +18,7 @@ const APPLY_TIMEOUT_MS: u32 = 30 * 60 * 1000;
 /// The state that the signing plugin stores about the chain. The plugin also publishes this state as facts.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Record {
-    /// Addresses in lowercase hex without `0x`. Absent until an operation changes the validators.
+    /// The validator addresses, in lowercase hex without `0x`. The value is `None` until an operation changes the validators.
     #[serde(skip_serializing_if = "Option::is_none")]
     validators: Option<Vec<String>>,
 }
@@ -30,7 +30,8 @@ pub fn facts_need(role: &str) -> Need {
     need(Phase::Operate, role, Phase::Provision, CHAIN, true)
 }
 
-/// Handles the `provision` call for the chain, on behalf of the plugin that signs validator changes.
+/// Publishes the saved validator list for other plugins. The plugin that signs validator changes calls this function when it provisions the
+/// chain.
 #[must_use]
 pub fn provision(at: &CallContext<'_>) -> Provisioned {
     let state = at.host.state(CHAIN).unwrap_or_default();
@@ -44,7 +45,8 @@ pub fn read(host: &dyn Host, role: &str) -> Option<Vec<String>> {
     serde_json::from_str::<Record>(&text).ok()?.validators
 }
 
-/// Saves the list and applies the chain, which publishes the list and updates the disruption budget.
+/// Saves the validator list, and then applies the chain's configuration again. The apply publishes the list to other plugins and updates
+/// the `PodDisruptionBudget`.
 pub async fn write(runner: &StepRunner, validators: Vec<String>) -> Result<(), String> {
     let state = facts::text(&Record {
         validators: Some(validators),

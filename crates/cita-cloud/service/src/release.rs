@@ -41,7 +41,8 @@ impl Release {
         }
     }
 
-    /// Returns the descriptor's `series` for a plugin that supports both releases.
+    /// Returns the names of both releases, for the `series` field of a plugin descriptor. That field lists the releases that a plugin
+    /// supports.
     #[must_use]
     pub fn series() -> Vec<String> {
         Self::ALL.map(|release| release.name().to_owned()).into()
@@ -81,8 +82,8 @@ impl Images {
     #[must_use]
     pub fn chosen(&self, at: &CallContext<'_>, release: Release) -> String {
         let given = at.image(self.container);
-        // Keep an image that the user has set. An image that ends with the default image's name does not count as such, because a registry
-        // mirror only adds a prefix to that name.
+        // If the user has set a custom image, use that image. An image is not custom if its name ends with the default image's name,
+        // because a registry mirror only adds a prefix.
         if release == Release::V4 || !given.ends_with(self.v4) {
             return given;
         }

@@ -22,10 +22,11 @@ mod legacy;
 /// The name of the operation.
 pub const NAME: &str = "repair-node";
 
-/// Milliseconds that stopping a node, discarding its data, or starting it may take.
+/// The time limit for one repair step, in milliseconds. A step stops a node, deletes its data, or starts it.
 const STEP_TIMEOUT_MS: u32 = 10 * 60 * 1000;
 
-/// Returns the hook's entry for the descriptor of a consensus plugin. Only Raft needs to know about lost volumes.
+/// Returns the descriptor entry of the `repair` hook for a consensus plugin. Only the Raft variant (`is_raft`) asks the host which volumes
+/// were lost.
 #[must_use]
 pub fn operation(is_raft: bool) -> Operation {
     let summary = "rejoin a node that lost its volume, has forked, or is stuck";
@@ -36,7 +37,8 @@ pub fn operation(is_raft: bool) -> Operation {
     operation
 }
 
-/// An unfinished repair. The hook saves it before stopping the node, because a later run could not diagnose the stopped node.
+/// A repair action that was started but not finished. The hook saves this value before it stops the node. If the repair is interrupted, the
+/// next run needs the value, because it cannot diagnose a stopped node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Pending {
@@ -45,7 +47,7 @@ enum Pending {
     Replay,
 }
 
-/// The plugin's remembered state about a node.
+/// The data that the plugin saves about a node between runs.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct State {
     repair: Option<Pending>,
@@ -56,9 +58,10 @@ struct State {
 struct Diagnosis {
     /// Whether the node's data is discarded.
     discards: bool,
-    /// Whether only the node's state is discarded, so that the node executes its blocks again.
+    /// Whether the repair deletes only the node's state databases and keeps its blocks. The node then executes the blocks again.
     replays: bool,
-    /// The number of Raft voters to restore, if the node has started a separate Raft cluster.
+    /// If the node has started a separate Raft cluster, the repair must restore the node's list of voters. This field is then the number of
+    /// voters.
     voters: Option<usize>,
     /// The id of the Raft leader, if an election is needed.
     leader: Option<String>,
@@ -99,7 +102,7 @@ pub fn start(
             repair.carry_out(&diagnosis).await?;
         }
         Ok(Report {
-            // The host prints the plan itself.
+            // Leave the text empty, because the host formats and prints the repair plan from `table`.
             text: String::new(),
             table: json!(plan).to_string(),
             files: Vec::new(),
@@ -168,8 +171,8 @@ impl Repair {
             diagnosis.losses.push(self.fork_loss(&others)?);
         }
         let source = query::highest(&others);
-        // Resume an interrupted discard only if the node is not ahead of the other nodes. The node may have recovered in the meantime, and
-        // must not lose blocks that no other node has.
+        // If an earlier repair was interrupted while it deleted the node's data, continue the deletion. But do not continue if the node is
+        // now ahead of the other nodes. It may have recovered, and may hold blocks that no other node has.
         let resumes_discard = self.pending == Some(Pending::Discard)
             && heights.get(&self.node).copied() <= source.map(|(_, newest)| newest);
         let has_lost_data = self.has_lost_volume
@@ -183,15 +186,16 @@ impl Repair {
             && let Some((source, newest)) = source
             && (diagnosis.discards || has_lost_data || self.pending.is_some())
         {
-            // No election is needed if the node under repair was the leader itself, because the next leader has no record of that node's
-            // log.
+            // Find the Raft leader, which must restart to force an election. Skip the election if the node under repair was the leader
+            // itself, because the next leader has no record of that node's log.
             let leader = raft::leader(runner, chain, source, newest).await;
             diagnosis.leader = leader.filter(|leader| *leader != self.node);
         }
         Ok(diagnosis)
     }
 
-    /// Describes what is lost if a forked node's data is discarded. The node then fetches its blocks from the nodes in `others`.
+    /// Describes what the user loses if the repair deletes the data of a forked node. `others` holds the nodes from which the repaired node
+    /// will fetch its blocks.
     fn fork_loss(&self, others: &Heights) -> Result<String, Diagnostics> {
         let name = self.chain.name(&self.node);
         if !self.chain.is_current() {
@@ -208,7 +212,8 @@ impl Repair {
         ))
     }
 
-    /// Diagnoses the node when no other node responds, so there is nothing to compare with or fetch blocks from.
+    /// Decides which repair the node needs if no other node responds. In that case, the node's blocks cannot be compared with, or fetched
+    /// from, another node.
     fn without_other_nodes(&self) -> Result<Diagnosis, Diagnostics> {
         let mut diagnosis = Diagnosis::default();
         if !self.has_lost_volume && self.pending.is_none() {

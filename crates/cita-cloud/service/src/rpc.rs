@@ -7,7 +7,7 @@ use serde_json::Value;
 /// The name of the controller's gRPC port.
 pub const PORT: &str = "rpc";
 
-/// The height of a node's chain: takes a `Flag`, returns a `BlockNumber`.
+/// The gRPC method that returns a node's block height. It takes a `Flag` and returns a `BlockNumber`.
 pub const GET_BLOCK_NUMBER: &str = "/controller.RPCService/GetBlockNumber";
 
 /// The block at a height: takes a `BlockNumber`, returns a `CompactBlock`.
@@ -28,10 +28,11 @@ pub const GET_SYSTEM_CONFIG: &str = "/controller.RPCService/GetSystemConfig";
 /// Submits a transaction: takes a `RawTransaction`, returns its hash.
 pub const SEND_RAW_TRANSACTION: &str = "/controller.RPCService/SendRawTransaction";
 
-/// The block of a transaction: takes a `Hash`, returns a `BlockNumber`. Fails while the transaction is in the pool.
+/// The gRPC method that finds the block that contains a transaction. It takes a `Hash` and returns a `BlockNumber`. The call fails while
+/// the transaction is still in the pool.
 pub const GET_TRANSACTION_BLOCK: &str = "/controller.RPCService/GetTransactionBlockNumber";
 
-/// Builds a step that calls `method` with a protobuf message on the controller of the step's subject.
+/// Builds an operation step that calls a gRPC method (`method`) of a node's controller. `message` is the encoded protobuf request.
 #[must_use]
 pub fn call(method: &str, message: &[u8]) -> Act {
     call_at(PORT, method, message)
@@ -59,9 +60,9 @@ pub fn call_at(port: &str, method: &str, message: &[u8]) -> Act {
     })
 }
 
-/// Extracts the message from the controller's response.
+/// Extracts the protobuf message from the controller's response.
 ///
-/// Fails if the node did not respond or rejected the call. The error text is worded to follow a colon.
+/// Fails if the node did not respond or rejected the call. The error text is a phrase that callers append to their own message.
 pub fn answer(outcome: &Outcome) -> Result<&[u8], String> {
     answer_of("controller", outcome)
 }

@@ -1,7 +1,8 @@
-//! Builds the command of a service's container. The run script starts the service after its dependencies and restarts it with them.
+//! Builds the command of a service's container. The command runs the wrapper script `run.sh`. The script starts the service after its
+//! dependencies, and restarts the service whenever a dependency restarts.
 //!
-//! The stack renders the script once per chain, and every service mounts it. The comments in `run.sh` explain why it is needed.
-//! Each method of [`Run`] is named after the script option that it sets.
+//! The stack plugin renders the script once per chain, and every service mounts it. The comments in `run.sh` explain why it is needed. Each
+//! method of [`Run`] is named after the script option that it sets.
 
 use chain_plugin_sdk::{Change, Delivery, RenderedBuilder, reference};
 
@@ -10,13 +11,14 @@ use crate::{CHAIN, STACK_ROLE};
 /// The text of the script.
 pub const SCRIPT: &str = include_str!("run.sh");
 
-/// The name of the chain-level file to which the stack renders the script.
+/// The file name of the run script. The stack plugin renders one copy for the whole chain.
 pub const FILE: &str = "run.sh";
 
 /// The mount path of the script in every container.
 pub const PATH: &str = "/opt/cita-cloud/run.sh";
 
-/// The in-memory volume through which the scripts in a pod coordinate. The stack declares it.
+/// The name of an in-memory volume that all containers of a pod share. Their `run.sh` scripts use it to coordinate starts and restarts. The
+/// stack plugin declares the volume.
 pub const VOLUME: &str = "run";
 
 /// The mount path of [`VOLUME`].
@@ -97,9 +99,9 @@ impl Run {
         self.argument("--dead", format!("{log}:{words}"))
     }
 
-    /// Restarts the service when it is stuck in a loop. The service counts as stuck if its log has each of the two messages four times, and
-    /// the same word follows every time. The messages are `sed` patterns without spaces. If [`Run::dead`] is also set, both checks use the
-    /// log that was passed to that method.
+    /// Restarts the service when its log shows that it is stuck in a loop. `first` and `second` are `sed` patterns without spaces, and each
+    /// matches a log message. The service counts as stuck if both messages appear four times, always followed by the same word, such as a
+    /// block hash. If [`Run::dead`] is also set, both checks read the log file that was passed to that method.
     #[must_use]
     pub fn stuck(self, log: &str, first: &str, second: &str) -> Self {
         self.argument("--stuck", format!("{log}:{first}:{second}"))

@@ -29,7 +29,7 @@ pub const ELECTION_MS: u64 = 20_000;
 /// The function that starts an operation.
 pub type Start = fn(Topology, &Request, &dyn Host) -> Result<AsyncOperation, Diagnostics>;
 
-/// Why a node does not work.
+/// A simulated failure of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     Stopped,
@@ -64,7 +64,8 @@ pub struct Network {
     /// The stack's options.
     pub options: Value,
     pub nodes: Vec<Node>,
-    /// The number of nodes that belong to this party. The later nodes belong to another party.
+    /// The number of nodes that belong to the local party. These nodes come first in `nodes`, and the remaining nodes belong to another
+    /// party.
     pub own: usize,
     /// The node indexes of the validators. An index may refer to a node that does not exist.
     pub validators: Vec<usize>,
@@ -75,9 +76,9 @@ pub struct Network {
     pub last_block_ms: u64,
     /// No block is produced before this time.
     pub paused_until_ms: u64,
-    /// The steps that changed something, such as `stop-node node1`.
+    /// A log of the operation steps that modified the simulated chain, such as `stop-node node1`.
     pub changes: Vec<String>,
-    /// If set, this many changes succeed and the next change fails. The failure occurs only once.
+    /// Injects one failure. With `Some(n)`, the first `n` steps that modify the chain succeed, and the next such step fails.
     pub fails_after: Option<usize>,
     pub requests: usize,
 }
@@ -278,7 +279,8 @@ impl Network {
         Some(Vec::new())
     }
 
-    /// Answers like the REST API of Syncthing 1.19.2. The ID of a device is the index of its node.
+    /// Simulates the response of the Syncthing 1.19.2 REST API to a request for `path`. The simulator uses each node's index as its device
+    /// ID.
     fn syncthing(&self, index: usize, path: &str) -> Option<Value> {
         let runs = |index: usize| {
             !matches!(

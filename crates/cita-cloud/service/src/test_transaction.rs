@@ -21,7 +21,7 @@ pub const NAME: &str = "test";
 const KEY: &[u8; 32] = b"kubectl chain: test transactions";
 /// The lifetime of the transaction in blocks, unless the chain has a lower limit.
 const LIFETIME: u64 = 80;
-/// The quota of a transfer without data.
+/// The gas limit (quota) that a transfer without data needs.
 const QUOTA: u64 = 21_000;
 const POLL_INTERVAL_MS: u32 = 100;
 
@@ -80,7 +80,8 @@ async fn commit(
         .map(|node| &node.id)
         .filter(|id| arguments.is_ready(id));
     let heights = query::heights(runner, ready).await;
-    // Use the node with the lowest block height, because the Service may route an application to any ready node.
+    // Send the test transaction to the node with the lowest block height. This tests the worst case, because the Service may route an
+    // application to any ready node.
     let lowest = heights.iter().min_by_key(|(_, height)| **height);
     let (node, height) = lowest.ok_or_else(|| untested("no ready node responds"))?;
     let failed = |reason: String| {

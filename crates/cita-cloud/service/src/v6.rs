@@ -1,10 +1,10 @@
 //! Code shared by the plugins for release 6.7.
 //!
-//! All services read their sections from a single `config.toml`. Each plugin publishes its sections as facts, and the stack renders the
-//! file.
+//! All services of a node read one `config.toml`. Each plugin publishes its sections of that file, and the stack plugin combines them.
 //!
-//! The rendered file contains neither secrets nor chain-wide data. `config.sh` inserts them when the container that needs them starts.
-//! As a result, keys exist only in their Secret, rendering a node never reads a key, and adding a peer restarts no node.
+//! The combined file contains neither secrets nor chain-wide data. The script `config.sh` inserts those values when a container starts.
+//! This has three benefits: private keys exist only in their Secret, rendering a node never reads a key, and adding a peer restarts no
+//! node.
 
 pub mod config_toml;
 pub mod container;

@@ -347,8 +347,8 @@ fn a_prerequisite_that_was_killed_and_came_back_is_not_the_same() {
 #[test]
 fn timed_a_prerequisite_whose_container_is_killed_takes_its_dependents_with_it_at_once() {
     in_every_shell(|pod| {
-        // Keep the port open, as a service that is slow to exit would. The script must then detect that the process has died, without help
-        // from the port.
+        // Keep the executor's port open, to simulate a service that exits slowly. The script must detect that the process has died although
+        // the port is still open.
         let (_socket, port) = listener();
         let after = format!("executor:{port}");
         let mut fastest = Duration::MAX;
@@ -382,7 +382,7 @@ fn one_that_was_killed_is_waited_for_though_its_port_is_open() {
         let executor = pod.start("executor", &[], "exec sleep 300");
         there(&pod.path("run/executor"));
         executor.signal_all("-KILL");
-        // The process has not been reaped yet, so it is still listed in `/proc`.
+        // Wait until the killed process is a zombie. It has not been reaped, so it is still listed in `/proc`, with an empty command line.
         let words = format!("/proc/{}/cmdline", executor.child.id());
         until("its death", || {
             fs::read(&words).unwrap().is_empty().then_some(())
@@ -683,7 +683,8 @@ fn a_leader_that_has_one_block_committed_for_ever_is_ended() {
             let service = format!("cat {name} >>{name}.log; exec sleep 600");
             others.push(pod.start(name, &["--stuck", &stuck], &service));
         }
-        // A round that was logged before this start does not count.
+        // Write one proposal and its commit to the log before the service starts. The script must ignore these old lines when it checks for
+        // a loop.
         fs::write(pod.path("data/raft.log"), log(&round("0c"))).unwrap();
         let three = [round("0a"), round("0c"), round("0c"), round("0c")].concat();
         fs::write(pod.path("data/three"), log(&three)).unwrap();

@@ -1,4 +1,5 @@
-//! The hook `connect`: the addresses of the controller and the executor. The plugin that holds the keys adds the account.
+//! The `connect` hook, which returns the network addresses of the controller and the executor. The KMS or crypto plugin adds the account to
+//! the result.
 
 use chain_plugin_sdk::connect::{Answer, Arguments, Endpoint, Snippet, Variable};
 use chain_plugin_sdk::descriptor::Operation;
@@ -65,7 +66,7 @@ fn endpoint(nodes: &Nodes, extra: &Extra, role: &str) -> Option<Endpoint> {
     serving.sort_by_key(|node| !node.cluster.is_empty());
     let first = *serving.first()?;
     let address = first.endpoints.iter().find(|own| own.port == port.name)?;
-    // In 6.7, the executor has a separate Service only with `exposeExecutor`.
+    // Choose the Service name. In release 6.7, the executor has its own Service only if the `exposeExecutor` option is set.
     let service = if role == "executor" && current::is_current(&nodes.topology) {
         current::executor_service(nodes, extra)
             .unwrap_or_else(|| names::workload_of(first).to_owned())

@@ -49,7 +49,8 @@ const V5_PLUGINS: [(&str, &str); 3] = [
 /// The repository prefixes of the official CITA-Cloud images.
 const PROJECT_REPOSITORIES: [&str; 2] = ["citacloud/", "docker.io/citacloud/"];
 
-/// Returns the formats for the descriptor, with the file names and keys that identify each format.
+/// Returns the file formats that this plugin can convert. Each entry lists the file names and configuration keys by which the format is
+/// detected.
 pub fn formats() -> Vec<Format> {
     vec![
         Format {
@@ -238,7 +239,8 @@ impl Reader<'_> {
         };
         let mut service = json!({"plugin": service_table.plugin});
         if let Some((command, at)) = text(service_table.table, "cmd") {
-            // The TiKV endpoints are the only user-specific value in any command.
+            // Extract the TiKV endpoints from the `-e` argument of the storage command. They are the only user-specific value in the
+            // services' commands.
             let given = command
                 .split_once(" -e ")
                 .filter(|_| service_table.plugin == "storage_tikv");
@@ -270,8 +272,8 @@ impl Reader<'_> {
         Ok(service)
     }
 
-    /// Returns whether the plugin's default can replace `image`, which is true for an untagged official image.
-    /// Warns about any image that may be incompatible.
+    /// Returns whether `image` can be replaced by the plugin's default image. That is the case for an official image without a tag. Also
+    /// records a warning if the image may be incompatible.
     fn is_default_image(
         &mut self,
         image: &str,
@@ -285,7 +287,7 @@ impl Reader<'_> {
             .iter()
             .any(|project| place == format!("{project}{name}"));
         let release = format!("v{}.0.0", self.major);
-        // v5.0.0 renamed the controller's image.
+        // Accept the image name `controller` in v5.0.0, because that release renamed the controller's image.
         let is_renamed = self.major == 5 && name == "controller";
         if name != service_table.plugin
             && !is_renamed

@@ -41,8 +41,8 @@ fn selector(chain: &str, workload: Option<&str>) -> Value {
     labels
 }
 
-/// Returns the name of the Service that selects the executors of all ready nodes. Returns `None` if the executors are not exposed, or if a
-/// node's own Service already has that name.
+/// Returns the name of the chain-wide executor Service, which selects all ready nodes. Returns `None` if the executors are not exposed.
+/// Also returns `None` if a node's Service already has the same name.
 pub fn executor_service(nodes: &Nodes, extra: &Extra) -> Option<String> {
     let name = names::executor(&nodes.topology.chain);
     let is_free = nodes.own().all(|node| names::workload_of(node) != name);
@@ -131,7 +131,8 @@ pub fn render_node(
     Ok(expose(builder, nodes, node, exposure, &name, &selector, ports)?.build())
 }
 
-/// Renders the sections of all services as `cloud-config` does, but without secrets or chain-wide data.
+/// Renders a node's `config.toml` from the sections of all its services. The file matches the output of `cloud-config`, but omits secrets
+/// and chain-wide data.
 fn config(at: &CallContext<'_>, domain: &str) -> Result<String, Diagnostics> {
     let mut text = String::new();
     for role in CONFIGURED_ROLES {

@@ -163,7 +163,8 @@ fn of_chain(phase: Phase) -> Need {
     }
 }
 
-/// Declares a dependency on a role's sections of `config.toml`, for release 6.7.
+/// Declares that the stack plugin needs the `config.toml` sections from the plugin in `role`, such as `storage`. Only release 6.7 has these
+/// sections.
 fn sections_of(role: &str) -> Need {
     Need {
         phase: Phase::Render,

@@ -1,7 +1,7 @@
-//! Expands the user's spec into subjects: the chain, the super admin's account, and the nodes.
+//! Expands the user's spec into the objects that the plugins work on (subjects): the chain, the super admin's account, and the nodes.
 //!
-//! Existing subjects keep their ID, ordinal and creation time. Raft in v4.0.0 numbers its nodes from 0 without gaps, so only the last
-//! nodes can be removed, and a node's number (its position in the list) never changes.
+//! Existing subjects keep their ID, ordinal and creation time. Raft in v4.0.0 numbers its nodes from 0 without gaps. In that release, only
+//! the last nodes can be removed, and a node's number never changes.
 
 mod joined;
 
@@ -41,7 +41,8 @@ pub fn expand(
         return Err(vec![error("limit", "/nodes", message).hint(hint)]);
     }
     let mut places = places(spec, existing, next, now_ms)?;
-    // Only v4.0.0 identifies nodes by number. Later releases identify them by address.
+    // In v4.0.0, assign the Raft numbers and check that a removal leaves no gap. Later releases identify nodes by address instead of by
+    // number.
     let counts_nodes = spec.release == RELEASE || spec.release.is_empty();
     if counts_nodes {
         joined::renumber(spec, existing, next, now_ms, &mut places);
@@ -49,7 +50,7 @@ pub fn expand(
     }
     check_names(spec, &places, &options)?;
     let count = match places.last() {
-        // Count up to the last ordinal, because the ports of removed nodes stay reserved.
+        // Compute the node count from the highest ordinal, so that it includes removed nodes. The ports of removed nodes stay reserved.
         Some(last) if !counts_nodes => last.ordinal.saturating_add(1),
         _ => u32::try_from(places.len()).unwrap_or(u32::MAX),
     };
@@ -184,7 +185,7 @@ fn options(spec: &ExpandSpec) -> Result<Options, Diagnostics> {
     Ok(options)
 }
 
-/// Refuses a removal that would leave a gap among the nodes that are numbered from 0.
+/// Fails if removing nodes would leave a gap in the Raft numbers 0, 1, 2 and so on.
 fn check_removed(existing: &[Subject], places: &[PlannedNode<'_>]) -> Result<(), Diagnostics> {
     let mut existing_nodes = existing_nodes(existing);
     existing_nodes.retain(|node| !raft_numbers::is_joined(node));
@@ -260,8 +261,8 @@ fn check_names(
     }
 }
 
-/// Builds the subject of one node. If `exposed` is set, the cluster assigns the node's external addresses. The exception is a node with a
-/// fixed range of external ports (`block`).
+/// Builds the topology entry (`Subject`) of one node. If `exposed` is set, the cluster assigns the node's external addresses, unless the
+/// node has a fixed range of external ports (`block`).
 fn node(
     spec: &ExpandSpec,
     place: &PlannedNode<'_>,

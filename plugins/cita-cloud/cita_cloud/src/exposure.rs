@@ -1,6 +1,6 @@
 //! Decides how the chain is exposed outside the cluster, and computes its `NodePorts`.
 //!
-//! Each chain has one block of consecutive ports, with the same layout as in `runner_k8s`. The RPC port comes first, followed by five ports
+//! Each chain has one range of consecutive ports, with the same layout as in `runner_k8s`. The RPC port comes first, followed by five ports
 //! for each node. The last port of each node is the executor's `call` port. A port stays reserved even if its feature is disabled.
 //!
 //! If the default ports do not fit in the default `NodePort` range, the Services stay cluster-internal and a note explains why. The plugin
@@ -31,22 +31,23 @@ pub enum ServiceType {
     LoadBalancer,
 }
 
-/// How the chain is exposed. `expand` decides this and stores it in the chain's `extra`.
+/// How the chain is exposed outside the cluster. The `expand` function computes this value and stores it in the chain's `extra` field.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Exposure {
     /// Type of the Services.
     #[serde(rename = "type")]
     pub kind: ServiceType,
-    /// First port of the block of `NodePorts`.
+    /// The first port in the chain's range of `NodePorts`.
     pub base: u16,
     /// Whether the peer ports are exposed too, because the nodes run in several clusters.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub peers: bool,
-    /// If the chain's ports do not fit in the `NodePort` range, the highest port that the chain would need.
+    /// The highest port that the chain would need. It is set only if the chain's ports do not fit in the `NodePort` range.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overflow: Option<u32>,
-    /// With `exposePeersOnly`, the type of the Services for peers. `kind` is then ClusterIP.
+    /// The type of the Services that other nodes connect to. It is set only with the `exposePeersOnly` option, and `kind` is then
+    /// `ClusterIP`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer_type: Option<ServiceType>,
 }
@@ -131,7 +132,7 @@ fn base(expose: &Value, options: &Options) -> Result<(u16, &'static str), Diagno
     Ok((port, path))
 }
 
-/// Returns the exposure that `expand` stored for a chain.
+/// Reads the exposure settings, such as the Service type, from the chain's `extra` field. The `expand` function stores them there.
 pub fn of(chain: &Subject) -> Result<Exposure, Diagnostics> {
     #[derive(Deserialize)]
     struct Extra {
@@ -148,10 +149,10 @@ pub fn of(chain: &Subject) -> Result<Exposure, Diagnostics> {
         })
 }
 
-/// Returns a node's zero-based position in the block of `NodePorts`.
+/// Returns a node's zero-based position in the chain's range of `NodePorts`.
 ///
-/// The position never changes. A removed node's Services are deleted last and hold its ports until then, so no other node may take its
-/// position.
+/// The position never changes, and no other node may take it. The reason is that a removed node's Services are deleted last, and use the
+/// ports until then.
 pub fn slot(nodes: &Nodes, node: &Subject) -> Result<u32, Diagnostics> {
     if nodes.topology.release != RELEASE {
         return Ok(node.ordinal);
@@ -165,7 +166,7 @@ pub fn slot(nodes: &Nodes, node: &Subject) -> Result<u32, Diagnostics> {
 }
 
 impl Exposure {
-    /// Returns the exposure of the Services that other nodes dial.
+    /// Returns the exposure settings, such as the Service type, for the Services that other nodes connect to.
     pub fn for_peers(&self) -> Self {
         Self {
             kind: self.peer_type.unwrap_or(self.kind),
@@ -173,8 +174,9 @@ impl Exposure {
         }
     }
 
-    /// Returns the exposure for a node's individual Services. If the node has a fixed port range (`has_block`) and the chain uses one load
-    /// balancer per node, these Services stay cluster-internal. The Service of the port range already exposes their ports.
+    /// Returns the exposure settings for a node's individual Services, such as its executor Service. These Services become cluster-internal
+    /// if the node has a fixed port range (`has_block`) and uses a single load balancer. The load balancer for the port range already
+    /// exposes their ports.
     pub fn beside_block(&self, options: &Options, has_block: bool) -> Self {
         let mut exposure = self.clone();
         if has_block && options.one_load_balancer && self.kind == ServiceType::LoadBalancer {

@@ -1,5 +1,5 @@
-//! Declares what third-party plugins inherit from the stack: the default quorum check for consensus plugins. Also declares the features
-//! that are available only if a service's plugin supports them.
+//! Declares the default quorum check, which third-party consensus plugins inherit from the stack plugin. Also declares the features that
+//! are available only if a service's plugin supports them.
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::serde_json::json;
@@ -9,7 +9,7 @@ use plugin_pods::descriptor::quorum;
 /// The name of the default operation for the hook `quorum`.
 pub const VOTERS: &str = "voters";
 
-/// Adds the inherited parts to the descriptor of the stack.
+/// Adds the defaults that third-party plugins inherit, such as the quorum check, to the stack plugin's descriptor.
 pub fn declare(mut stack: Descriptor) -> Descriptor {
     let summary = "list the validators and the number required for quorum";
     stack.operations.push(quorum(VOTERS, summary, &["node"]));

@@ -55,7 +55,7 @@ const FOLDERS: [&str; 5] = ["blocks", "proposals", "txs", "tx_infos", "logs"];
 /// The pod's termination grace period. Each service normally exits within milliseconds.
 const GRACE_PERIOD_SECONDS: u32 = 30;
 
-/// A session of the stack plugin.
+/// An instance of the stack plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct CitaCloud {
     nodes: Nodes,
@@ -81,7 +81,7 @@ impl Plugin for CitaCloud {
         }
         let node = self.nodes.subject(&at.call.subject)?;
         let mut given = sync::provision(at, node)?;
-        // Show the note only once, when the chain is created.
+        // Recommend the latest release only once: for the first node, when the chain is created.
         let is_new = !given.keep.is_empty() && node.born_ms == self.nodes.chain()?.born_ms;
         if is_new && self.nodes.number(&node.id)? == 0 {
             given.notes.push(self.newer_release_note());

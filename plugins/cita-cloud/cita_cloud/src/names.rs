@@ -35,7 +35,8 @@ pub fn workload(chain: &str, name: &str, ordinal: u32) -> String {
     let number = if ordinal < FIRST_JOINED {
         ordinal
     } else {
-        // Take the number from the node's name instead of its ordinal, because the ordinals of a party that joined later are very large.
+        // Parse the number from the node's name, such as 2 from `node2`. Do not use the ordinal, because it is very large if the node's
+        // party joined an existing chain.
         let digits = name.strip_prefix("node").unwrap_or_default();
         digits.parse().unwrap_or(ordinal)
     };

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::{CallContext, Diagnostics, error};
 use cita_cloud_service::{NetworkFacts, Nodes};
 
-/// Refuses a key that the user gave to more than one node.
+/// Fails if the user gave the same network private key to more than one node.
 pub fn check(at: &CallContext<'_>, nodes: &Nodes) -> Result<(), Diagnostics> {
     let mut known = BTreeMap::new();
     for node in nodes.all() {
-        // Some network plugins use no keys.
+        // Skip a node that has no public key, because some network plugins do not use cryptographic keys.
         let facts = at.fact::<NetworkFacts>(&node.id, "network").ok();
         let Some(key) = facts.and_then(|facts| facts.public_key) else {
             continue;

@@ -301,7 +301,8 @@ fn policy(nodes: &Nodes, extra: &Extra, chain: &Subject) -> Value {
     })
 }
 
-/// Returns the ingress rules for Istio's ambient mode and for Linkerd. `nodes` selects the pods that may use the tunnel.
+/// Returns the `NetworkPolicy` ingress rules that the service meshes Istio (ambient mode) and Linkerd need. `nodes` holds the labels of the
+/// pods that may connect through the mesh's tunnel port.
 pub fn istio_ingress(nodes: &Value) -> [Value; 2] {
     let from = json!([{"podSelector": {"matchLabels": nodes}}]);
     [

@@ -15,8 +15,8 @@ use crate::{connect, inherited, made, metrics, observe, status};
 /// The name of the operation for the hook `before-change`.
 pub const CHECK_OPTIONS: &str = "check-options";
 
-/// Refuses to turn the `originalServices` option back on. With that option the chain renders no Services, so the next apply would delete
-/// the Services that the chain has adopted.
+/// Fails if the user enables the `originalServices` option again after disabling it. With that option, the chain renders no Services. The
+/// next apply would therefore delete the Services that the chain took over from `runner_k8s`.
 fn check_options(request: &Request) -> Result<Report, Diagnostics> {
     let Arguments { before, .. } = serde_json::from_str(&request.args).unwrap_or_default();
     let options: Value = serde_json::from_str(&request.options).unwrap_or_default();

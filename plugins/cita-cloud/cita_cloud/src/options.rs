@@ -130,7 +130,8 @@ impl Extra {
     }
 }
 
-/// Returns the ports with the given `reach`, from all services except the stack itself.
+/// Returns the ports that are open to one group of callers (`reach`), such as `peers` or `clients`. The stack plugin's own ports are
+/// excluded.
 pub fn ports<'a>(services: &'a [ServiceSpec], reach: &'a str) -> impl Iterator<Item = &'a Port> {
     services
         .iter()

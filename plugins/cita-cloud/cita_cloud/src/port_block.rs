@@ -1,5 +1,6 @@
-//! Port blocks: nine consecutive external ports per node, in the order that `multi_cluster` in `runner_k8s` uses.
-//! All parties know these ports before any Service exists, so files can be rendered without access to the other clusters.
+//! Gives each node a fixed range of nine consecutive external ports, called a port block. The ports have the same order as in the
+//! `multi_cluster` mode of `runner_k8s`. All parties know these ports before any Service exists, so files can be rendered without access to
+//! the other clusters.
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::serde_json::{self, Value, json};
@@ -10,7 +11,7 @@ use serde::Deserialize;
 use crate::exposure::{Exposure, ServiceType};
 use crate::objects::{protocol, service_port};
 
-/// The port names, in block order.
+/// The names of a node's nine external ports, from the lowest port number to the highest.
 const ORDER: [&str; 9] = [
     "network",
     "sync",
@@ -53,7 +54,7 @@ pub fn remember(extra: &mut Value, first: Option<u16>) {
     }
 }
 
-/// A port block in the spec.
+/// A node's fixed range of external ports, as given in the chain spec.
 struct Block {
     first: u16,
     path: String,

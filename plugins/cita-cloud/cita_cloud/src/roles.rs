@@ -1,6 +1,6 @@
 //! The roles of the stack.
 
-/// The plugins whose stored data or private keys cannot be used by any other built-in plugin.
+/// The plugins that store data or private keys in a format that no other built-in plugin can read.
 pub const DATA_FORMATS: &[&str] = &[
     "consensus_bft",
     "consensus_overlord",

@@ -22,8 +22,8 @@ const POLL_INTERVAL_MS: u32 = 2000;
 /// The maximum time to watch a node, in seconds, regardless of the block interval.
 const MAX_WATCHED_SECONDS: u64 = 80;
 
-/// The number of block intervals that one block may take if the validators take turns as proposer. If the proposer is down, its round must
-/// time out first. With `consensus_overlord`, that takes four intervals.
+/// The maximum time to produce one block, in block intervals, if the validators take turns as proposer. The time allows for a stopped
+/// proposer: `consensus_overlord` waits four intervals before it moves to the next proposer.
 const INTERVALS_IN_TURN: u64 = 6;
 
 /// Starts the hook for one node.
@@ -51,7 +51,8 @@ pub fn start(
 /// to watch for.
 async fn watch(runner: &StepRunner, node: &str, mut interval: u64, intervals: u64) -> Report {
     let ask = |says: &str, method: &str| runner.act(step(node, says, 5000, rpc::call(method, &[])));
-    // The service rounds the interval up by at most one second, and a proposal may take another second.
+    // Add two seconds to the expected time of the next block. The consensus service rounds the interval up by at most one second, and a
+    // proposal may take another second.
     let due = |interval: u64| interval.saturating_mul(intervals).saturating_add(2);
     let (mut first, mut watched) = (None, 0);
     loop {
@@ -64,7 +65,7 @@ async fn watch(runner: &StepRunner, node: &str, mut interval: u64, intervals: u6
             return report(Some(height), "yes", None);
         }
         if watched >= due(interval).min(MAX_WATCHED_SECONDS) {
-            // The super admin may have changed the block interval since genesis.
+            // Query the current block interval, because the super admin may have changed it since genesis.
             let answer = ask("querying the block interval", rpc::GET_SYSTEM_CONFIG).await;
             let config = rpc::system_config(&answer).ok();
             interval = config.map_or(interval, |settings| settings.block_interval);

@@ -39,9 +39,9 @@ const CURRENT_CONFIG: &str = "/etc/cita-cloud/config.xml";
 
 /// The name of the stored item that holds a node's certificate. The name is also the certificate's path in the node's folder.
 pub const CERTIFICATE: &str = "config/cert.pem";
-/// The secret item for a node's private key.
+/// The name of the stored secret that holds a node's Syncthing private key.
 pub const KEY: &str = "config/key.pem";
-/// The stored item for a node's device ID.
+/// The name under which a node's Syncthing device ID is stored.
 pub const DEVICE_ID: &str = "device_id";
 
 /// Returns the port of the REST API, through which operations observe the nodes of other parties.

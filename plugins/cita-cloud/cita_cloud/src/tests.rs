@@ -81,7 +81,7 @@ fn call(subject: &str) -> Call {
     )
 }
 
-/// Opens a session in which all nodes have identities.
+/// Returns the stack plugin and a test host for `spec`. Every node already has a Syncthing identity.
 fn session(spec: &ExpandSpec) -> (CitaCloud, TestHost) {
     let topology = topology(spec);
     let nodes: Vec<Subject> = topology
@@ -222,7 +222,7 @@ fn the_file_exchange_runs_without_root_on_a_writable_configuration() {
         (of.role.as_str(), of.subject.as_str(), of.name.as_str()),
         ("stack", "chain", "config/config.xml")
     );
-    // Running nodes see a new node's entry without a pod restart.
+    // Check that Syncthing's configuration is updated in running pods, so that they learn about a new node without a pod restart.
     let now = bound("/etc/cita-cloud/config.xml");
     assert_eq!(
         (now.delivery, now.on_change, &now.source),
@@ -273,7 +273,7 @@ fn the_probe_of_the_exchange_needs_no_program_that_only_some_images_have() {
     assert!(passes(&format!(
         "   0: 0100007F:20C0 00000000:0000 0A {rest}"
     )));
-    // Reject a listener on another port, and a client connection to the right port.
+    // The probe must fail if a process listens on another port. It must also fail if the right port appears only in a client connection.
     assert!(!passes(&format!(
         "   1: 0100007F:C350 00000000:0000 0A {rest}"
     )));
@@ -366,7 +366,8 @@ fn the_network_policy_opens_what_others_need_and_no_more() {
     quiet.options = json!({"exposeExecutor": false});
     let quiet = policy(&quiet);
     assert_eq!(ports(&quiet["spec"]["ingress"][1]), [50004]);
-    // Restricting clients matters because any caller of the v4.0.0 RPC can change the chain.
+    // Test the options that restrict which clients can reach the RPC. The restriction matters because any caller of the v4.0.0 RPC can
+    // change the chain's settings.
     for (from, pods) in [
         ("namespace", json!({})),
         (

@@ -1,7 +1,7 @@
-//! Manifests for static volumes, for clusters without dynamic provisioning. A volume is a local or NFS directory, with one claim that
-//! all nodes of a chain share. Names and sizes match `create_pvc.py`.
+//! Renders manifests for static volumes, for clusters without dynamic provisioning. A volume is a local or NFS directory. All nodes of a
+//! chain share one PVC for that volume. Names and sizes match `create_pvc.py`.
 //!
-//! Volumes belong to the cluster rather than to a chain, so the manifests are only printed for the administrator, never applied.
+//! The manifests are only printed for the administrator and never applied, because volumes belong to the cluster rather than to a chain.
 
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::serde_json::{Value, json};
@@ -45,7 +45,7 @@ pub struct Nfs {
     size: Option<String>,
 }
 
-/// Renders the storage class, volume and claim for a directory on Kubernetes nodes.
+/// Renders the `StorageClass`, `PersistentVolume` and PVC for a local directory on Kubernetes nodes.
 pub fn local(asked: &Local) -> Result<String, Diagnostics> {
     let name = named(asked.name.as_deref(), "local")?;
     let folder = asked.data_dir.as_deref();
@@ -75,7 +75,7 @@ pub fn local(asked: &Local) -> Result<String, Diagnostics> {
     Ok(documents(&[storage_class, volume, claim]))
 }
 
-/// Renders the volume and claim for an NFS export.
+/// Renders the `PersistentVolume` and PVC for an NFS export.
 pub fn nfs(asked: &Nfs) -> Result<String, Diagnostics> {
     let name = named(asked.name.as_deref(), "nfs")?;
     let server = asked.server.trim();
@@ -85,12 +85,12 @@ pub fn nfs(asked: &Nfs) -> Result<String, Diagnostics> {
     }
     let path = absolute("/path", &asked.path)?;
     let source = json!({"nfs": {"server": server, "path": path}});
-    // The empty class prevents the default storage class from provisioning another volume for the claim.
+    // Use an empty storage class name. Otherwise, the default storage class would provision another volume for the PVC.
     Ok(documents(&pair(&name, "", asked.size.as_deref(), &source)))
 }
 
-/// Validates and returns the name prefix. The check cannot be left to the API server, because the user also writes the claim's name in the
-/// chain's spec.
+/// Validates and returns the name prefix of the volume and its PVC. The check cannot be left to the API server, because the user also
+/// writes the PVC's name in the chain's spec.
 fn named(given: Option<&str>, usual: &str) -> Result<String, Diagnostics> {
     let name = given.unwrap_or(usual);
     match dns_label_error(name) {
@@ -111,7 +111,7 @@ fn absolute<'a>(at: &str, path: &'a str) -> Result<&'a str, Diagnostics> {
     Err(vec![error("path", at, message)])
 }
 
-/// Returns a volume with the given source, and a claim that binds only to that volume.
+/// Returns a `PersistentVolume` with the given source, and a PVC that binds only to that volume.
 fn pair(name: &str, class: &str, size: Option<&str>, source: &Value) -> [Value; 2] {
     let size = size.unwrap_or(SIZE);
     let (volume_name, claim_name) = (format!("{name}-pv"), format!("{name}-pvc"));

@@ -25,7 +25,7 @@ const SERVICE: Service = Service::Consensus;
 /// The name of the operation that lists the validators.
 const VOTERS: &str = "bft-voters";
 
-/// A session of the `consensus_bft` plugin.
+/// An instance of the `consensus_bft` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Consensus {
     nodes: Nodes,

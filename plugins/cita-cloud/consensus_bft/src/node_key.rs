@@ -10,11 +10,12 @@ use plugin_pods::descriptor::text_item;
 /// The name of the secret item that holds the service's key file. The file contains `0x` and 64 hex digits.
 pub const FILE: &str = "node_key";
 
-/// The name of the public item that holds the key's address. Later runs cannot read secret items, so they use this item to detect that the
-/// key exists.
+/// The name under which the signing key's address is stored. Later runs cannot read the stored private key. They check for this address to
+/// find out whether the key already exists.
 pub const ADDRESS: &str = "node_key_address";
 
-/// Returns the items to store for a new node, or no items if the node already has its key.
+/// Returns the signing key and its address, which the host stores for a new node. Returns an empty list if the node already has a signing
+/// key.
 pub fn kept(at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
     if at.kept_text(ADDRESS).is_some() {
         return Ok(Vec::new());
@@ -59,7 +60,7 @@ mod tests {
 
     const NODE: &str = "node/node0";
 
-    /// Returns a host with an account for the scalar 01…01, created by a KMS of `family`.
+    /// Returns a test host that stores one KMS account of the given crypto family. Every byte of the account's private key is 1.
     fn host(family: Family) -> TestHost {
         let password = Password::parse("pw").unwrap();
         let scalar = [1; 32];

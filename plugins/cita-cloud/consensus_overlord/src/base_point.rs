@@ -28,7 +28,8 @@ static TABLE: LazyLock<Vec<[G1Affine; 16]>> = LazyLock::new(|| {
     table
 });
 
-/// Computes the table. The build calls this function, and stores the table in the component.
+/// Precomputes the table of multiples of the generator. This function runs at build time, so the table is stored in the WebAssembly
+/// component.
 pub fn warm() {
     LazyLock::force(&TABLE);
 }

@@ -28,7 +28,7 @@ const SERVICE: Service = Service::Consensus;
 /// The name of the operation that lists the validators.
 const VOTERS: &str = "overlord-voters";
 
-/// A session of the `consensus_overlord` plugin.
+/// An instance of the `consensus_overlord` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Consensus;
 

@@ -71,7 +71,8 @@ impl Plugin for Consensus {
             node,
             file::NODE_ADDRESS,
         ));
-        // Always render the validator address file, because other services read it with every consensus plugin.
+        // Always render the file with the validator address. Other services read this file regardless of which consensus plugin the chain
+        // uses.
         let rendered = container
             .rendered(at)
             .file(file::VALIDATOR_ADDRESS, address);

@@ -56,7 +56,8 @@ fn port() -> Port {
     container::grpc(SERVICE, "consensus", "pod", "grpc")
 }
 
-/// Declares a dependency on the controller's chain facts, for the number of validators.
+/// Declares that this plugin's operations need the chain data that the controller plugin publishes. The data contains the number of
+/// validators.
 fn need_of_chain() -> Need {
     Need {
         phase: Phase::Operate,
@@ -67,7 +68,7 @@ fn need_of_chain() -> Need {
     }
 }
 
-/// Declares a render-time dependency on the controller's chain facts, for the block interval.
+/// Declares that rendering needs the chain data that the controller plugin publishes. The data contains the block interval.
 fn need_of_interval() -> Need {
     Need {
         phase: Phase::Render,
@@ -76,7 +77,8 @@ fn need_of_interval() -> Need {
     }
 }
 
-/// Declares a dependency on the KMS facts, because v5.0.0 and later identify validators by account address.
+/// Declares that this plugin's operations need the account addresses that the KMS plugin publishes. v5.0.0 and later identify validators by
+/// these addresses.
 fn need_of_addresses() -> Need {
     Need {
         phase: Phase::Operate,
@@ -85,7 +87,8 @@ fn need_of_addresses() -> Need {
     }
 }
 
-/// Declares a render-time dependency on the KMS facts, to find each node's address in `authorities`.
+/// Declares that rendering needs the account addresses that the KMS plugin publishes. Rendering looks up each node's address in the
+/// `authorities` option.
 fn need_of_accounts() -> Need {
     Need {
         optional: true,
@@ -161,7 +164,8 @@ impl Plugin for Consensus {
             service: SERVICE,
             run: run
                 .trim(LOG)
-                // The Raft task can panic, after which the process keeps running but handles no messages.
+                // Restart the service if its log shows that the Raft task has panicked. After such a panic, the process keeps running but
+                // handles no messages.
                 .dead(LOG, "channel.closed")
                 // Restart the service if it commits the same block repeatedly. This happens if a controller restarts while its block is
                 // being finalized. The controller builds its proposal before it reads the finalized blocks, so it proposes that block
@@ -213,7 +217,8 @@ impl Consensus {
             service: SERVICE,
             run: run
                 .file("node_address")
-                // A panic ends one task, but the process keeps running.
+                // Restart the service if its log shows that a task has panicked. The panic ends only that task, so the process would keep
+                // running.
                 .dead(LOG, "channel.closed")
                 .beside(SHOW_LOG_PATH),
             ports: vec![port()],
@@ -241,8 +246,8 @@ impl Consensus {
             .build())
     }
 
-    /// Returns whether a node can be expected to commit a block soon after each start. This is false if a commit needs other parties,
-    /// because they can join only after this party's nodes are ready.
+    /// Returns whether a node can be expected to commit a block soon after it starts. Returns false if the quorum needs validators of other
+    /// parties. Those parties can join only after the local nodes are ready.
     fn commits_soon(&self, at: &CallContext<'_>, place: Option<u32>) -> Result<bool, Diagnostics> {
         if !facts::has_blocks_often(at) {
             return Ok(false);
@@ -253,8 +258,8 @@ impl Consensus {
         }
     }
 
-    /// Returns whether a node is a genesis validator. If another party's nodes were created at the same time as the chain, that party is
-    /// the founder, and no local node is a genesis validator. Parties that joined later do not affect the result.
+    /// Returns whether a node is a genesis validator. No local node is a genesis validator if another party founded the chain. A party
+    /// counts as the founder if its nodes have the same creation time as the chain. Parties that joined later do not affect the result.
     fn votes_from_the_start(&self, id: &str) -> Result<bool, Diagnostics> {
         let born_ms = self.nodes.subject(id)?.born_ms;
         let founded = self
@@ -362,7 +367,8 @@ mod tests {
             container["readinessProbe"]["exec"]["command"][1].clone()
         };
         assert_eq!(probe(0), readiness::PATH);
-        // A node that was added later does not vote and gets its blocks as files, so it uses the plain port probe.
+        // A node that was added after genesis is not a voter, and receives its blocks through Syncthing. Its readiness probe therefore
+        // checks only that the port is open.
         assert_eq!(probe(7), "-c");
     }
 

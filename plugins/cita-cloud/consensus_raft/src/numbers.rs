@@ -29,7 +29,8 @@ pub fn is_enough(at: &CallContext<'_>, nodes: &Nodes, authorities: &Authorities)
     own.contains(&0) && own.len() > authorities.addresses().len() / 2
 }
 
-/// Returns the IDs of the nodes that are numbered from 0, in order. A validator without a known node appears as its address.
+/// Returns the node IDs in the order of their Raft numbers, starting at 0. If a validator's node is unknown, the list contains the
+/// validator's address instead of a node ID.
 pub fn nodes_by_number(nodes: &Nodes, host: &dyn Host) -> Result<Vec<String>, Diagnostics> {
     let Some(authorities) = Authorities::of(&nodes.topology)? else {
         return Ok(raft_numbers::counted(nodes));

@@ -30,7 +30,7 @@ impl Operate for Operation {
             repair::NAME => repair::start(topology, &request, host)?,
             raft::HEALTH => raft::check_logs(topology, &request, host)?,
             raft::LEADER => raft::restart_order(topology, &request, host),
-            // The validators of v4.0.0 never change.
+            // Use a separate `quorum` hook for v4.0.0, because that release cannot change its validators.
             _ if topology.release == RELEASE => voters::start(topology, &request, host)?,
             _ => v6::voters::start(topology, &request, host, |_| Needed::Majority)?,
         }))

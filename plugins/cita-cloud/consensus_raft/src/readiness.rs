@@ -78,12 +78,13 @@ mod tests {
             format!("Nov 29 INFO commiting proposal, entry: {height:016x}0c0c, tag: peer_1\n")
         };
         let starts = "Nov 29 INFO start raft\nNov 29 INFO start grpc server!\n";
-        // Commits from before the last start do not count.
+        // The probe must ignore commits that were logged before the service last started.
         assert!(!ready(&format!("{}{starts}", commits(41)), port));
         let works = format!("{starts}{}", commits(42));
         assert!(ready(&works, port));
         assert!(!ready(&works, 1), "nobody listens");
-        // The next block may arrive from other nodes before Raft commits it.
+        // The node stays ready if it has a block file that is one block ahead of Raft. Such a file may arrive from other nodes before Raft
+        // commits the block.
         std::fs::write(folder.join("43"), "").unwrap();
         assert!(ready(&works, port));
         std::fs::write(folder.join("44"), "").unwrap();

@@ -18,9 +18,9 @@ pub const PATH: &str = "/opt/cita-cloud/wake/wake.sh";
 
 const SCRIPT: &str = include_str!("wake.sh");
 
-/// The lines that can be at the end of the log while Raft waits. The service writes them concurrently, so any of them may be last. The list
-/// includes messages about connection attempts. The official images log such messages because they are debug builds, and because the
-/// controller starts after Raft.
+/// Patterns for the last line in the log of a Raft service that is waiting for its leader. The service writes these lines concurrently, so
+/// any of them may be last. Some patterns match connection attempts, which occur because the controller starts after Raft. The official
+/// images log those attempts because they are debug builds.
 const WAITING_LOG_LINES: [&str; 5] = [
     "register network msg handler success",
     "start raft",
@@ -53,14 +53,15 @@ pub fn script(log: &str, port: u16, config: &ConsensusConfig) -> String {
         ),
         ("RECONFIGURE", printable(&opening(reconfigure))),
     ] {
-        // Writing to a string cannot fail.
+        // Ignore the result, because writing to a `String` cannot fail.
         let _ = writeln!(text, "{name}='{value}'");
     }
     text.push_str(SCRIPT);
     text
 }
 
-/// Encodes a `ProcessNetworkMsg` call with a Raft message that has no sender and a local-only type.
+/// Encodes the `ProcessNetworkMsg` gRPC call that wakes the local Raft service. The call carries a Raft message without a sender. Raft does
+/// not accept this message type from the network, and only logs an error.
 fn request(raft_id: u64) -> Vec<u8> {
     let message = RaftMessage {
         to: raft_id,
@@ -72,8 +73,9 @@ fn request(raft_id: u64) -> Vec<u8> {
     )
 }
 
-/// Encodes a `Broadcast` call with a Raft message that has this node as its sender and a local-only type. The result lacks the last five
-/// bytes, because the script appends the receiver's Raft ID there.
+/// Encodes the `Broadcast` gRPC call that announces this node to another node. The call carries a Raft message with this node as the
+/// sender. Raft does not accept this message type from the network. The result omits the last five bytes, because the script appends the
+/// receiver's Raft ID there.
 fn announcement(raft_id: u64) -> Vec<u8> {
     const KEY_OF_RECEIVER: u8 = 0x10;
     const RECEIVER: [u8; 5] = [0; 5];
@@ -293,7 +295,7 @@ mod tests {
                 "WARN raft step failed: `StepLocalMsg`, tag: peer_3\n".to_owned(),
                 &[1],
             ),
-            // Raft logs at most seven voters per line.
+            // Spread the voters over several log lines, because Raft logs at most seven voters per line.
             (String::new(), election("1") + &election("200"), &[1, 200]),
             (String::new(), election("2001000000"), &[2_001_000_000]),
             // Broadcast after an election even if the node has since become a follower. The other candidate may be cut off from the cluster

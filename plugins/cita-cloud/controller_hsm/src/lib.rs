@@ -29,11 +29,12 @@ const SERVICE: Service = Service::Controller;
 /// The file with the `genesis_block` and `system_config` sections, which all nodes share.
 const GENESIS: &str = "genesis.toml";
 
-/// Two years, in seconds. Using this interval effectively disables the controller's daily check of its peer connections. That check
-/// deadlocks any controller that knows a peer, and all controllers of a chain would run the check in the same minute.
+/// Two years, in seconds. The plugin uses this value as the interval of the controller's peer connection check, which effectively disables
+/// the check. By default the check runs daily, and it deadlocks any controller that has a peer. All controllers of a chain would run it in
+/// the same minute.
 const NEVER: u32 = 2 * 365 * 24 * 3600;
 
-/// A session of the `controller_hsm` plugin.
+/// An instance of the `controller_hsm` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Controller {
     nodes: Nodes,

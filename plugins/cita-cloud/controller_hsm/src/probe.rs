@@ -1,10 +1,10 @@
-//! The controller's readiness and liveness probes. Its built-in health check misses two problems.
+//! The controller's readiness and liveness probes. They detect two problems that the controller's built-in health check misses.
 //!
-//! A controller that is still fetching old blocks reports itself healthy, but drains, disruption budgets and the client Service must
-//! not count it.
+//! First, a controller reports itself healthy while it is still fetching old blocks. Drains, disruption budgets and the client Service must
+//! not treat such a node as ready.
 //!
-//! A controller that discovers a peer right after startup may deadlock, and also reports itself healthy. It follows the other nodes
-//! until it must propose or fetch a block, and then needs a restart.
+//! Second, a controller may deadlock if it discovers a peer right after startup. It still reports itself healthy, and keeps up with the
+//! other nodes until it must propose or fetch a block. Then it needs a restart.
 
 use cita_cloud_service::grpc_call::{call, printable};
 use cita_cloud_service::v6::container::PATIENCE;
@@ -16,8 +16,8 @@ const SCRIPT: &str = include_str!("probe.sh");
 
 /// Returns the probe script for a controller that listens on `port`.
 ///
-/// The `waits` flag applies to a node that knows no peers, which may be the chain's only node. If the flag is true, such a node is ready
-/// once it has a new block. If the flag is false, it is ready immediately.
+/// The `waits` flag decides when a node without peers, such as the chain's only node, becomes ready. If the flag is true, the node is ready
+/// after its first new block. If the flag is false, the node is ready immediately.
 pub fn script(port: u16, waits: bool) -> String {
     let request = printable(&request());
     format!(
@@ -106,8 +106,8 @@ mod tests {
             stream.read(&mut piece).ok()
         });
         let text = text.replace(&format!("PATIENCE={PATIENCE}"), "PATIENCE=2");
-        // Run the probe without a PATH, so that it fails if it starts any program other than these two. Other programs could leave zombie
-        // processes.
+        // Run the probe with an unusable `PATH`, so that it can run only `grpc-health-probe` and `dd`. The probe must not start other
+        // programs, because they could leave zombie processes.
         let programs =
             format!("grpc-health-probe() {{ {is_healthy}; }}\ndd() {{ command -p dd \"$@\"; }}");
         let text = format!("{programs}\nPATH=/nonexistent\n{text}");

@@ -41,7 +41,7 @@ const IMAGES: Images = Images {
 /// The folders that the controller needs at startup. It exits if any of the first three is missing.
 const FOLDERS: [&str; 5] = ["blocks", "proposals", "txs", "tx_infos", "logs"];
 
-/// A session of the `controller_poc` plugin.
+/// An instance of the `controller_poc` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Controller {
     nodes: Nodes,
@@ -139,7 +139,7 @@ impl Plugin for Controller {
             ],
             facts: facts::text(&facts),
             fingerprint: Some(genesis_hash),
-            // Only v4.0.0 needs the note, because later controllers verify the signer.
+            // Warn about open RPC access only in v4.0.0. Later controllers verify who signed a settings change.
             notes: match release {
                 Release::V4 => access::note(&self.nodes).into_iter().collect(),
                 Release::V5 => Vec::new(),

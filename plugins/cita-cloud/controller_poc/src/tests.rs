@@ -19,7 +19,8 @@ fn subject(id: &str, kind: &str, ordinal: u32, born_ms: u64) -> Subject {
     }
 }
 
-/// Opens a session for a chain with three founders, plus a later node that comes first in the topology.
+/// Returns the controller plugin for a test chain with three genesis validators and one node that was added later. The added node is listed
+/// first in the topology.
 fn controller(stack_options: &Value) -> Controller {
     controller_of("v4.0.0", stack_options)
 }

@@ -12,7 +12,7 @@ use cita_cloud_formats::v6::{Account, Family};
 use cita_cloud_service::admin::AdminOperation;
 use cita_cloud_service::{kms, v6::crypto};
 
-/// A session of the `crypto_eth` plugin.
+/// An instance of the `crypto_eth` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Crypto;
 
@@ -25,7 +25,7 @@ impl Plugin for Crypto {
     }
 
     fn warm() {
-        // Deriving the first key precomputes the curve's base point table.
+        // Derive a throwaway key to precompute the elliptic curve's base point table. Later key derivations reuse the table.
         std::hint::black_box(Account::eth(&[1; 32])).ok();
     }
 
@@ -66,7 +66,7 @@ mod tests {
     fn an_account_is_born_once_with_the_address_of_the_vectors() {
         let vectors: Value = from_str(VECTORS).unwrap();
         let cases = vectors["identity"]["cases"].as_array().unwrap();
-        // Select the test vector whose private key equals the first random bytes that the test host provides.
+        // Select the test vector named `counting`. Its private key equals the first bytes from the test host's deterministic random source.
         let case = cases
             .iter()
             .find(|case| case["name"] == "counting")

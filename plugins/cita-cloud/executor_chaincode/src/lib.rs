@@ -1,7 +1,8 @@
 //! The `executor_chaincode` plugin for CITA-Cloud v4.0.0, which runs Hyperledger Fabric chaincode.
 //!
-//! A chaincode is a program that registers with the executor of each node on port 7052. The executor listens only on the loopback
-//! interface, and the storage rejects its state root of 33 bytes. An nginx container in front of the executor corrects both.
+//! A chaincode is a program that registers with the executor of each node on port 7052. The executor has two problems. It listens only on
+//! the loopback interface, and it returns a 33-byte state root that the storage service rejects. An nginx proxy (the adapter) in front of
+//! the executor works around both problems.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Port};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
@@ -20,10 +21,10 @@ const SERVICE: Service = Service::Executor;
 /// The name of the adapter's container and image.
 const ADAPTER: &str = "executor-adapter";
 const ADAPTER_SCRIPT: &str = "run-adapter.sh";
-/// The name under which `run.sh` runs the executor process. The nginx adapter in front of that process gets the name `executor`, so that
-/// the controller waits for both.
+/// The name under which `run.sh` runs the executor process. The name `executor` is given to the nginx proxy in front of that process. As a
+/// result, the controller waits for both the proxy and the executor.
 const PROGRAM: &str = "executor-program";
-/// The executor's port behind the adapter. The executor derives its chaincode port, 7152, from this port.
+/// The port on which the executor listens behind the nginx proxy. The executor derives its chaincode port, 7152, from this port.
 const INNER_PORT: u16 = 51002;
 const FILES: [(&str, &str); 2] = [
     ("nginx.conf", include_str!("adapter/nginx.conf")),
@@ -39,7 +40,7 @@ struct Options {
     adapter: bool,
 }
 
-/// A session of the `executor_chaincode` plugin.
+/// An instance of the `executor_chaincode` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Executor;
 

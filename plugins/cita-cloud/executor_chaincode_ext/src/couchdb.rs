@@ -17,10 +17,10 @@ pub const IMAGE: &str = "couchdb:3.4.3";
 /// The port on which the database listens.
 pub const PORT: u16 = 5984;
 
-/// The secret item with the administrator's password, stored per node.
+/// The name of the stored secret that holds the `CouchDB` administrator's password. Each node has its own secret.
 pub const PASSWORD: &str = "couchdb_password";
-/// The name of the public item that holds the administrator's user name. Later runs cannot read the password, so they use this item to
-/// detect that the password exists.
+/// The name under which the `CouchDB` administrator's user name is stored. Later runs cannot read the stored password. They check for the
+/// user name to find out whether the password already exists.
 pub const USER: &str = "couchdb_user";
 
 /// The data folder, relative to the node's folder.
@@ -99,7 +99,7 @@ pub fn credentials(
 
 /// Adds the database container and its bindings.
 pub fn rendered(builder: RenderedBuilder, at: &CallContext<'_>) -> RenderedBuilder {
-    // The image's entrypoint writes the administrator's credentials to the configuration.
+    // Start CouchDB through the image's entrypoint, which writes the administrator's credentials to the configuration.
     let run = Run::new(
         CONTAINER,
         &["/docker-entrypoint.sh", "/opt/couchdb/bin/couchdb"],

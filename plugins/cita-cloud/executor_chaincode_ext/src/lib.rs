@@ -16,7 +16,7 @@ use plugin_pods::descriptor::kept_by_node;
 
 const SERVICE: Service = Service::Executor;
 
-/// A session of the `executor_chaincode_ext` plugin.
+/// An instance of the `executor_chaincode_ext` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Executor;
 

@@ -55,7 +55,8 @@ impl Plugin for Executor {
         let container = ServiceContainer::new(SERVICE, &command, vec![port()]);
         let mut rendered = container.rendered(at).build();
         if self.first.as_ref() == Some(&at.call.subject) {
-            // The executor hashes each block header itself, and exits if the controller's hash differs.
+            // Warn if an `eth` chain uses the published executor image, which is built for `sm`. The executor hashes each block header
+            // itself, and exits if the controller's hash differs.
             let features = "secp256k1,sha3hash,hashlib-keccak";
             rendered
                 .notes

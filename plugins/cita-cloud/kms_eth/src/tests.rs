@@ -13,7 +13,8 @@ fn its_account_has_the_address_of_the_vectors_and_is_opened_by_its_own_family() 
     let topology = TestHost::topology(&[("chain", "chain"), ("node", "node/node0")]);
     let kms = Kms::open(topology).unwrap();
     let host = TestHost::new();
-    // With an explicit password, the key is the first bytes of the test host's entropy.
+    // Set the password explicitly, so that no random bytes are used to generate one. The private key is then the first bytes from the test
+    // host's random source.
     let call = TestHost::call("node/node0", "kms", &json!({"password": "own"}), &[]);
     let born = kms.provision(&host.at(&call)).unwrap();
     let facts: Value = from_str(&born.facts).unwrap();

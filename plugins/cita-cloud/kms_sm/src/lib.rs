@@ -24,7 +24,7 @@ static KIND: Kind = Kind {
     },
 };
 
-/// A session of the `kms_sm` plugin.
+/// An instance of the `kms_sm` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Kms(kms::Kms);
 
@@ -34,7 +34,7 @@ impl Plugin for Kms {
     }
 
     fn warm() {
-        // Deriving the first key precomputes the curve's base point table.
+        // Derive a throwaway key to precompute the elliptic curve's base point table. Later key derivations reuse the table.
         std::hint::black_box(public_key(KIND.family, &[1; 32]));
     }
 

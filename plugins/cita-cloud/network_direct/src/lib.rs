@@ -18,7 +18,7 @@ const NAME: &str = "network_direct";
 
 const SERVICE: Service = Service::Network;
 
-/// A session of the `network_direct` plugin.
+/// An instance of the `network_direct` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Network {
     peers: Peers,
@@ -26,7 +26,7 @@ pub struct Network {
 
 fn ports() -> Vec<Port> {
     let mut grpc = container::grpc(SERVICE, "network-grpc", "pod", "grpc");
-    // Open this port to the operations of the roles that query the peer count.
+    // Allow the stack, consensus and KMS plugins to connect to this port, so that their operations can query the peer count.
     grpc.operators = OBSERVERS.map(str::to_owned).into();
     vec![container::port(peers::PORT, P2P_PORT, "peers", "p2p"), grpc]
 }

@@ -30,14 +30,14 @@ const IMAGES: Images = Images {
     v5: "citacloud/network_p2p:v5.0.0",
 };
 
-/// The secret item with a node's session key.
+/// The name of the stored secret that holds a node's private key for encrypted peer connections.
 const KEY: &str = "network-key";
 
-/// The name of the public item that holds a node's public session key. Later runs cannot read the private key, so they use this item to
-/// detect that the private key exists.
+/// The name under which a node's public network key is stored. Later runs cannot read the stored private key. They check for the public key
+/// to find out whether the private key already exists.
 const PUBLIC_KEY: &str = "network-public-key";
 
-/// A session of the `network_p2p` plugin.
+/// An instance of the `network_p2p` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Network {
     peers: Peers,
@@ -52,7 +52,7 @@ fn ports() -> Vec<Port> {
         ..Port::default()
     };
     let mut grpc = container::grpc(SERVICE, "network-grpc", "pod", "grpc");
-    // Open this port to the operations of the roles that query the peer count.
+    // Allow the stack, consensus and KMS plugins to connect to this port, so that their operations can query the peer count.
     grpc.operators = OBSERVERS.map(str::to_owned).into();
     vec![p2p, grpc]
 }
@@ -83,7 +83,7 @@ impl Plugin for Network {
     }
 
     fn warm() {
-        // Deriving the first key precomputes the curve's base point table.
+        // Derive a throwaway key to precompute the elliptic curve's base point table. Later key derivations reuse the table.
         let key = NetworkKey::generate(&mut |length| vec![1; length as usize]);
         std::hint::black_box(key.map(|key| key.public_key())).ok();
     }

@@ -37,7 +37,7 @@ const PEERS: &str = "peers.toml";
 /// The endpoint name of the peer-to-peer port.
 const P2P: &str = "network";
 
-/// A session of the `network_zenoh` plugin.
+/// An instance of the `network_zenoh` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Network {
     nodes: Nodes,
@@ -50,7 +50,8 @@ fn ports() -> Vec<Port> {
         number: SERVICE.grpc_port(),
         reach: "pod".to_owned(),
         purpose: "grpc".to_owned(),
-        // Open this port to the roles that query the peer count, which they need for health checks, quorum checks and votes.
+        // Allow the stack, consensus and crypto plugins to connect to this port. They query the peer count for health checks, quorum checks
+        // and validator changes.
         operators: [STACK_ROLE, "consensus", "crypto"]
             .map(str::to_owned)
             .into(),

@@ -27,7 +27,8 @@ fn network(nodes: usize) -> Network {
     Network::open(topology).unwrap()
 }
 
-/// Provisions the chain and its nodes, and returns the results and a host that stores them.
+/// Runs the `provision` phase for the chain and its nodes. Returns a test host that stores the generated certificates and keys, and the
+/// result of each call.
 fn host(network: &Network, nodes: usize) -> (TestHost, Vec<Provisioned>) {
     let facts = json!({"chainId": format!("0x{}", "63".repeat(32)), "blockInterval": 3, "genesisHash": "0x0"});
     let mut host = TestHost::new().fact(CHAIN, "controller", &facts);
@@ -156,7 +157,7 @@ fn an_authority_and_certificates_that_are_there_already_are_taken_over() {
     let given = |id: &str, options: &Value| {
         let host = TestHost::new().kept(CHAIN, "network", &taken.keep);
         let call = TestHost::call(id, "network", options, &[]);
-        // Open a new session, because each session reads the CA only once.
+        // Create a new plugin instance for each call, because an instance reads the CA once and then caches it.
         self::network(2).provision(&host.at(&call))
     };
     for options in [&files, &json!({"config": config})] {

@@ -14,11 +14,11 @@ use fabric_identity::{Certificate, PrivateKey};
 
 use crate::{P2P, own};
 
-/// The chain-level item with the CA certificate.
+/// The name under which the chain's CA certificate is stored.
 pub const CA_CERTIFICATE: &str = "ca_cert.pem";
-/// The chain-level secret item with the CA key.
+/// The name of the stored secret that holds the private key of the chain's CA.
 pub const CA_KEY: &str = "ca_key.pem";
-/// The per-node item that lists the names in the node's certificate, one per line.
+/// The name of a stored text that lists the host names in a node's certificate, one per line.
 pub const NAMES: &str = "tls_names";
 /// The name of a secret item that each node has. The item holds the node's certificate, the node's private key and the CA certificate,
 /// formatted as lines for `config.toml`.
@@ -98,7 +98,7 @@ pub struct Authority {
 }
 
 impl Authority {
-    /// Reads the stored CA. The host allows this only in a call for a new node or a renewal.
+    /// Reads the chain's stored CA. The host permits this only while the plugin provisions a new node or renews a certificate.
     pub fn read(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         let text = |name: &str| {
             let bytes = at.host.kept(&at.own_of(CHAIN, name));
@@ -108,7 +108,7 @@ impl Authority {
             text(CA_CERTIFICATE).ok_or_else(|| fault("the chain's CA certificate is missing"))?;
         let key = match text(CA_KEY) {
             Some(key) => Some(PrivateKey::parse_pem(&key).map_err(fault)?),
-            // If the chain does not store the key, the user can pass it as an option to add nodes.
+            // If the CA's private key is not stored, read it from the plugin's options. The user passes the key that way to add nodes.
             None => own::authority(at)?.and_then(|(_, key)| key),
         };
         Ok(Self {
@@ -165,7 +165,7 @@ pub fn certificate(
     Ok(kept(authority, &certificate, &key, &names))
 }
 
-/// Returns the items to store for a node.
+/// Returns the data that the host stores for a node: the TLS certificate, the private key, and the host names in the certificate.
 fn kept(
     authority: &Authority,
     certificate: &Certificate,
@@ -184,7 +184,8 @@ fn kept(
     ]
 }
 
-/// Returns the names by which a node is dialed: its Service name with and without the namespace, and its external host, if any.
+/// Returns the host names that other nodes use to connect to this node. These are the Service name, the Service name with its namespace,
+/// and the external host name if the node has one.
 fn names(node: &Subject) -> Vec<String> {
     let endpoint = node
         .endpoints

@@ -8,9 +8,10 @@ use plugin_pods::descriptor::text_item;
 use plugin_pods::fault::{refuse, refuse_with};
 use serde::Deserialize;
 
-/// The chain-level secret item with the secret access key, as a line for `config.toml`.
+/// The name of the stored secret that holds the object store's secret access key, formatted as a line for `config.toml`. All nodes of a
+/// chain share this secret.
 pub const PASSWORD: &str = "cloud_storage.toml";
-/// The chain-level item with the access key ID that belongs to the stored secret.
+/// The name under which the object store's access key ID is stored. The ID belongs to the chain's stored secret access key.
 pub const KEY_ID: &str = "cloud_storage_key_id";
 
 /// The options of the storage.
@@ -92,7 +93,8 @@ impl Options {
         self.root.as_deref().unwrap_or(chain)
     }
 
-    /// Returns the `cloud_storage` table, whose values are empty without an object store. The secret is inserted at startup.
+    /// Returns the `cloud_storage` table of `config.toml`. Its values are empty if no object store is configured. The table omits the
+    /// secret access key, which is inserted when the container starts.
     pub fn table(&self, chain: &str) -> Value {
         let text = |value: &Option<String>| value.clone().unwrap_or_default();
         let mut table = json!({
@@ -116,7 +118,8 @@ impl Options {
         table
     }
 
-    /// Returns the storage location that this chain claims exclusively, or `None` without an object store.
+    /// Returns a string that identifies where the chain writes in the object store. No other chain may use the same location. Returns
+    /// `None` if no object store is configured.
     pub fn place(&self, chain: &str) -> Option<String> {
         let part = |value: &Option<String>| value.clone().unwrap_or_default();
         (!self.is_local()).then(|| {
@@ -126,7 +129,8 @@ impl Options {
         })
     }
 
-    /// Returns the items that store the secret access key, unless it is already stored.
+    /// Returns the object store's credentials for the host to store. Returns an empty list if they are already stored, or if no object
+    /// store is configured.
     pub fn password(&self, at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
         if self.is_local() || at.kept(KEY_ID).is_some() {
             return Ok(Vec::new());

@@ -24,7 +24,7 @@ const SERVICE: Service = Service::Storage;
 /// The `config.toml` section for the object store.
 const CLOUD_SECTION: &str = "storage_opendal.cloud_storage";
 
-/// A session of the `storage_opendal` plugin.
+/// An instance of the `storage_opendal` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Storage {
     chain: String,

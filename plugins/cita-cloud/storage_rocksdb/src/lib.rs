@@ -10,7 +10,7 @@ use cita_cloud_service::{Grpc, Release, Run, facts};
 
 const SERVICE: Service = Service::Storage;
 
-/// A session of the `storage_rocksdb` plugin.
+/// An instance of the `storage_rocksdb` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Storage;
 

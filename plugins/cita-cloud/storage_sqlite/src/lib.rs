@@ -19,7 +19,7 @@ const IMAGES: Images = Images {
     v5: "citacloud/storage_sqlite:v5.0.0",
 };
 
-/// A session of the `storage_sqlite` plugin.
+/// An instance of the `storage_sqlite` plugin, which handles the host's calls for one chain.
 #[derive(Debug, Default)]
 pub struct Storage {
     release: Release,

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 const SERVICE: Service = Service::Storage;
 
-/// A session of the `storage_tikv` plugin.
+/// An instance of the `storage_tikv` plugin, which handles the host's calls for one chain.
 #[derive(Debug)]
 pub struct Storage {
     nodes: Nodes,
@@ -96,7 +96,8 @@ impl Plugin for Storage {
             run: Run::new("storage", &command).folder("logs"),
             ports: vec![port()],
         };
-        // Include the namespace, because a host name without dots refers to a different `TiKV` cluster in each namespace.
+        // Reserve the TiKV cluster for this node, so that no other node can use it. Include the namespace in the reservation, because a
+        // host name without dots refers to a different TiKV cluster in each namespace.
         let claim = format!("tikv/{}/{}/{endpoints}", this.cluster, this.namespace);
         Ok(container.rendered(at)?.claim(claim).build())
     }

@@ -53,7 +53,7 @@ struct Database<'a> {
     file: &'a [u8],
     page_size: usize,
     usable: usize,
-    /// The pages that were read. A valid file refers to each page once.
+    /// The numbers of the pages that were already read. A valid file never refers to the same page twice.
     visited: BTreeSet<usize>,
 }
 

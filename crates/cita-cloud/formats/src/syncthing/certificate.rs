@@ -1,7 +1,7 @@
-//! The certificate of a Syncthing device, except for its signature.
+//! Builds the certificate of a Syncthing device. The caller provides the signature.
 //!
-//! The subject, extensions, field order and lifetime match Syncthing's own certificates. A test compares the encoding byte for byte
-//! with a certificate from another library (test vector `syncthing_device_id`).
+//! The subject, extensions, field order and lifetime match Syncthing's own certificates. A test compares the encoding byte for byte with a
+//! certificate from another library (test vector `syncthing_device_id`).
 
 use core::time::Duration;
 
@@ -25,7 +25,8 @@ const DAY_S: u64 = 86_400;
 /// Syncthing's certificates last 20 years, not counting leap days.
 const LIFETIME_DAYS: u64 = 20 * 365;
 
-/// `TBSCertificate` of RFC 5280, 4.1. The type in `x509-cert` has private fields.
+/// The `TBSCertificate` structure of RFC 5280, section 4.1. It is defined here because the type in the `x509-cert` crate has private
+/// fields.
 #[derive(Sequence)]
 struct TbsCertificate<'a> {
     #[asn1(context_specific = "0")]

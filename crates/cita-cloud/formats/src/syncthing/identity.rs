@@ -1,7 +1,7 @@
 //! The identity of a Syncthing device: a private key and a self-signed certificate.
 //!
 //! The key type is Ed25519. Syncthing 2 generates such keys, and every version since 1.3 accepts them. Syncthing 1.x generates P-384 keys,
-//! but generating P-384 keys would take a quarter of the time that a large chain needs to be created. The subject, extensions and lifetime
+//! but those are slow to generate: they would take a quarter of the creation time of a large chain. The subject, extensions and lifetime
 //! match Syncthing's own certificates. The same entropy and date always produce the same certificate and device ID.
 
 use core::fmt;
@@ -212,7 +212,7 @@ mod tests {
 
     #[test]
     fn dates_from_2050_on_have_four_digits_of_year() {
-        // 2040-01-01 plus 20 years.
+        // Create the certificate on 2040-01-01, so that it expires about 20 years after that date.
         let identity = identity(2_208_988_800_000, 3);
         let der = decoded(&identity.certificate_pem);
         let (_, certificate) = X509Certificate::from_der(&der).unwrap();

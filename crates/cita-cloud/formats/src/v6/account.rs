@@ -128,7 +128,7 @@ mod tests {
         let mut compared = 0;
         for case in cases("identity") {
             let scalar: [u8; 32] = bytes(&case, "private_key");
-            // Some test vectors have scalars that are valid only in older releases.
+            // Expect an error if the private key is too large for release 6.7. Some test vectors have keys that only older releases accept.
             if scalar >= BLS_ORDER {
                 assert_eq!(Account::sm(&scalar).err(), Some(InvalidPrivateKey));
                 continue;

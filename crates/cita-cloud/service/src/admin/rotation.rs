@@ -15,7 +15,7 @@ use crate::v6::{file, voters};
 
 /// The name of the operation.
 pub const NAME: &str = "rotate-key";
-/// The name of the key.
+/// The name that identifies the account key in a key rotation.
 pub const KEY: &str = "account";
 
 #[derive(Serialize, Deserialize)]
@@ -35,7 +35,7 @@ pub fn operation(key: &str) -> Operation {
     }
 }
 
-/// Starts the hook. `signer` is absent if the super admin is an external account.
+/// Starts the key rotation. `signer` is the super admin's key, or `None` if the user manages that account outside the cluster.
 pub fn start(
     topology: Topology,
     request: &Request,
@@ -111,7 +111,8 @@ async fn send(
     Ok(report)
 }
 
-/// Plans the rotation of a subject's key. `validators` is the size of the validator set, if the subject is in it.
+/// Plans the key rotation of a node or of the super admin (`subject`). If `subject` is a validator, `validators` is the total number of
+/// validators.
 fn plan(chain: &ChainInfo, subject: &str, validators: Option<usize>) -> Result<Plan, Diagnostics> {
     let (mut plan, name) = (Plan::generate(), chain.name(subject));
     if subject == SUPER_ADMIN {

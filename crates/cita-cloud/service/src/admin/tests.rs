@@ -19,7 +19,7 @@ struct Chain {
     down: &'static str,
     /// The state that the operations saved for the chain.
     state: Value,
-    /// The facts that the signing plugin has published about the chain. Each apply of the chain updates them from `state`.
+    /// The data (facts) that the KMS plugin has published about the chain. Each simulated apply updates this field from `state`.
     facts: Value,
     /// How many times the chain was applied.
     applied: u32,

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::*;
 use crate::simulator::{ELECTION_MS, Fault, Network};
 
-/// Returns each note as `severity code: hint`, with the hint's common parts removed.
+/// Runs the health check and formats each finding as `severity code: hint`. Text that all hints share is removed.
 fn check(network: &mut Network) -> Vec<String> {
     let args = json!({"running": network.running()});
     let notes = network.run(start, "chain", &args).unwrap().notes;

@@ -28,8 +28,9 @@ pub struct Options {
     database: Option<String>,
 }
 
-/// Creates an account for a KMS of this family and generation. Returns the items to store, the address and the key ID. If `keeps_key` is
-/// true, the items include the unencrypted private key, so that operations can sign with it.
+/// Creates a KMS account. `family` selects the cryptography, and `generation` selects how the KMS derives its encryption key. Returns the
+/// files to store, the address and the key ID. If `keeps_key` is true, the files include the unencrypted private key, so that operations
+/// can sign with it.
 pub fn create(
     at: &CallContext<'_>,
     family: Family,
@@ -96,7 +97,7 @@ pub fn create(
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a string cannot fail.
+        // Ignore the result, because writing to a `String` cannot fail.
         let _ = write!(text, "{byte:02x}");
         text
     })

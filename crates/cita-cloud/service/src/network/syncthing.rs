@@ -44,8 +44,8 @@ impl Syncthing<'_> {
         Some(join_all(connected).await.into_iter().collect())
     }
 
-    /// Returns a device's height, which is its number of block files. Other files in the folder, such as conflict copies, skew the
-    /// count.
+    /// Returns the block height of a Syncthing device, by counting the files in its `blocks` folder. The result is inexact if the folder
+    /// has other files, such as conflict copies.
     async fn height(&self, device: &str) -> Option<u64> {
         let files = self
             .get(&format!("db/completion?folder=blocks&device={device}"))

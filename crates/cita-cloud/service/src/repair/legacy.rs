@@ -9,8 +9,8 @@ use crate::{ChainInfo, raft};
 /// The data of `storage_sqlite` and `executor_evm`, which the controller rebuilds from `blocks/`.
 pub const STATE: [&str; 2] = ["storage.db", "data"];
 
-/// A script that detects two crash loops. The controller stores a block's height and hash separately, and crashes at every start if it
-/// was killed in between. The executor crashes at every block once it has missed a block.
+/// A script that searches the logs for two kinds of crash loop. First, the controller crashes at every start if it was killed after storing
+/// a block's height but before storing the block's hash. Second, the executor crashes at every block after it has missed one block.
 const FIND_CRASH: &str = "[ -f storage.db ] && [ -d data ] && \
     tail -c 4096 logs/controller-service.log logs/executor-service.log | grep -Eq 'invalid block (prevhash|height)'";
 

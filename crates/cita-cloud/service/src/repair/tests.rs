@@ -19,7 +19,7 @@ fn repair(network: &mut Network, lost_volumes: &[&str]) -> Result<Plan, Diagnost
     Ok(plan)
 }
 
-/// Returns the notes of both `health` hooks.
+/// Runs the general health check and the Raft log check, and returns their errors and warnings.
 fn problems(network: &mut Network) -> Vec<Diagnostic> {
     let args = json!({"running": network.running()});
     let mut notes = network.run(health::start, "chain", &args).unwrap().notes;
@@ -68,7 +68,7 @@ fn the_first_validator_of_v4_must_not_keep_a_raft_cluster_of_its_own() {
             validators: validators.into(),
             ..Network::new(3)
         };
-        // In one case, make the first attempt to reset Raft fail, as it does if the container is not running yet.
+        // In one of the test cases, make the first attempt to reset Raft fail. This simulates a container that is not running yet.
         network.fails_after = (validators[0] == 1).then_some(0);
         network.lose_volume(1);
         repair(&mut network, &["data"]).unwrap();

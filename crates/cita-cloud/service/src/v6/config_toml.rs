@@ -33,7 +33,7 @@ fn push_table(text: &mut String, name: &str, table: &Map<String, Value>) {
     }
     for (key, value) in table.iter().filter(|(_, value)| is_list_of_tables(value)) {
         for one in value.as_array().into_iter().flatten() {
-            // Writing to a string cannot fail.
+            // Ignore the result, because writing to a `String` cannot fail.
             let _ = write!(text, "\n[[{name}.{key}]]\n");
             if let Some(one) = one.as_object() {
                 push_table(text, &format!("{name}.{key}"), one);

@@ -18,7 +18,7 @@ use crate::{CHAIN, STACK, STACK_ROLE, run};
 /// The script that assembles `config.toml` at container startup.
 pub const SCRIPT: &str = include_str!("config.sh");
 
-/// The name of the chain-level file to which the stack renders the script.
+/// The file name of the script that assembles `config.toml`. The stack plugin renders one copy for the whole chain.
 pub const SCRIPT_FILE: &str = "config.sh";
 
 /// The path from which a service reads its configuration.
@@ -36,7 +36,7 @@ const LIVE: &str = "/etc/cita-cloud/live";
 /// The folder for the node's account files.
 const ACCOUNT: &str = "/mnt";
 
-/// The number of seconds that the liveness script may wait for a sign of life from the service.
+/// How long the liveness probe script waits for the service to respond, in seconds.
 pub const PATIENCE: u32 = 15;
 
 /// The number of seconds for which a terminating pod keeps serving. The delay lets Kubernetes remove the pod from all Services before its
@@ -72,7 +72,7 @@ impl ServiceContainer {
         }
     }
 
-    /// Mounts an account file in `/mnt`. The `from` argument refers to the file.
+    /// Mounts one of the node's account files, such as its private key, in `/mnt`. The `from` argument identifies the stored file.
     #[must_use]
     pub fn account(mut self, from: Ref) -> Self {
         let path = format!("{ACCOUNT}/{}", from.name);
@@ -197,14 +197,14 @@ fn container_ports(service: Service, own: &[Port]) -> Vec<Value> {
     all
 }
 
-/// Returns the command for the gRPC health check. The controller reports unhealthy after five minutes without a block. `cloud-config` uses
-/// this check as a liveness probe. We do not, because a restart cannot restore a lost quorum.
+/// Returns the command for the gRPC health check. The controller reports itself unhealthy after five minutes without a block. CITA-Cloud's
+/// `cloud-config` tool uses this check as a liveness probe. These plugins do not, because a restart cannot restore a lost quorum.
 fn healthy(port: u16) -> [String; 4] {
     [
         "grpc-health-probe".to_owned(),
         format!("-addr=localhost:{port}"),
-        // Raise the timeout, because busy nodes become unready with the default of one second. Stay below five seconds, after which the
-        // kubelet ends the probe.
+        // Use a timeout of four seconds. With the default of one second, busy nodes become unready. The timeout must be less than five
+        // seconds, because the kubelet then ends the probe.
         "-connect-timeout=4s".to_owned(),
         "-rpc-timeout=4s".to_owned(),
     ]

@@ -81,7 +81,7 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
     )
 }
 
-/// Creates the subject's account if it does not exist yet, and publishes the address.
+/// Creates the account of a node or of the super admin, unless the account exists. Publishes the account's address for other plugins.
 pub fn provision(
     at: &CallContext<'_>,
     family: Family,
@@ -122,7 +122,7 @@ pub fn image_warning(at: &CallContext<'_>, plugin: &str, features: &str) -> Opti
     let role = &at.call.role;
     let image = at.image(role);
     let account: CryptoFacts = at.fact(&at.call.subject, ROLE).ok()?;
-    // Chains that were created with Docker Hub images keep using them.
+    // Also recognize the official images on Docker Hub (`citacloud`), because chains that were created with those images still use them.
     let is_published = [REPOSITORY, "citacloud"]
         .iter()
         .any(|registry| image.ends_with(&format!("{registry}/{plugin}:{TAG}")));

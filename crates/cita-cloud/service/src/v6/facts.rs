@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::facts;
 
-/// A service's facts about a node.
+/// The data (facts) that a service's plugin publishes about a node for other plugins.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ServiceFacts {
@@ -24,7 +24,7 @@ pub struct ServiceFacts {
     pub validator_address: Option<String>,
 }
 
-/// The `crypto` role's facts about a node or an account.
+/// The data (facts) that the crypto plugin publishes about a node or an account for other plugins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CryptoFacts {
@@ -44,7 +44,7 @@ impl ServiceFacts {
         }
     }
 
-    /// Returns a `provision` result that publishes these facts and stores no new items.
+    /// Returns a `provision` result that only publishes this data for other plugins. The result contains no keys or certificates to store.
     pub fn provisioned(&self) -> Provisioned {
         facts::provisioned(self)
     }
@@ -81,7 +81,8 @@ fn hex(least: u8, most: u8, description: &str) -> Value {
     json!({"type": "string", "pattern": pattern, "description": description})
 }
 
-/// Returns the JSON schema of a role's facts about a kind of subject, or null if there are no such facts. It allows extra properties.
+/// Returns the JSON schema of the data (facts) that a plugin publishes. `role` is the plugin's role, such as `crypto`. `kind` is what the
+/// facts describe, such as `node`. Returns null if the role publishes no such facts. The schema allows extra properties.
 pub fn schema(role: &str, kind: &str) -> Value {
     let port = |description: &str| json!({"type": "integer", "minimum": 1, "maximum": 65535, "description": description});
     let mut properties = json!({

@@ -101,12 +101,14 @@ fn joined(old: Descriptor, current: Descriptor) -> Descriptor {
     all
 }
 
-/// Returns the name under which the 6.7 image is declared. The older releases use the plain container name.
+/// Returns the name of the 6.7 image in the plugin descriptor, such as `consensus-6.7`. The image for older releases has the name without
+/// the suffix.
 fn own_image(name: &str) -> String {
     format!("{name}-{RELEASE}")
 }
 
-/// Returns a copy of the call in which the container's image is the 6.7 default, unless the user set an image.
+/// Returns a copy of `call` that uses the default 6.7 image for the container. If the user has set a custom image, the copy keeps that
+/// image.
 fn with_image(call: &Call, old: &Descriptor) -> Call {
     let mut call = call.clone();
     let own = own_image(&old.container);
@@ -117,8 +119,8 @@ fn with_image(call: &Call, old: &Descriptor) -> Call {
         .iter_mut()
         .find(|(name, _)| *name == old.container);
     if let (Some((_, given)), Some(default), Some((_, current))) = (given, default, current)
-        // Keep an image that the user has set. An image that ends with the default image's name does not count as such, because a registry
-        // mirror only adds a prefix to that name.
+        // Replace the image only if it is the default image of the older releases, so that a custom image is kept. Compare only the end of
+        // the name, because a registry mirror adds a prefix.
         && given.ends_with(&default.default)
     {
         *given = current;

@@ -42,7 +42,8 @@ pub fn account(
         let message = format!("invalid private key for {}: {why}", at.call.subject);
         vec![error("private-key", "/privateKey", message)]
     };
-    // A key that is given inline, instead of as a file, is not base64-encoded.
+    // First try to parse the text as a hex key, which is how an inline key arrives. If that fails, decode the text as base64, which is how
+    // a file arrives.
     let scalar = if let Some(scalar) = parse_private_key(&text) {
         scalar
     } else {

@@ -52,7 +52,7 @@ pub fn rule(topology: &Topology, host: &dyn Host) -> Needs {
     }
 }
 
-/// What the hook needs to know about the chain.
+/// The information that the `quorum` hook needs to determine the chain's validators and quorum.
 struct Voters {
     needs: Needs,
     /// The node IDs, by hex validator address.
@@ -133,7 +133,7 @@ impl Voters {
     }
 }
 
-/// Returns the nodes that the hook may ask, in order.
+/// Returns the IDs of the ready nodes, in the order in which the `quorum` hook queries them.
 pub fn ready_nodes(nodes: &Nodes, request: &Request) -> Result<Vec<String>, Diagnostics> {
     let args: Arguments =
         serde_json::from_str(&request.args).map_err(fault_at("args", "/ready"))?;

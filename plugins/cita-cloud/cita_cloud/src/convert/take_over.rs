@@ -1,7 +1,7 @@
-//! Converts a running `runner_k8s` chain, so that `kubectl chain take-over` can move its nodes.
+//! Converts a running chain that `runner_k8s` deployed, so that `kubectl chain take-over` can migrate its nodes.
 //!
-//! `runner_k8s` and `kubectl chain` use the same folders, labels and Service names. So the original Services select both the old and the
-//! new pods. The converted chain therefore renders no Services until all nodes have moved.
+//! Both tools use the same folders, labels and Service names. The existing Services therefore select both the old and the new pods. For
+//! that reason, the converted chain creates no Services of its own until all nodes are migrated.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -65,7 +65,7 @@ impl Objects {
         all.find(|object| text(object, "/kind") == kind && text(object, "/metadata/name") == name)
     }
 
-    /// Returns the Deployments in the order of their nodes, and the chain's name.
+    /// Returns the chain's Deployments, sorted by node, and the chain's name.
     fn deployments(&self) -> Result<(Vec<&Value>, &str), Diagnostics> {
         let all = self
             .0
@@ -174,7 +174,7 @@ pub fn apply(chain: &mut Value, files: &[Blob]) -> Result<Diagnostics, Diagnosti
     Ok(next_steps(name, deployments.len()))
 }
 
-/// Sets the genesis settings in `spec`, and returns the objects.
+/// Parses the input files. Copies the genesis settings into `spec`, and returns the Kubernetes objects that the files contain.
 fn read(spec: &mut Value, files: &[Blob]) -> Result<Objects, Diagnostics> {
     let (mut objects, mut tables) = (Vec::new(), Vec::new());
     for file in files {

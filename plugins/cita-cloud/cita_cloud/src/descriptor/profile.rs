@@ -1,4 +1,5 @@
-//! The values of `--profile production`. The host applies the rules in order, and `doctor` checks them.
+//! The settings that `--profile production` applies to a chain spec. The host applies them in order, and the `doctor` command checks a
+//! chain against them.
 
 use chain_plugin_sdk::serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
-//! Assigns ordinals to v4.0.0 nodes that Raft cannot number from 0, because another party already uses those numbers.
-//! See [`raft_numbers`]. Node names still start at `node0` in each party.
+//! Assigns ordinals to the nodes of a party that joins an existing v4.0.0 chain. The ordinals are also Raft numbers, and cannot start at 0
+//! because another party already uses those numbers. See [`raft_numbers`]. Node names still start at `node0` in each party.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,8 @@ pub fn renumber(
         .unwrap_or_else(|| raft_numbers::first_of_party(now_ms));
     let after_known = joined.last().map_or(first, |last| last.saturating_add(1));
     let mut ordinal = next.get("node").copied().unwrap_or(0).max(after_known);
-    // An earlier version of this stack numbered the nodes from 0. If such nodes exist, the names of new nodes continue that sequence.
+    // Find the number at which the names of new nodes start. An earlier plugin version may have created nodes that are numbered from 0. The
+    // new names continue after those nodes.
     let names_before = counted.last().map_or(0, |last| last.saturating_add(1));
     let is_new =
         |place: &&mut PlannedNode<'_>| own.iter().all(|node| node.ordinal != place.ordinal);

@@ -51,7 +51,7 @@ fn a_block_of_ports_is_known_before_any_cluster_gave_one() {
             .iter()
             .any(|claim| claim == "nodeport//31002")
     );
-    // A load balancer uses the block's ports as its Service ports.
+    // With a load balancer, the Service ports must be the ports of the node's fixed external range.
     chain.expose = json!({"type": "LoadBalancer"});
     let rendered = render(&chain, "node/node0");
     let port = &objects(&rendered)["Service/test-chain-0-all"]["spec"]["ports"][0];

@@ -1,4 +1,4 @@
-//! Runs the script that prepares a folder of `runner_k8s` for a takeover.
+//! Tests the script that prepares a node's data folder when `kubectl chain` takes over a node from `runner_k8s`.
 
 use std::fs;
 
