@@ -202,11 +202,11 @@ pub struct Endpoint<'a> {
     pub address: &'a str,
 }
 
-/// A placeholder endpoint for an ordering organization that has no consenter. Capability `V3_0` requires every ordering organization to
-/// have an endpoint.
+/// A dummy orderer address for an ordering organization that has no consenter. Capability `V3_0` requires every ordering organization to
+/// list an address.
 ///
-/// This address does not resolve, so a Fabric Gateway skips it. The address of a real orderer would not work here. The Gateway would send
-/// transactions to that orderer, and they would fail because the orderer is not a consenter.
+/// The dummy host name does not resolve, so a Fabric Gateway skips it. Listing a real orderer instead would break clients. The Gateway
+/// would send transactions to that orderer, and they would fail because the orderer is not a consenter.
 pub const PLACEHOLDER_ENDPOINT: &str = "no-orderer.invalid:7050";
 
 /// Adds an address to an orderer organization if the address is missing. Also removes [`PLACEHOLDER_ENDPOINT`] from the organization.
@@ -306,7 +306,7 @@ pub fn set_batch_size(root: &mut ConfigGroup, size: BatchSize) -> Result<(), Edi
     Ok(())
 }
 
-/// A group that has capabilities.
+/// A level of the channel config at which capabilities can be set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
     /// The root group.

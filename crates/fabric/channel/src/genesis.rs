@@ -32,7 +32,7 @@ pub struct Seed {
 pub enum MetadataFormat {
     /// The format of Fabric 1.4. All five metadata slots are empty.
     V1_4,
-    /// The format of Fabric 2.x and 3.x. The first metadata slot marks block 0 as the last config block.
+    /// The format of Fabric 2.x and 3.x. The first metadata slot records that the latest config block is block 0.
     V2,
 }
 

@@ -75,7 +75,7 @@ impl Target {
     }
 }
 
-/// The input that all rules share, and the findings so far.
+/// The state of one lint run: the channel config to check, and the problems found so far.
 struct Linter<'a> {
     root: &'a ConfigGroup,
     target: Target,
@@ -114,8 +114,7 @@ impl<'a> Linter<'a> {
         self.root.groups.get(CONSORTIUMS)
     }
 
-    /// Decodes a config value, and reports a finding if the value is malformed. A missing value causes no finding here, so the caller
-    /// must report that case.
+    /// Decodes a config value. Reports a problem if the value is malformed. Does not report a missing value, so the caller must do that.
     fn value<M: fabric_proto::Message + Default>(
         &mut self,
         group: &ConfigGroup,

@@ -90,8 +90,8 @@ fn required<M: Message + Default>(
     })
 }
 
-/// Returns the policies that differ from the defaults. If the group's actual policies (`found`) lack a default policy, that policy is
-/// returned as an empty string.
+/// Returns the policies of a config group (`found`) that differ from the defaults. If the group lacks one of the default policies, the
+/// result maps that policy's name to an empty string.
 fn policies(
     path: &str,
     found: &BTreeMap<String, ConfigPolicy>,
@@ -277,8 +277,8 @@ fn join(
     if known.msp_id != found.msp_id || known.msp != found.msp {
         return Err(differs("MSP"));
     }
-    // Compare the organization's policies in the `Application` and `Orderer` groups. An `Organization` has only one set of policies, and
-    // that set must work for both groups.
+    // Compare the organization's policies in the `Application` group with its policies in the `Orderer` group. The `Organization` type
+    // stores only one set of policies, so that set must describe both groups.
     let other = root
         .groups
         .get(ORDERER)

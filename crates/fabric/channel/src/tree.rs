@@ -1,7 +1,7 @@
 //! Builds the config tree for a [`Channel`].
 //!
-//! Keys, values and modification policies match the output of `configtxgen`. Each element is controlled by the `Admins` policy of its
-//! own group. Elements that belong to the ordering service are controlled by the orderer admins instead.
+//! Names, values and modification policies match the output of `configtxgen`. Changing an element usually requires the `Admins` policy of
+//! the element's own group. Changing a setting of the ordering service requires the orderer admins instead.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ pub const APPLICATION: &str = "Application";
 pub const CONSORTIUMS: &str = "Consortiums";
 /// The default modification policy.
 pub const ADMINS: &str = "Admins";
-/// The modification policy for elements that belong to the ordering service but are outside the `Orderer` group.
+/// The modification policy that requires the orderer admins. It protects the ordering service's settings outside the `Orderer` group.
 pub const ORDERER_ADMINS: &str = "/Channel/Orderer/Admins";
 
 /// An error from building a config tree.
@@ -153,7 +153,7 @@ fn empty_group() -> ConfigGroup {
 pub fn orderer_organization(organization: &Organization) -> Result<ConfigGroup, TreeError> {
     let path = format!("/{CHANNEL}/{ORDERER}/{}", organization.name);
     let mut own = organization.policies.clone();
-    // The Endorsement policy only applies to peers.
+    // Omit the Endorsement policy from an orderer organization, because that policy applies only to peers.
     own.remove("Endorsement");
     let mut group = empty_group();
     group.policies = policies(&path, orderer_organization_policies(organization), &own)?;
@@ -259,8 +259,8 @@ fn consortiums_group(channel: &Channel) -> Result<ConfigGroup, TreeError> {
     let by_orderers = |group: &mut ConfigGroup| ORDERER_ADMINS.clone_into(&mut group.mod_policy);
     let mut group = empty_group();
     by_orderers(&mut group);
-    // Build an Admins policy that needs no signatures. This group cannot delegate to its child groups, because they have no Admins
-    // policy.
+    // Give this group an Admins policy that needs no signatures. An implicit meta policy would not work here, because the child groups have
+    // no Admins policy.
     let anyone = ConfigPolicy {
         mod_policy: ORDERER_ADMINS.to_owned(),
         ..guarded(parse_own(CONSORTIUMS, "Admins", "OutOf(0)")?)

@@ -288,7 +288,8 @@ pub fn bft_channel() -> Channel {
     }
 }
 
-/// Describes the fixture block that was built without Fabric's tools, using its certificate files.
+/// Returns the channel description for the test block that was built without Fabric's tools. The description uses that block's certificate
+/// files.
 pub fn scratch_channel() -> Channel {
     let pem = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
     let msp = |ca: &[u8], tls: &[u8]| Msp {
@@ -318,7 +319,7 @@ pub fn scratch_channel() -> Channel {
         absolute_max_bytes: 10 * 1024 * 1024,
         preferred_max_bytes: 512 * 1024,
     };
-    // The fixture encodes the channel limit even though it is zero. Fabric's tools omit that value.
+    // Set the channel limit explicitly to zero, because the test block encodes this zero. Fabric's tools would omit the value.
     orderer.max_channels = Some(0);
     Channel {
         organizations: vec![

@@ -44,7 +44,8 @@ impl<'a> Raw<'a> {
 impl<'a> Decode<'a> for Raw<'a> {
     type Error = der::Error;
 
-    /// Unlike `Reader::tlv_bytes`, this accepts tags that `der` does not know, such as `UniversalString`.
+    /// Reads one DER element without interpreting its tag. `Reader::tlv_bytes` is not used, because it rejects tags that the `der` crate
+    /// does not know, such as `UniversalString`.
     fn decode<R: Reader<'a>>(reader: &mut R) -> der::Result<Self> {
         const MULTI_BYTE_TAG: u8 = 0x1f;
         let mut header = reader.clone();
@@ -90,7 +91,8 @@ impl Encode for Ignored {
     }
 }
 
-/// A DER element with the same tag as `T`. Its content is not validated, so it may exceed the limits of `T`.
+/// A DER element that has the tag of the ASN.1 type `T`, but whose content stays raw bytes. It can therefore hold values that `T` would
+/// reject, such as a very long number.
 pub struct Unchecked<T> {
     pub content: Vec<u8>,
     tag: PhantomData<T>,
@@ -169,8 +171,8 @@ pub fn sign(body: &[u8], key: &PrivateKey) -> der::Result<Vec<u8>> {
     document.to_der()
 }
 
-/// Unwraps the result of a DER encoding. Use it only for structures that are valid by construction. Encoding such a structure fails only
-/// at a size of 4 GiB.
+/// Unwraps the result of a DER encoding, and panics on an error. Use it only for structures that are known to be valid. Encoding a valid
+/// structure fails only if its size reaches 4 GiB.
 #[expect(clippy::expect_used, reason = "a guest has less than 4 GiB of memory")]
 pub fn encoded<T, E: core::fmt::Debug>(result: Result<T, E>) -> T {
     result.expect("a valid structure can be encoded")

@@ -123,7 +123,7 @@ pub enum ChainError {
         /// The issuer name in the certificate.
         issuer: String,
     },
-    /// One of the given CAs matches the certificate's issuer name, but the certificate does not verify against that CA.
+    /// A CA with the certificate's issuer name was found, but verifying the certificate against that CA failed.
     #[error("certificate of `{subject}`: {source}")]
     Issuer {
         /// The subject of the certificate.

@@ -111,8 +111,8 @@ impl fabric_proto::Signer for Identity {
     }
 }
 
-/// Encodes the protobuf message `msp.SerializedIdentity { mspid = 1, id_bytes = 2 }`. This needs no private key, so it also serves to
-/// build a policy principal that names a single identity.
+/// Encodes an MSP ID and a certificate as the protobuf message `msp.SerializedIdentity`. No private key is needed, so callers can also use
+/// this function to name someone else's identity in a policy.
 #[must_use]
 pub fn serialized(msp_id: &str, certificate_pem: &str) -> Vec<u8> {
     let mut out = Vec::new();

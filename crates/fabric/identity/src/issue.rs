@@ -76,7 +76,7 @@ pub enum IssueError {
     /// The DER encoder failed.
     #[error("cannot encode the certificate or revocation list: {0}")]
     Encoding(#[from] der::Error),
-    /// The new certificate cannot be parsed. Fields copied from an existing certificate never cause this.
+    /// The newly issued certificate cannot be parsed. The cause is never a field that was copied from an existing certificate.
     #[error(transparent)]
     Unreadable(#[from] CertificateError),
 }
@@ -198,8 +198,8 @@ pub struct Issuer<'a> {
 }
 
 impl<'a> Issuer<'a> {
-    /// Creates an untrusted issuer for placeholder certificates. A placeholder certificate stores the names and public key of an identity
-    /// until an external CA issues the real certificate.
+    /// Creates an issuer for placeholder certificates, which nobody trusts. While an identity waits for its real certificate from an
+    /// external CA, a placeholder certificate records the identity's names and public key.
     #[must_use]
     pub const fn placeholder(key: &'a PrivateKey) -> Self {
         Self {

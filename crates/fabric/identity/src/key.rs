@@ -218,7 +218,7 @@ impl PrivateKey {
             parameters: None,
             public_key: Some(&self.public.point),
         };
-        // `to_der` allocates once, so it leaves no copy of the secret behind.
+        // Encode the key into a buffer that is zeroed on drop. `to_der` never reallocates, so no other copy of the secret stays in memory.
         let key = Zeroizing::new(asn1::encoded(key.to_der()));
         let info = PrivateKeyInfo {
             version: 0,
@@ -325,8 +325,8 @@ mod tests {
         let der = key.to_pkcs8();
         assert_eq!(der.len(), 138);
         assert_eq!(key.to_pem().len(), 241);
-        // The expected bytes are the lengths, the version, the algorithm and the curve. The start of the `ECPrivateKey` follows, up to
-        // its scalar.
+        // Check the fixed start of the PKCS#8 encoding: the lengths, the version, the algorithm, the curve, and the `ECPrivateKey` bytes
+        // before the secret scalar.
         assert_eq!(
             hex::encode(&der[..36]),
             "308187020100301306072a8648ce3d020106082a8648ce3d030107046d306b0201010420"

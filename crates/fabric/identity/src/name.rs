@@ -237,12 +237,12 @@ mod tests {
             units: vec!["Sales", "peer"],
             common_name: "peer0.org1",
         });
-        // Within a set, the shorter value comes first.
+        // The attributes within a DER SET are sorted by their encoding, so the shorter value comes first.
         assert_eq!(
             name.to_string(),
             "C=US, ST=California, L=San Francisco, STREET=Main Street 1, POSTALCODE=1234, O=org1, OU=peer, OU=Sales, CN=peer0.org1"
         );
-        // The two OUs share a set, so nine attributes form eight sets.
+        // The name has nine attributes but only eight DER SETs, because the two OUs are in the same SET.
         let count = RdnSequence::from_der(name.der()).unwrap().len();
         assert_eq!((count, name.attributes.len()), (8, 9));
     }

@@ -71,8 +71,9 @@ fn reject(certificate: &Certificate, reason: impl Into<String>) -> Result<(), Re
 pub fn authorities(chain: &[Certificate], is_tls: bool) -> Result<(), Rejection> {
     for (index, ca) in chain.iter().enumerate() {
         let parents = chain.split_at(index).0;
-        // Check the signature algorithm only where the signature is verified. Go ignores the signature of a root CA. But an MSP verifies
-        // an ECDSA signature on its root CA, in order to normalize that signature.
+        // Check the signature algorithm only if a node will verify this CA's signature. Go verifies the signatures of intermediate CAs, but
+        // not of a root CA. An MSP also verifies its root CA for identities if the signature is ECDSA, in order to normalize that
+        // signature.
         if index > 0 || (!is_tls && ca.is_ecdsa_signed()) {
             signature_algorithm(ca)?;
         }
@@ -157,15 +158,16 @@ pub fn signature_algorithm(certificate: &Certificate) -> Result<(), Rejection> {
 
 /// Checks the rules that an MSP applies to every certificate, whether it belongs to an identity or to a CA.
 fn msp_rules(certificate: &Certificate, parents: &[Certificate]) -> Result<(), Rejection> {
-    // The certificate must allow serverAuth. An MSP requests no extended key usage when it verifies a certificate, and Go then requires
-    // serverAuth by default.
+    // Require the extended key usage to allow serverAuth, even if the certificate is not for TLS. An MSP does not specify a usage when it
+    // verifies a certificate, and Go then defaults to serverAuth.
     if !certificate.allows(oid::SERVER_AUTH) {
         return reject(
             certificate,
             "the extended key usage must be absent or include serverAuth",
         );
     }
-    // See `verifyLegacyNameConstraints` in Fabric.
+    // Apply Fabric's extra rule for a certificate that has no subject alternative names, but whose CA has name constraints. See
+    // `verifyLegacyNameConstraints` in Fabric.
     if let Some(ca) = parents
         .iter()
         .find(|ca| ca.extension(oid::NAME_CONSTRAINTS).is_some())
@@ -237,7 +239,7 @@ fn extensions(certificate: &Certificate, parents: &[Certificate]) -> Result<(), 
             );
         }
     }
-    // Go ignores the policy constraints of a root.
+    // Check the policy constraints of the intermediate CAs. Skip the root CA, because Go ignores its policy constraints.
     for (ca, distance) in parents.iter().skip(1).rev().zip(1_u32..) {
         let skipped = ca.extension(POLICY_CONSTRAINTS).and_then(|extension| {
             PolicyConstraints::from_der(&extension.value)
@@ -288,7 +290,8 @@ fn name_constraints(ca: &Certificate) -> Option<[Vec<GeneralName>; 2]> {
 /// Finds a name in the certificate that violates the name constraints of `ca`. The name is a DNS name or an IP address.
 fn forbidden_name(certificate: &Certificate, ca: &Certificate) -> Option<String> {
     let [permitted, excluded] = name_constraints(ca)?;
-    // The callback (`covers`) returns `None` if a constraint applies to a different type of name.
+    // Define a helper that checks one name against the CA's name constraints. Its callback (`covers`) tests whether a single constraint
+    // matches the name. The callback returns `None` if the constraint is for another type of name, such as an IP range for a DNS name.
     let is_forbidden = |covers: &dyn Fn(&GeneralName) -> Option<bool>| {
         permitted.iter().filter_map(covers).max() == Some(false)
             || excluded.iter().filter_map(covers).max() == Some(true)

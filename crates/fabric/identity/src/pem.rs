@@ -102,7 +102,7 @@ pub fn decode_all(text: &str) -> Result<Vec<Block>, PemError> {
         let length = Base64::decode(digits.as_str(), bytes.as_mut_slice())
             .map_err(|_| PemError::Digits(label.to_owned()))?
             .len();
-        // `Zeroizing` also clears the spare capacity that truncation leaves.
+        // Truncating leaves old bytes in the vector's spare capacity. That is safe, because `Zeroizing` clears the spare capacity too.
         bytes.truncate(length);
         blocks.push(Block {
             label: label.to_owned(),

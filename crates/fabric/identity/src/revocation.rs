@@ -161,7 +161,7 @@ impl RevocationList {
         if !authority.is_of(key.public()) || !self.is_of(authority) {
             return Err(IssueError::ForeignKey(authority.subject().to_string()));
         }
-        // The list stays valid until the CA expires, because no later update of the list is scheduled.
+        // Make the revocation list valid until the CA expires, because nothing reissues the list on a schedule.
         let until = authority.validity().not_after.max(now);
         let time = |seconds: i64| {
             Time::from_unix(seconds).ok_or(IssueError::Validity {

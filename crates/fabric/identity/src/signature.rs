@@ -62,8 +62,8 @@ fn parse(signature: &[u8]) -> Result<Signature, SignatureError> {
     Signature::from_der(signature).map_err(|_| SignatureError::Malformed)
 }
 
-/// Precomputes the elliptic curve tables, which are otherwise computed on first use. Call this while a plugin is being built. The tables
-/// are then saved in the plugin's memory snapshot, and later runs skip the work.
+/// Precomputes the elliptic curve tables, which are otherwise computed on first use. Call this function during a plugin's build. The build
+/// saves a snapshot of the plugin's memory, so the plugin does not need to compute the tables at run time.
 pub fn warm() {
     let Ok(key) = PrivateKey::from_scalar(&[1; 32]) else {
         return;

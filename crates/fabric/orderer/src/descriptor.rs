@@ -1,4 +1,4 @@
-//! The descriptor of an orderer.
+//! The descriptor of an orderer plugin, which declares the plugin's options, images, ports and volumes.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port};
 use chain_plugin_sdk::schema;
@@ -17,8 +17,8 @@ const PRESETS: [&str; 3] = [
     "GENERAL_KEEPALIVE_SERVERMININTERVAL",
 ];
 
-/// Builds the descriptor of an orderer plugin. Such a plugin publishes facts about the chain, and renders one pod per orderer. `options`
-/// is the schema of the options that are specific to the plugin.
+/// Builds the descriptor of an orderer plugin. Such a plugin publishes the chain's consensus settings, and generates one pod per orderer.
+/// `options` is the JSON schema of the plugin's own options.
 pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value) -> Descriptor {
     let options = schema::merge([schema::of::<PodOptions>(), options]);
     Descriptor {
@@ -37,7 +37,8 @@ pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value)
         )],
         takes: takes_identity(),
         container: CONTAINER.to_owned(),
-        // All orderer plugins use the same image name, so a chain can change its consensus and keep the user's image overrides.
+        // Declare the image under the same name in all orderer plugins. The user's image overrides then still apply after the chain
+        // switches to another consensus plugin.
         images: image::images(CONTAINER, REPOSITORY),
         ports: listeners(series),
         volumes: vec![disk(LEDGER, "10Gi", kind::ORDERER)],
@@ -46,7 +47,8 @@ pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value)
     }
 }
 
-/// Returns an orderer's ports. Releases without a system channel add the channel participation API, which listens only on loopback.
+/// Returns the ports that an orderer listens on. For Fabric releases without a system channel, the list includes the port of the channel
+/// participation API. That API listens only on the loopback interface.
 pub fn listeners(series: &[Release]) -> Vec<Port> {
     let mut all = vec![
         port(ports::ORDERER, 7050, "peers", "rpc"),
@@ -56,7 +58,7 @@ pub fn listeners(series: &[Release]) -> Vec<Port> {
         all.push(port(ports::ADMIN, 9443, "pod", "admin"));
     }
     for port in &mut all {
-        // The stack plugin connects to these ports to join orderers to channels and to check their health.
+        // Allow the stack plugin to connect to this port. That plugin joins orderers to channels and checks their health.
         port.operators = vec![role::STACK.to_owned()];
     }
     all

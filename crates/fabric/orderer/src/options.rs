@@ -21,7 +21,8 @@ pub(crate) struct PodOptions {
     pub logging: Option<String>,
 }
 
-/// Returns the schema for options that take effect only in new channels. Each option's description gets a note that states this limit.
+/// Returns the JSON schema of the options type `T`. Appends a note to each option's description, which says that the option affects only
+/// new channels.
 pub fn for_new_channels<T: JsonSchema>() -> Value {
     let mut schema = schema::of::<T>();
     if let Some(Value::Object(properties)) = schema.get_mut("properties") {
@@ -61,8 +62,8 @@ pub fn positive(name: &str, value: u64) -> Result<(), Diagnostics> {
     Ok(())
 }
 
-/// Fails if the first option (`less`) is greater than the second option (`more`). Each tuple holds an option's name, value and display
-/// text.
+/// Checks that one option does not exceed another option. Fails if the first argument (`less`) has a greater value than the second argument
+/// (`more`). Each argument holds an option's name, its value, and that value as text.
 pub fn not_above<T: PartialOrd>(
     less: (&str, T, &str),
     more: (&str, T, &str),

@@ -20,12 +20,12 @@ const DATA: &str = "/var/hyperledger/production";
 const OPS_PORT: &str = "8443";
 /// The path of the system channel's genesis block, in releases that have a system channel.
 const GENESIS: &str = "/etc/hyperledger/genesis/genesis.block";
-/// The file with the result of [`changed_roots`].
+/// The name of the file that holds additional trusted TLS CA certificates. [`changed_roots`] returns its content.
 const ROOTS: &str = "orderer-roots.pem";
 const ROOTS_PATH: &str = "/etc/hyperledger/orderers/roots.pem";
 
-/// The write-ahead log of a consensus protocol. The log has its own volume because it grows differently from the ledger. The log grows
-/// with the number of channels, and the ledger grows over time.
+/// The volume for the write-ahead log of a consensus protocol. The log is separate from the ledger volume, because the log grows with the
+/// number of channels, whereas the ledger grows over time.
 #[derive(Debug, Clone, Copy)]
 pub struct Log {
     /// The name of the volume. Do not mount it inside the ledger volume, because the container runtime would create the intermediate
@@ -57,7 +57,7 @@ pub struct Pod<'a> {
 }
 
 impl Pod<'_> {
-    /// Renders the pod of one orderer. The call's subject identifies the orderer.
+    /// Generates the pod of one orderer. The call context specifies which orderer.
     pub fn render(
         &self,
         network: &Network,
@@ -155,7 +155,7 @@ impl Pod<'_> {
         logging: Option<String>,
     ) -> Vec<(String, String)> {
         let logging = logging.unwrap_or_else(|| {
-            // Fabric 3.1 logs every connection unless the gRPC log level is raised.
+            // From Fabric 3.1 on, log only errors from gRPC. Otherwise, the orderer would log every connection.
             let quiet = release >= Release::V3_1;
             if quiet { "info:grpc=error" } else { "info" }.to_owned()
         });
@@ -192,7 +192,7 @@ impl Pod<'_> {
                 set("ORDERER_GENERAL_BOOTSTRAPMETHOD", "none".to_owned());
                 set("ORDERER_CHANNELPARTICIPATION_ENABLED", "true".to_owned());
             }
-            // Peers send a keepalive every 10 seconds.
+            // Allow clients to send a keepalive ping every 5 seconds, because peers send one every 10 seconds.
             set(
                 "ORDERER_GENERAL_KEEPALIVE_SERVERMININTERVAL",
                 "5s".to_owned(),
@@ -216,8 +216,9 @@ impl Pod<'_> {
             }
         }
         if self.cluster && release > Release::V1_4 {
-            // While the Raft leader is down, a follower holds a transaction for this timeout. An election takes up to 10 seconds by
-            // default. So when the timeout expires and the Gateway tries the next orderer, that orderer already knows the new leader.
+            // Set the cluster RPC timeout just above the duration of a Raft election, which is up to 10 seconds by default. While the
+            // leader is down, a follower holds a transaction until this timeout expires. The Gateway then tries the next orderer, which
+            // already knows the new leader.
             set("ORDERER_GENERAL_CLUSTER_RPCTIMEOUT", "11s".to_owned());
         }
         if self.cluster && release >= Release::V3_1 {
@@ -230,10 +231,11 @@ impl Pod<'_> {
     }
 }
 
-/// Returns the TLS CA certificates of each ordering organization whose TLS CA was renewed or replaced.
+/// Returns extra TLS CA certificates for orderers to trust. They come from each ordering organization that has renewed or replaced its TLS
+/// CA.
 ///
-/// Orderers trust these certificates in addition to the CAs in a channel's config. Without them, orderers could not update an expired CA
-/// in that channel. They also could not fetch the blocks from before that update.
+/// Normally, orderers trust only the CAs in a channel's config. If such a CA has expired, orderers need the extra certificates to commit
+/// the config update that replaces the CA. They also need them to fetch the blocks from before that update.
 fn changed_roots(network: &Network, at: &CallContext<'_>) -> Result<String, Diagnostics> {
     let orgs = network
         .of_kind(kind::ORDERER)
@@ -247,8 +249,8 @@ fn changed_roots(network: &Network, at: &CallContext<'_>) -> Result<String, Diag
     Ok(roots)
 }
 
-/// Returns the number of orderers across all parties. Returns 0 if the local party has no orderers, because such a party cannot change
-/// the number of orderers.
+/// Returns the total number of orderers, including those that other parties run. Returns 0 if other parties run all orderers, because the
+/// local user then cannot change the number.
 pub fn count(network: &Network) -> usize {
     if network
         .of_kind(kind::ORDERER)

@@ -78,8 +78,8 @@ pub struct ConfigValue {
     pub value: Vec<u8>,
     /// The policy that must be satisfied to change this value.
     pub mod_policy: String,
-    /// Whether to encode `value` even if it is empty. Go omits an empty value, but other encoders may not. Decoding sets this flag, so
-    /// that re-encoding produces the same bytes and the same hashes.
+    /// Whether to write the `value` field to the protobuf encoding even if it is empty. Go omits an empty field, but other encoders may
+    /// write it. The decoder sets this flag if the field was present, so that re-encoding produces the same bytes and hashes.
     pub explicit: bool,
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// A `SignedRequest`, or the `Envelope` of a gossip message.
+/// A payload with its signature. This type represents two Fabric messages: the discovery `SignedRequest` and the gossip `Envelope`.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Signed {
     /// The encoded [`Request`] or [`GossipMessage`].
@@ -52,7 +52,7 @@ pub struct Query {
 /// A request for endorsement plans.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ChaincodeQuery {
-    /// The transactions to plan for. The response has one endorsement plan for each entry.
+    /// The planned transactions, each described by the chaincodes that it calls. The response has one endorsement plan for each entry.
     #[prost(message, repeated, tag = "1")]
     pub interests: Vec<ChaincodeInterest>,
 }
@@ -87,7 +87,7 @@ pub struct QueryResult {
     /// Set if the query failed.
     #[prost(message, optional, tag = "1")]
     pub error: Option<QueryError>,
-    /// Set if the query succeeded.
+    /// The endorsement plans. Set if a query for endorsement plans succeeded.
     #[prost(message, optional, tag = "3")]
     pub cc_query_res: Option<ChaincodeQueryResult>,
     /// Set if a query for the running peers succeeded.
@@ -119,10 +119,10 @@ pub struct ChaincodeQueryResult {
     pub content: Vec<EndorsementDescriptor>,
 }
 
-/// An endorsement plan.
+/// An endorsement plan, which lists the combinations of peers that can satisfy a chaincode's endorsement policy.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EndorsementDescriptor {
-    /// The peers that satisfy each principal of the policy.
+    /// The available endorsing peers, by group name. Each group holds the peers that match one principal of the endorsement policy.
     #[prost(btree_map = "string, message", tag = "2")]
     pub endorsers_by_groups: BTreeMap<String, Peers>,
     /// The alternative ways to satisfy the policy.
@@ -133,7 +133,7 @@ pub struct EndorsementDescriptor {
 /// One way to satisfy a policy.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Layout {
-    /// The number of endorsements from each group.
+    /// The number of endorsements that are required from each group of peers, by group name.
     #[prost(btree_map = "string, uint32", tag = "1")]
     pub quantities_by_group: BTreeMap<String, u32>,
 }

@@ -15,16 +15,17 @@ pub struct ProposedTransaction {
     /// The peers' responses, each with an endorsement.
     #[prost(message, repeated, tag = "3")]
     pub responses: Vec<ProposalResponse>,
-    /// The sequence number of the chaincode's definition when the proposal was created, or 0 if no definition was needed.
+    /// The sequence number that the chaincode definition had when the proposal was created. It is 0 if the call did not need a chaincode
+    /// definition.
     #[prost(int64, tag = "4")]
     pub sequence: i64,
 }
 
 /// Extra data that this project appends to an encoded `ConfigUpdate`. Fabric stores the data in the block, but does not interpret it. The
-/// update's own field `isolated_data` is not an option, because `configtxlator` cannot decode a block in which that field is set.
+/// data cannot go in the `isolated_data` field of `ConfigUpdate`, because `configtxlator` cannot decode a block that uses that field.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct UpdateAttachment {
-    /// A signed update that another party submits later.
+    /// A second config update, already signed, that another party of the network submits later.
     #[prost(message, optional, tag = "1000")]
     pub next_update: Option<ConfigUpdateEnvelope>,
 }

@@ -80,7 +80,7 @@ pub struct CollectionPvtReadWriteSet {
 /// A response of `Deliver/DeliverWithPrivateData`.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PrivateDeliverResponse {
-    /// Absent in the status message that ends the stream.
+    /// The block and its private data. `None` in the last message of the stream, which holds only a status.
     #[prost(message, optional, tag = "4")]
     pub block_and_private_data: Option<BlockAndPrivateData>,
 }

@@ -41,7 +41,7 @@ fn an_entry_of_a_map_has_both_halves() {
     let bytes = b"\x0a\x08\x0a\x04V2_0\x12\x00";
     assert_eq!(capabilities.encode_to_vec(), bytes);
     assert_eq!(decode::<Capabilities>(bytes), capabilities);
-    // Other encoders may omit the value of an entry.
+    // Decoding must accept a map entry that has no value, because other protobuf encoders may omit the value.
     assert_eq!(
         decode::<Capabilities>(b"\x0a\x06\x0a\x04V2_0"),
         capabilities
@@ -86,7 +86,8 @@ fn a_group_keeps_its_fields_in_order() {
     assert_eq!(cleared, ConfigGroup::default());
 }
 
-/// Like Go, the encoder omits an empty value. An empty value that was present in the input survives a round trip.
+/// Checks that the encoder omits an empty `value` field, as Go does. The exception is a field that was present in the decoded input, which
+/// must be written again.
 #[test]
 fn an_empty_value_is_written_when_it_was() {
     let given = ConfigValue {

@@ -1,12 +1,13 @@
-//! Checkpoint rules, which describe how Fabric and its databases write their files. A backup uses the rules to hard-link files while a
-//! node is running.
+//! Rules for backing up a running node. Each checkpoint rule matches some files of Fabric or its databases, and specifies how to back them
+//! up, for example with a hard link.
 
 use chain_plugin_sdk::RenderedBuilder;
 use chain_plugin_sdk::checkpoint::{Rule, pod_fragment};
 
 use crate::Release;
 
-/// Declares the checkpoint (backup) rules of a volume. Declares no rules for Fabric 1.4, so that existing Fabric 1.4 pods do not change.
+/// Adds the backup rules (checkpoint rules) of a volume to the pod. Adds nothing for Fabric 1.4, so that existing Fabric 1.4 pods do not
+/// change.
 pub fn declare(
     builder: RenderedBuilder,
     release: Release,
@@ -19,11 +20,11 @@ pub fn declare(
     builder.pod(&pod_fragment(volume, rules))
 }
 
-/// Returns the rules for the ledger of a peer or an orderer.
+/// Returns the rules for backing up the ledger files of a peer or an orderer.
 pub fn ledger() -> [Rule; 4] {
     [
-        // Hard-link only the tables that are older than the manifest. On startup, goleveldb may overwrite a table that its manifest does
-        // not list.
+        // Hard-link a LevelDB table file (`*.ldb`) only if it is older than the database's `MANIFEST` file. On startup, goleveldb may
+        // overwrite a table file that the manifest does not list.
         Rule::link("*.ldb").older_than("MANIFEST-*"),
         Rule::link("*/blockfile_*").older_than("blockfile_*"),
         Rule::link("lifecycle/chaincodes/*.tar.gz"),
@@ -31,7 +32,7 @@ pub fn ledger() -> [Rule; 4] {
     ]
 }
 
-/// Returns the rules for the write-ahead log of Raft or BFT. Its newest segment is written in place.
+/// Returns the rules for backing up the write-ahead log of Raft or BFT. The orderer modifies the newest log segment in place.
 pub fn consensus_log() -> [Rule; 3] {
     [
         Rule::link("*.wal").older_than("*.wal"),
@@ -40,7 +41,8 @@ pub fn consensus_log() -> [Rule; 3] {
     ]
 }
 
-/// Returns the rules for `CouchDB`. Compaction files are omitted, because `CouchDB` restarts an interrupted compaction.
+/// Returns the rules for backing up the files of `CouchDB`. The backup omits compaction files, because `CouchDB` restarts an interrupted
+/// compaction.
 pub fn couchdb() -> [Rule; 4] {
     [
         Rule::omit("*.compact.*"),

@@ -18,8 +18,10 @@ pub fn environment<N: AsRef<str>, V: AsRef<str>>(all: &[(N, V)]) -> Vec<Value> {
         .collect()
 }
 
-/// Adds rules for the user's `env` setting to the options schema of a peer or an orderer. `prefix` is the common prefix of the program's
-/// environment variables. `presets` names the variables for limits and timeouts, which the user may override.
+/// Extends the options schema of a peer or orderer plugin. The added rules define which environment variables the user may set in `env`.
+///
+/// `prefix` is the common prefix of the program's variables. `presets` names the variables for limits and timeouts. The plugin sets these
+/// variables, but the user may override them.
 #[doc(hidden)]
 pub fn with_variable_rules(mut options: Value, prefix: &str, presets: &[&str]) -> Value {
     let mut rules = json!({
@@ -59,13 +61,14 @@ fn lingering_script(start: &str, seconds: u32) -> String {
     format!("trap 'kill $!; wait $!; sleep {seconds}; exit' TERM; {{ {start}; }} & wait $!")
 }
 
-/// Makes the pod of an orderer or a peer keep its IP address briefly after the node process exits. To do this, sets the container's
-/// command and readiness probe. `start` is the shell command that starts the node. It must end with `exec`, or forward `SIGTERM` to the
-/// node.
+/// Sets the command and the readiness probe of an orderer or peer container. They keep the container running for a few seconds after the
+/// node process exits, so that the pod keeps its IP address. `start` is the shell command that starts the node. That command must end with
+/// `exec`, or forward `SIGTERM` to the node.
 ///
-/// A Service without a ready pod keeps routing to its terminating pod until the readiness probe fails, so a `preStop` delay does not
-/// help. If the pod's address disappears before the route, new connections hang for 20 seconds. Hanging connections block a Raft leader,
-/// and every transaction of a Gateway. As long as the container keeps running, new connections are refused at once instead.
+/// If a Service has no ready pod, it keeps routing to a terminating pod until that pod's readiness probe fails. So a `preStop` delay does
+/// not help. If the pod's IP address disappears while the Service still routes to it, new connections hang for 20 seconds. Hanging
+/// connections block a Raft leader, and every transaction of a Gateway. While the container keeps running, new connections are refused at
+/// once instead.
 pub fn linger_after_stop(container: &mut Value, start: &str) {
     let script = lingering_script(start, LINGER_SECONDS);
     if let Some(container) = container.as_object_mut() {
@@ -77,10 +80,12 @@ pub fn linger_after_stop(container: &mut Value, start: &str) {
     }
 }
 
-/// Mounts the certificates and private keys of `subject`, a member of `org`, under [`IDENTITY`]. The layout is the one that `peer`,
-/// `orderer` and the CLI expect. The plugin refers to the private keys by name, and does not read them.
+/// Mounts the certificates and private keys of a node or user (`subject`) under [`IDENTITY`]. `org` is the organization of that node or
+/// user. The files have the layout that `peer`, `orderer` and the CLI expect. The plugin refers to the private keys by name, and does not
+/// read them.
 ///
-/// Without `NodeOUs`, the MSP lists its administrators by certificate. `administrators` holds their subject IDs.
+/// If `NodeOUs` is disabled, the MSP must also contain the certificates of its administrators. `administrators` holds the subject IDs of
+/// those users.
 pub fn identity(
     mut builder: RenderedBuilder,
     container: &str,
@@ -100,8 +105,8 @@ pub fn identity(
     if msp.trusted_cas.is_empty() {
         bind("msp/cacerts/ca.pem", of(org, item::CA_CERT));
     } else {
-        // Mount the old CA and the new CA as separate files, because an MSP reads only the first certificate of a file. Neither file
-        // changes when the new CA is activated, so the activation needs no restart.
+        // During a CA rotation, mount the old and the new CA certificate as separate files, because an MSP reads only the first certificate
+        // of a file. Neither file changes when the new CA is activated, so the activation needs no restart.
         bind("msp/cacerts/ca.pem", of(org, item::TRUSTED_CAS));
         bind(
             "msp/cacerts/next.pem",

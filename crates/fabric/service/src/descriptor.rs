@@ -1,4 +1,4 @@
-//! Helpers for building the descriptors of the Fabric plugins.
+//! Helpers for building a Fabric plugin's descriptor, which declares the plugin's name, role, volumes and stored keys.
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, SecretRequest, Volume};
 pub use plugin_pods::container::port;
@@ -23,12 +23,13 @@ pub fn plugin(name: &str, role: &str, summary: &str, series: &[Release]) -> Desc
     }
 }
 
-/// Converts subject kinds to the owned strings that a descriptor needs.
+/// Copies a list of subject kinds, such as `peer` and `orderer`, into a `Vec<String>` for a plugin descriptor.
 pub fn kinds(kinds: &[&str]) -> Vec<String> {
     kinds.iter().map(|kind| (*kind).to_owned()).collect()
 }
 
-/// Declares a stored item, such as a key or a certificate. The plugin stores one such item for each subject of the given kinds.
+/// Declares a value that the plugin stores between runs, such as a private key or a certificate. Each subject of the given kinds, such as
+/// each peer, gets its own value.
 pub fn kept(name: &str, of_kinds: &[&str], secret: bool) -> KeptSpec {
     KeptSpec {
         name: name.to_owned(),
@@ -38,7 +39,8 @@ pub fn kept(name: &str, of_kinds: &[&str], secret: bool) -> KeptSpec {
     }
 }
 
-/// Requests a secret from the `msp` role, so that the plugin can mount it in its container.
+/// Declares that this plugin needs a secret, such as a private key, from the plugin that has the `msp` role. This plugin can then mount the
+/// secret in its container.
 pub fn take(item: &str) -> SecretRequest {
     SecretRequest {
         role: role::MSP.to_owned(),
@@ -52,7 +54,7 @@ pub fn takes_identity() -> Vec<SecretRequest> {
     vec![take(item::KEY), take(item::TLS_KEY)]
 }
 
-/// Declares a persistent volume for subjects of one kind.
+/// Declares a persistent volume for each subject of the given kind, such as each peer.
 pub fn disk(name: &str, size: &str, of_kind: &str) -> Volume {
     Volume {
         name: name.to_owned(),
@@ -70,5 +72,5 @@ pub fn scratch(name: &str, size: &str, of_kind: &str) -> Volume {
     }
 }
 
-/// The kinds of subjects that have an identity.
+/// The kinds of subjects that have their own certificates and private keys: orderers, peers and users.
 pub const IDENTITIES: [&str; 3] = [kind::ORDERER, kind::PEER, kind::USER];

@@ -1,4 +1,5 @@
-//! The settings that the stack stores in each subject's `extra` field for the other Fabric plugins.
+//! The Fabric settings of each subject, such as an organization, a node or a channel. The stack plugin writes these settings to the
+//! subject's `extra` field, and the other Fabric plugins read them.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,7 @@ pub struct Org {
     pub msp_id: String,
     /// The domain used in names and certificates. With `org1`, the first peer is `peer0.org1` and the CA is `ca.org1`.
     pub domain: String,
-    /// The default external host of the organization's orderers and peers.
+    /// The default host name or IP address at which clients outside the cluster reach the organization's orderers and peers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
     /// Whether the organization runs orderers.
@@ -92,8 +93,9 @@ pub struct Chaincode {
     /// The source directory from which the servers build the chaincode.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<Source>,
-    /// The fields of the chaincode's spec entry that refer to local files, plus the fields that those files add to. They are used to
-    /// rebuild the entry when an operation changes the spec. Absent if the entry refers to no files.
+    /// The original file-related settings of this chaincode in the chain spec, such as `source`, with its inline collections and indexes.
+    /// An operation that rewrites the spec restores these settings, so that the spec still refers to the files. `None` if the chaincode
+    /// refers to no local files.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file_keys: Option<Value>,
     /// The endorsement policy, such as `OR('Org1MSP.peer','Org2MSP.peer')`. If empty, the channel's policy applies.
@@ -111,14 +113,14 @@ pub struct Chaincode {
     /// Whether peers connect to the chaincode's servers over TLS.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tls: bool,
-    /// The environment variables for the chaincode servers. They may contain passwords, so they are serialized as the field `private`.
-    /// The `export` command omits that field.
+    /// The environment variables for the chaincode servers. They may contain passwords, so this field is serialized under the name
+    /// `private`. The `export` command omits fields with that name.
     #[serde(rename = "private", skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
-    /// The variables whose values are in the user's Secrets.
+    /// The environment variables that get their values from user-provided Kubernetes Secrets.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub secret_env: BTreeMap<String, SecretKey>,
-    /// The requests and limits of each server.
+    /// The resource requests and limits of each chaincode server container.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
     /// The port of the server, if it is not the plugin's default.
@@ -127,7 +129,8 @@ pub struct Chaincode {
     /// The command that replaces the image's entrypoint.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
-    /// A hash of all settings that the organizations must approve. When the hash changes, the host calls the plugin hook `after-ready`.
+    /// A hash of all chaincode settings that the organizations must approve. When the hash changes, `kubectl chain` calls the plugin's
+    /// `after-ready` hook.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub digest: String,
 }
@@ -156,7 +159,7 @@ impl Chaincode {
 pub struct Source {
     /// The programming language.
     pub language: Language,
-    /// The digest of the source folder. The host stores the packed folder under this digest.
+    /// The content hash of the source folder. `kubectl chain` stores an archive of the folder, and finds the archive by this hash.
     pub digest: String,
 }
 
@@ -206,7 +209,8 @@ pub struct Collection {
 }
 
 impl Default for Collection {
-    /// Uses the same default peer counts as the `peer` command.
+    /// Returns the default collection settings. `required_peer_count` and `max_peer_count` have the same defaults as in Fabric's `peer`
+    /// command.
     fn default() -> Self {
         Self {
             name: String::new(),
@@ -267,10 +271,10 @@ pub struct SecretKey {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Resources {
-    /// The reserved amounts, by resource.
+    /// The container's resource requests, by resource name, such as `cpu`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub requests: BTreeMap<String, String>,
-    /// The maximum amounts, by resource.
+    /// The container's resource limits, by resource name, such as `memory`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, String>,
 }
@@ -296,14 +300,14 @@ pub struct Server {
     /// Whether peers connect to the server over TLS.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tls: bool,
-    /// Additional environment variables. They may contain passwords, so they are serialized as the field `private`. The `export` command
-    /// omits that field.
+    /// Additional environment variables. They may contain passwords, so this field is serialized under the name `private`. The `export`
+    /// command omits fields with that name.
     #[serde(rename = "private", skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
-    /// The variables whose values are in the user's Secrets.
+    /// The environment variables that get their values from user-provided Kubernetes Secrets.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub secret_env: BTreeMap<String, SecretKey>,
-    /// The requests and limits of each server.
+    /// The resource requests and limits of each chaincode server container.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
     /// The port of the server, if it is not the plugin's default.
@@ -312,18 +316,20 @@ pub struct Server {
     /// The command that replaces the image's entrypoint.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
-    /// The TLS CA certificate in the package, as PEM. Absent if the organization's TLS CA certificate has never changed.
+    /// The TLS CA certificate to put in the chaincode package, as PEM. It is set only after the organization's TLS CA certificate has been
+    /// renewed or replaced.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_root: Option<String>,
-    /// A hash of the settings that determine the package ID. The host keeps a record of each subject that has a `digest` field.
+    /// A hash of the settings that determine the chaincode's package ID. Because this field is named `digest`, `kubectl chain` keeps a
+    /// record of this server in the chain's state.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub digest: String,
-    /// Whether the server runs an earlier package, and is kept only until the peers have switched to the new package.
+    /// Whether this server runs an outdated chaincode package. Such a server exists only until the peers have switched to the new package.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
 }
 
-/// Parses the `extra` field of a subject.
+/// Deserializes the Fabric settings in the `extra` field of a subject, such as a peer or a channel.
 pub fn of<T: DeserializeOwned>(subject: &Subject) -> Result<T, Diagnostics> {
     serde_json::from_str(&subject.extra).map_err(|fault| {
         let message = format!("invalid `extra` field for {}: {fault}", subject.id);

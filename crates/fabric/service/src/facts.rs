@@ -1,7 +1,7 @@
-//! The facts that the plugins of different roles exchange, and their JSON schemas.
+//! Facts and their JSON schemas. A fact is data that one plugin publishes for other plugins, such as a node's certificate.
 //!
-//! Facts use Fabric's own terms, such as MSP, certificate and consensus type. Each plugin translates them into its program's
-//! configuration.
+//! Facts use Fabric's own terms, such as MSP, certificate and consensus type. Each plugin translates the facts into the configuration of
+//! the program that it runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,35 +12,36 @@ use serde_json::{Value, json};
 use crate::extra::Index;
 use crate::{CHAIN, kind, role};
 
-/// The facts that the `msp` role publishes about an organization.
+/// An organization's MSP ID and CA certificates. The plugin with the `msp` role publishes this data for other plugins.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct OrgIdentity {
     /// The MSP ID.
     pub msp_id: String,
-    /// The certificate of its root CA, PEM.
+    /// The certificate of the organization's root CA, as PEM.
     pub ca_certificate: String,
-    /// The certificate of its root TLS CA, followed by any intermediate TLS CAs, PEM.
+    /// The certificate of the organization's root TLS CA, followed by any intermediate TLS CA certificates, as PEM.
     pub tls_ca_certificate: String,
     /// Whether `NodeOUs` is enabled, so that each certificate carries its role.
     pub node_ous: bool,
     /// The admin certificates as PEM, if `NodeOUs` is disabled.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub administrators: Vec<String>,
-    /// The certificates of the intermediate CAs, from the root down, PEM.
+    /// The certificates of the intermediate CAs, as PEM. The CA directly below the root comes first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub intermediates: Vec<String>,
-    /// The certificates that an external CA must sign, by item name (`cert` or `tls-cert`). The chain cannot issue them, because it does
-    /// not have that CA's private key.
+    /// The kinds of certificates that an external CA must sign: `cert` (signing certificates), `tls-cert` (TLS certificates) or both.
+    /// `kubectl chain` cannot issue these certificates, because it does not have that CA's private key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub signed_externally: Vec<String>,
     /// The imported revocation lists, PEM.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revocation_lists: Vec<String>,
-    /// The old and the new root CA while the CA is being replaced, PEM.
+    /// The old and the new root CA certificate, as PEM. They are listed while the root CA is being replaced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trusted_cas: Vec<String>,
-    /// The old and the new TLS CA while the TLS CA is being replaced, PEM. Absent if the TLS CA certificate has never changed.
+    /// The old and the new TLS CA certificate, as PEM. They are listed while the TLS CA is being replaced. `None` if the TLS CA certificate
+    /// has never changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trusted_tls_cas: Option<Vec<String>>,
 }
@@ -64,20 +65,21 @@ impl OrgIdentity {
         self.intermediates.last().unwrap_or(&self.ca_certificate)
     }
 
-    /// Returns whether the chain has the keys of both root CAs.
+    /// Returns whether `kubectl chain` stores the private keys of both the root CA and the root TLS CA.
     pub fn has_root_keys(&self) -> bool {
         self.signed_externally.is_empty()
             && self.intermediates.is_empty()
             && self.tls_ca_certificate.matches("-----BEGIN").count() == 1
     }
 
-    /// Returns whether an external CA signs `item`, which is `cert` or `tls-cert`.
+    /// Returns whether an external CA signs the given kind of certificate. `item` is `cert` for signing certificates, or `tls-cert` for TLS
+    /// certificates.
     pub fn is_signed_externally(&self, item: &str) -> bool {
         self.signed_externally.iter().any(|name| name == item)
     }
 }
 
-/// The facts that the `msp` role publishes about an orderer, a peer or a user.
+/// The certificates of an orderer, a peer or a user. The plugin with the `msp` role publishes them for other plugins.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeIdentity {
@@ -87,7 +89,7 @@ pub struct NodeIdentity {
     pub tls_certificate: String,
 }
 
-/// The facts that the `orderer` role publishes about the chain.
+/// The chain's consensus type and settings. The plugin with the `orderer` role publishes them for other plugins.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Ordering {
@@ -100,18 +102,18 @@ pub struct Ordering {
     pub consenters: bool,
 }
 
-/// The facts that the `ca` role publishes about a CA server.
+/// The TLS settings of a CA server. The plugin with the `ca` role publishes them for other plugins.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CaServer {
     /// Whether the server uses TLS.
     pub tls: bool,
-    /// The name of the server's second CA, which issues TLS certificates.
+    /// The name of the CA that issues TLS certificates. The CA server runs this CA in addition to the CA for identities.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls_ca: Option<String>,
 }
 
-/// The facts that the `kafka` role publishes about the chain.
+/// The chain's Kafka brokers. The plugin with the `kafka` role publishes them for other plugins.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Brokers {
@@ -119,7 +121,7 @@ pub struct Brokers {
     pub brokers: Vec<String>,
 }
 
-/// The facts that the `state-db` role publishes about a peer.
+/// How a peer connects to its state database. The plugin with the `state-db` role publishes this data for other plugins.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StateDatabase {
@@ -128,18 +130,19 @@ pub struct StateDatabase {
     /// The database's `host:port`, as seen from the peer's pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// The database user. The `state-db` role stores the password in the peer's `password` item, and shares it with the `peer` role.
+    /// The database user name. The `state-db` plugin stores the user's password as a secret named `password`, one for each peer. The `peer`
+    /// plugin may use that secret too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
 }
 
-/// The facts that the `chaincode` role publishes about the chain. They describe how peers run chaincode.
+/// How the chain's peers run chaincode. The plugin with the `chaincode` role publishes this data for other plugins.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Runtime {
     /// How chaincode runs: as a standalone server (`ccaas`), in pods that the peer starts (`k8s`), or in a Docker daemon (`docker`).
     pub kind: String,
-    /// The external builder that peers need in addition to the `ccaas` builder in their image.
+    /// An additional external chaincode builder that peers need. The peer image already contains the `ccaas` builder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub builder: Option<Builder>,
 }
@@ -164,8 +167,8 @@ pub struct Builder {
     pub passed: Vec<String>,
 }
 
-/// The facts that the `chaincode` role publishes about a chaincode package. The subject is either a chaincode server, or a chaincode
-/// whose pods `kubectl chain` does not manage.
+/// A description of a chaincode package. The plugin with the `chaincode` role publishes one description for each chaincode server. If
+/// `kubectl chain` does not manage a chaincode's pods, the description belongs to the chaincode itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Package {
@@ -192,12 +195,12 @@ pub struct Package {
     pub package_id: String,
 }
 
-/// Serializes facts to the JSON text that a plugin returns.
+/// Serializes facts (the data that a plugin publishes for other plugins) to JSON text.
 pub fn text<T: Serialize>(facts: &T) -> String {
     serde_json::to_string(facts).unwrap_or_default()
 }
 
-/// Builds a `provision` result that has these facts and stores no items.
+/// Builds the result of a plugin's `provision` call. The result publishes `facts` for other plugins, and stores no keys or certificates.
 pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     Provisioned {
         keep: Vec::new(),
@@ -206,7 +209,8 @@ pub fn provisioned<T: Serialize>(facts: &T) -> Provisioned {
     }
 }
 
-/// Returns the facts about `subject` from the plugin that implements `role`, or `None` if there are none.
+/// Returns the data (facts) that another plugin has published about a subject, such as a peer. `role` selects that plugin. Returns `None`
+/// if the plugin has published nothing about the subject.
 pub fn optional<T: DeserializeOwned>(
     at: &CallContext<'_>,
     subject: &str,
@@ -238,7 +242,8 @@ fn named(description: &str) -> Value {
     json!({"type": "string", "minLength": 1, "description": description})
 }
 
-/// Returns the JSON schema of the facts that a role publishes about a kind of subject, or null if it publishes none.
+/// Returns the JSON schema of published plugin data (facts). `of_role` is the role of the publishing plugin, such as `msp`. `of_kind` is
+/// the kind of subject that the data describes, such as `peer`. Returns null if no such data exists.
 pub fn schema(of_role: &str, of_kind: &str) -> Value {
     let (required, properties) = match (of_role, of_kind) {
         (role::MSP, kind::ORG) => (
@@ -369,7 +374,7 @@ fn package() -> Value {
     })
 }
 
-/// The facts that the stack plugin publishes about the chain. They record which administrators were revoked.
+/// A record of the administrators whose certificates were revoked. The stack plugin publishes this record as facts about the chain.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RevokedAdministrators {
@@ -378,7 +383,7 @@ pub struct RevokedAdministrators {
     pub revocation_lists: BTreeMap<String, String>,
 }
 
-/// The facts that the stack plugin publishes about a channel. They record the orderer endpoints of the channel's past configs.
+/// The orderer endpoints in a channel's past configs. The stack plugin publishes this history as facts about the channel.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct EndpointHistory {

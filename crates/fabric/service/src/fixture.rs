@@ -74,7 +74,7 @@ fn pod(mut subject: Subject, service: &str, ports: &[(&str, u16)]) -> Subject {
     subject
 }
 
-/// Returns the subjects of a network, in the same order as the stack.
+/// Returns the subjects (organizations, nodes, users and so on) of a test network. They are in the order that the real stack plugin uses.
 pub fn subjects(size: Size) -> Vec<Subject> {
     let mut all = vec![subject(CHAIN, "demo", None, "home", 0)];
     let org = |name: &str, msp_id: &str, ordering: bool, ordinal: u32| {
@@ -193,7 +193,8 @@ pub fn subjects(size: Size) -> Vec<Subject> {
     all
 }
 
-/// Creates an additional subject that has a pod. Use it in tests that need a subject kind that [`subjects`] does not create.
+/// Creates an extra subject with its own pod for a test network. Use this function if [`subjects`] does not create the kind of subject that
+/// a test needs.
 pub fn another(
     (kind, name): (&str, &str),
     parent: &str,
@@ -221,7 +222,7 @@ pub fn topology(release: Release, size: Size, roles: &[(&str, &str)]) -> Topolog
     }
 }
 
-/// The default roles and their plugins.
+/// The default plugin for each role, as pairs of role name and plugin name.
 pub const ROLES: [(&str, &str); 5] = [
     (role::MSP, "msp_native"),
     (role::ORDERER, "orderer_raft"),
@@ -230,7 +231,8 @@ pub const ROLES: [(&str, &str); 5] = [
     (role::CHAINCODE, "ccaas"),
 ];
 
-/// Merges the `spec` of all rendered pod fragments, and concatenates lists such as `containers`.
+/// Returns the pod spec that a plugin rendered. A plugin returns the spec in several fragments, so this function merges them. Lists such as
+/// `containers` are concatenated.
 pub fn pod_spec(rendered: &Rendered) -> Value {
     let mut all = serde_json::Map::new();
     for fragment in &rendered.fragments {
@@ -277,7 +279,9 @@ pub fn variables(rendered: &Rendered, name: &str) -> Vec<String> {
         .collect()
 }
 
-/// Returns a container's bindings in order, each as `TARGET <- role subject name` or `TARGET <- volume/folder`.
+/// Returns one line of text for each file, variable or volume that is bound into the named container. A line is
+/// `TARGET <- role subject name` for a plugin's file, or `TARGET <- volume/folder` for a volume. `TARGET` is a path or an environment
+/// variable.
 pub fn bindings(rendered: &Rendered, name: &str) -> Vec<String> {
     let bound = rendered
         .bindings

@@ -1,12 +1,13 @@
-//! The images of Fabric's programs. A plugin declares one default for each release, and the host selects it.
+//! The container images of Fabric's programs. A plugin declares a default image for each Fabric release. `kubectl chain` selects the image
+//! that matches the chain's release.
 
 use chain_plugin_sdk::descriptor::Image;
 use serde_json::{Value, json};
 
 use crate::Release;
 
-/// Declares one image from `repository` for each release. For the container `orderer`, the images are named `orderer` (release 2.5),
-/// `orderer-1.4` and `orderer-3.1`.
+/// Declares a default image from `repository` for each Fabric release. Each declaration has a name. For example, the names for the
+/// container `orderer` are `orderer` (Fabric 2.5), `orderer-1.4` and `orderer-3.1`.
 pub fn images(container: &str, repository: &str) -> Vec<Image> {
     let image = |name, release: Release| Image {
         name,
@@ -19,12 +20,12 @@ pub fn images(container: &str, repository: &str) -> Vec<Image> {
     ]
 }
 
-/// Adds the keyword `x-chain-release-images` to an options schema. With this keyword, the host selects the image that matches the chain's
-/// release. The plugin finds that image under the container's name.
+/// Adds the keyword `x-chain-release-images` to a plugin's options schema. The keyword makes `kubectl chain` select the image that matches
+/// the chain's Fabric release. The plugin can then look up the selected image by container name.
 pub fn by_release(mut options: Value, repository: &str) -> Value {
     if let Some(keywords) = options.as_object_mut() {
-        // Chain files that kubectl-chain 0.3.0 or earlier wrote use this image tag for every release. Do not update this tag when the
-        // default image changes.
+        // Declare the former default image. kubectl-chain 0.3.0 and earlier wrote this image tag into chain files, regardless of the Fabric
+        // release. Do not update this tag when the default image changes.
         let former = json!({"formerDefault": format!("{repository}:2.5.16")});
         keywords.insert("x-chain-release-images".to_owned(), former);
     }

@@ -1,8 +1,9 @@
 //! Code shared by the plugins of the `fabric` stack.
 //!
-//! Every identity is a subject: an organization, an orderer, a peer, a user or a chaincode pod. Roles exchange data as [`facts`].
-//! [`network`] gives access to the topology, and [`extra`] holds the stack's settings for each subject. This crate does not depend on
-//! which plugin implements a role.
+//! A subject is one part of a network, such as an organization, an orderer, a peer, a user or a chaincode pod. A role is the job of a
+//! plugin, such as running peers. This crate does not depend on which plugin implements a role.
+//!
+//! Plugins exchange data as [`facts`]. [`network`] looks up subjects, and [`extra`] holds the Fabric settings of each subject.
 
 pub mod checkpoint;
 pub mod container;
@@ -24,9 +25,9 @@ pub use release::Release;
 /// The name of the stack.
 pub const STACK: &str = "fabric";
 
-/// The roles of the stack.
+/// The names of the plugin roles. A role is a job in a Fabric network, such as running peers. One plugin implements each role.
 pub mod role {
-    /// The role name that other plugins use to refer to the stack plugin.
+    /// The role of the stack plugin, which defines the network as a whole. Other plugins refer to the stack plugin by this name.
     pub const STACK: &str = "stack";
     /// Creates all CAs, certificates and keys.
     pub const MSP: &str = "msp";
@@ -46,11 +47,11 @@ pub mod role {
     pub const CLI: &str = "cli";
 }
 
-/// The kinds of subjects.
+/// The kinds of subjects. A subject is one part of a network, such as an organization, a node or a channel.
 ///
 /// Every subject except the chain has a parent. Organizations, channels, Kafka brokers and `ZooKeeper` servers belong to the chain.
-/// Orderers, peers, users, chaincode servers, CA servers and Docker daemons belong to their organization. A `cli` pod belongs to the
-/// user whose identity it uses, and a chaincode belongs to its channel.
+/// Orderers, peers, users, chaincode servers, CA servers and Docker daemons belong to their organization. A `cli` pod belongs to the user
+/// whose identity it uses. A chaincode belongs to its channel.
 pub mod kind {
     /// An organization, such as `org/org1`. Everything that the organization owns is in the organization's namespace.
     pub const ORG: &str = "org";
@@ -69,8 +70,8 @@ pub mod kind {
     pub const SERVER: &str = "server";
     /// An organization's CA server: `ca/ca.org1`.
     pub const CA: &str = "ca";
-    /// An organization's command-line pod, such as `cli/cli.org1`. Its parent subject is a user, such as `user/Admin@org1`. The pod needs
-    /// that user's private keys, and a pod receives only the keys of its own subject and of that subject's ancestors.
+    /// An organization's command-line pod, such as `cli/cli.org1`. The pod is modeled as a child of a user, such as `user/Admin@org1`,
+    /// because it needs that user's private keys. A pod can receive only its own keys and the keys of its ancestors.
     pub const CLI: &str = "cli";
     /// A Kafka broker: `kafka/kafka0`.
     pub const KAFKA: &str = "kafka";
@@ -96,8 +97,8 @@ pub mod port {
     pub const PEER: &str = "peer";
     /// A peer's port for health checks and metrics.
     pub const PEER_OPS: &str = "peer-ops";
-    /// The port on which a peer accepts connections from chaincode. It is used when a Docker daemon or an external builder starts the
-    /// chaincode. With chaincode as a service, the peer connects to the chaincode instead, and has no such port.
+    /// The port on which a peer accepts connections from chaincode. The port is used when a Docker daemon or an external builder starts the
+    /// chaincode. A peer does not have this port if chaincode runs as a service, because the peer then connects to the chaincode.
     pub const PEER_CHAINCODE: &str = "peer-chaincode";
     /// The port of a chaincode server.
     pub const CHAINCODE: &str = "chaincode";
@@ -118,8 +119,8 @@ pub mod port {
     pub const DOCKER: &str = "docker";
 }
 
-/// The names of the certificates, keys and files that the plugins store or render. Most belong to the `msp` role. [`container`] defines
-/// their paths in a container.
+/// The names of the certificates, private keys and files that the plugins store or generate. Most come from the plugin with the `msp` role.
+/// [`container`] defines where they are mounted in a container.
 pub mod item {
     /// An organization's CA certificate, as PEM.
     pub const CA_CERT: &str = "ca-cert";
@@ -131,10 +132,11 @@ pub mod item {
     pub const TLS_CA_CERT: &str = "tlsca-cert";
     /// The private key of an organization's TLS CA. Secret.
     pub const TLS_CA_KEY: &str = "tlsca-key";
-    /// The certificates of the old and the new CA, while the CA is being replaced. The item is blank afterward. Renewing the CA
-    /// certificate also updates this item.
+    /// The stored file that holds both the old and the new CA certificate while the CA is being replaced. The file is blank afterward.
+    /// Renewing the CA certificate also updates this file.
     pub const TRUSTED_CAS: &str = "trusted-cas";
-    /// Like [`TRUSTED_CAS`], but for the TLS CA.
+    /// The stored file that holds both the old and the new TLS CA certificate while the TLS CA is being replaced. It works like
+    /// [`TRUSTED_CAS`].
     pub const TRUSTED_TLS_CAS: &str = "trusted-tlscas";
     /// The signing certificate of an orderer, a peer or a user, as PEM.
     pub const CERT: &str = "cert";
@@ -144,11 +146,11 @@ pub mod item {
     pub const TLS_CERT: &str = "tls-cert";
     /// The TLS key of an orderer, a peer or a user, as PEM. Secret.
     pub const TLS_KEY: &str = "tls-key";
-    /// The name of a CA server's bootstrap administrator. The `ca` role stores it.
+    /// The user name of a CA server's first administrator. The plugin with the `ca` role stores this name.
     pub const CA_ADMIN: &str = "admin";
-    /// The password of a CA server's bootstrap administrator. The `ca` role stores it as a secret.
+    /// The password of a CA server's first administrator. The plugin with the `ca` role stores it as a secret.
     pub const CA_PASSWORD: &str = "password";
-    /// An organization's `NodeOUs` configuration file. The `msp` role renders it.
+    /// An organization's `NodeOUs` configuration file. The plugin with the `msp` role generates it.
     pub const NODE_OUS: &str = "config.yaml";
     /// An organization's certificate revocation list, as PEM. The stack renders it if the `revocationLists` option is set.
     pub const REVOKED: &str = "crl.pem";
@@ -156,11 +158,12 @@ pub mod item {
     pub const GENESIS: &str = "genesis.block";
     /// The genesis block of a channel. The stack generates it.
     pub const BLOCK: &str = "channel.block";
-    /// A marker that the stack stores if another tool created the channel. In that case, [`BLOCK`] may be any config block.
+    /// A stored flag which means that another tool created the channel. For such a channel, the stored [`BLOCK`] may be any config block,
+    /// not only the genesis block.
     pub const IMPORTED: &str = "imported";
 }
 
-/// The names by which the `rotate` command refers to the private keys and certificates that it can replace.
+/// The names of the things that the `rotate` command can replace, such as a node's keys or an organization's CA.
 pub mod rotated {
     /// The signing key and the TLS key of a node or user.
     pub const IDENTITY: &str = "identity";

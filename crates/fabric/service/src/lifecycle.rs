@@ -17,24 +17,25 @@ const STARTUP_SECONDS: u32 = 60;
 /// The maximum duration of [`wait_for_consenters`], which counts against the pod's grace period.
 pub const STOP_SECONDS: u32 = 30;
 
-/// The file in which a peer records where it skipped private data. A line `CHANNEL BLOCK` means that the peer caught up from that block
-/// without waiting for private data.
+/// The file that records which blocks a peer committed without waiting for their private data. Each line has the form `CHANNEL BLOCK`,
+/// where `BLOCK` is the block at which the peer stopped waiting.
 pub const SKIPPED_PRIVATE_DATA: &str = "/var/hyperledger/production/skipped-private-data";
 
-/// Joins scripts, without their comments and indentation.
+/// Concatenates shell scripts into one script, and strips their comments and indentation.
 fn script(parts: &[&str]) -> String {
     let lines = parts.iter().flat_map(|part| part.lines()).map(str::trim);
     let lines: Vec<&str> = lines.filter(|line| !line.starts_with('#')).collect();
     lines.join("\n")
 }
 
-/// Returns a shell command that runs a peer. The command prevents the peer from stalling at a block when no peer has the block's private
-/// data.
+/// Returns a shell script that runs a peer. The script keeps the peer from stalling at blocks whose private data is unavailable.
 ///
-/// A peer waits one minute at each such block. It reads this timeout only at startup. The timeout cannot always be zero, because the peer
-/// would then never fetch private data at commit time. So the script restarts a stalled peer with a timeout of zero. When the peer has
-/// caught up, the script restarts it again with the normal timeout. Fabric's reconciler then fetches any skipped data that other peers
-/// have. A peer that started without ledgers lacks all private data, so it gets a timeout of three seconds instead of zero.
+/// Normally, a peer waits one minute for the private data of each such block. The timeout cannot always be zero, because the peer would
+/// then never fetch private data at commit time. The peer reads the timeout only at startup. So the script restarts a stalled peer with a
+/// timeout of zero. When the peer has caught up, the script restarts it with the normal timeout. Fabric's reconciler then fetches the
+/// skipped data, if other peers have it.
+///
+/// A peer that started without ledgers lacks all private data. Such a peer gets a timeout of three seconds instead of zero.
 pub fn run_peer() -> String {
     format!(
         "{{ {}\nrun_peer {SKIPPED_PRIVATE_DATA}; }}",
@@ -57,11 +58,11 @@ fn command(check: &str, seconds: u32, arguments: &[&str]) -> Vec<String> {
         .collect()
 }
 
-/// Returns a startup probe that waits until the node has opened each ledger in the directory `channels`.
+/// Returns a startup probe that waits until the node has opened all its ledgers. `channels` is the directory that holds the ledgers.
 ///
-/// For a peer, the probe also compares the peer with another peer, whose host name is `sibling`. The peer must catch up with that
-/// sibling, and must discover at least as many peers as the sibling. The probe ignores a sibling that is not ready, because such a
-/// sibling is unreachable through its Service. So two peers never wait for each other.
+/// For a peer, `sibling` is the host name of a second peer to compare with. The probe then also waits until this peer has caught up with
+/// the sibling, and has discovered at least as many peers. If the sibling is not ready, its Service is unreachable and the probe skips the
+/// comparison. So two peers never wait for each other.
 pub fn startup_probe(metrics_port: &str, channels: &str, sibling: Option<&str>) -> Value {
     let mut arguments = vec![metrics_port, channels];
     arguments.extend(sibling.into_iter().flat_map(|host| [host, metrics_port]));
@@ -87,10 +88,11 @@ pub fn readiness_probe(metrics_port: &str, sibling: &str) -> Value {
     })
 }
 
-/// Returns a `preStop` hook that delays the shutdown of a Raft orderer while its channels would lose quorum without it.
+/// Returns a `preStop` hook for a Raft orderer. The hook delays the shutdown as long as stopping this orderer would break the quorum of a
+/// channel.
 ///
-/// A readiness probe cannot do this job. It cannot wait for a restarted orderer to rejoin Raft, because the leader reaches that orderer
-/// only after its pod is ready.
+/// A readiness probe cannot protect the quorum, because it cannot wait for a restarted orderer to rejoin Raft. The Raft leader can reach
+/// that orderer only after the orderer's pod is ready.
 pub fn wait_for_consenters(metrics_port: &str) -> Value {
     json!({"exec": {"command": command(KEEPS_QUORUM, STOP_SECONDS, &[metrics_port])}})
 }
@@ -103,7 +105,7 @@ mod tests {
 
     use super::*;
 
-    /// Serves metrics, and returns the port.
+    /// Starts a test HTTP server that serves the given Prometheus metrics. Returns the server's port.
     fn serve(metrics: &[(&str, &str)]) -> String {
         let lines = metrics
             .iter()
@@ -122,7 +124,8 @@ mod tests {
         port.to_string()
     }
 
-    /// Returns whether the check passes. Also asserts that the script exits successfully at its time limit.
+    /// Runs a probe's shell script (`check`), and returns whether the probed condition holds. Also asserts that the script exits
+    /// successfully when its wait times out.
     fn passes(check: &str, arguments: &[&str]) -> bool {
         let mut words = command(check, 0, arguments);
         words[2].push_str(" && { check \"$@\"; echo $?; }");
@@ -187,9 +190,12 @@ mod tests {
     }
 
     /// Runs the peer's start script with a fake peer. The fake peer exits with code 7 after the script has read its metrics 20 times.
-    /// `busy` is a shell expression for the total seconds that the peer has spent committing blocks. In that expression, `$n` is the
-    /// number of metrics reads so far. Returns the private data timeout that the peer had at each start, and the record of skipped
-    /// blocks.
+    ///
+    /// `busy` is a shell expression that computes a metric: the total seconds that the peer has spent committing blocks. In that
+    /// expression, `$n` is the number of metrics reads so far.
+    ///
+    /// Returns two texts. The first lists the peer's private data timeout at each start. The second is the file in which the script records
+    /// skipped private data.
     fn starts(busy: &str, channel: &str) -> (String, String) {
         let fakes = r#"
 sleep() { until [ -e running ]; do [ -e starts ] && command sleep 0.01 || exit; done; [ ! -e done ]; }

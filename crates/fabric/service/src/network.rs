@@ -1,4 +1,5 @@
-//! Looks up subjects, their parents and children, and node addresses in a topology.
+//! Lookups in a chain's topology, which is the list of its subjects (organizations, nodes, channels and so on). Finds a subject, its
+//! parent, its children and its network addresses.
 
 use std::collections::HashMap;
 
@@ -23,7 +24,8 @@ pub struct SessionInput {
     pub expose: Value,
 }
 
-/// The topology of a chain, indexed by subject ID. It also holds the Fabric release and the chain-wide options.
+/// An index of a chain's subjects (organizations, nodes, channels and so on) by ID. It also holds the Fabric release and the chain-wide
+/// options.
 #[derive(Debug)]
 pub struct Network {
     /// The complete topology.
@@ -62,12 +64,13 @@ impl Network {
             .ok_or_else(|| refuse("subject", "", format!("subject {id} not found")))
     }
 
-    /// Returns the subject for the chain itself.
+    /// Returns the root subject, which represents the whole chain.
     pub fn chain(&self) -> Result<&Subject, Diagnostics> {
         self.subject(CHAIN)
     }
 
-    /// Returns the subjects of a kind, sorted by ordinal as in the topology. Includes subjects that other parties own.
+    /// Returns all subjects of one kind, such as all peers, sorted by their ordinal number. The result includes subjects that other parties
+    /// of the network own.
     pub fn of_kind<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Subject> {
         self.topology
             .subjects
@@ -75,7 +78,7 @@ impl Network {
             .filter(move |subject| subject.kind == kind)
     }
 
-    /// Returns the subjects of a kind that have the given parent.
+    /// Returns the children of a subject that have the given kind, such as the peers of an organization.
     pub fn children<'a>(
         &'a self,
         parent: &'a str,
@@ -94,10 +97,10 @@ impl Network {
         self.subject(parent)
     }
 
-    /// Returns the subject itself if it is an organization, or else the nearest organization among its ancestors.
+    /// Returns the organization that a subject, such as a peer, belongs to. For an organization, returns that organization itself.
     pub fn org<'a>(&'a self, of: &'a Subject) -> Result<&'a Subject, Diagnostics> {
         let mut at = of;
-        // Limit the loop, in case the parents form a cycle. The real hierarchy of subjects has fewer levels than this limit.
+        // Walk up through the parents, but stop after 8 steps in case the parents form a cycle. A valid topology has fewer levels.
         for _ in 0..8 {
             if at.kind == kind::ORG {
                 return Ok(at);
@@ -135,10 +138,10 @@ impl Network {
         Some((host.to_owned(), port.parse().ok()?))
     }
 
-    /// Returns the host and port that a subject advertises to all members of a channel, in any cluster.
+    /// Returns the host and port that a node advertises to all members of a channel, in any cluster. The result is used for orderer
+    /// endpoints, consenters, anchor peers and gossip endpoints.
     ///
-    /// This is the subject's external address. A subject without an external address uses [`address`](Self::address). The result is used
-    /// for orderer endpoints, consenters, anchor peers and gossip endpoints.
+    /// The result is the node's external address, if it has one. Otherwise it is the in-cluster address from [`address`](Self::address).
     pub fn published(&self, to: &Subject, port: &str) -> Result<(String, u16), Diagnostics> {
         Self::outside(to, port).map_or_else(|| self.address(to, port), Ok)
     }

@@ -23,8 +23,8 @@ pub struct InvalidTransaction {
 }
 
 impl InvalidTransaction {
-    /// Returns how the caller should handle the error. A read conflict can be retried with a new proposal. A duplicate of a committed
-    /// transaction needs no action.
+    /// Returns how the caller should handle the error. After a read conflict, the caller can retry with a new proposal. If the transaction
+    /// duplicates a committed transaction, the caller needs to do nothing.
     pub fn verdict(&self) -> Verdict {
         match TxValidationCode::try_from(self.code) {
             Ok(TxValidationCode::MvccReadConflict | TxValidationCode::PhantomReadConflict) => {

@@ -1,7 +1,8 @@
 //! Finds the latest config block of a channel.
 //!
-//! Fabric has no request for this block. Instead, fetch the newest block, read the config block's number from its metadata, and fetch
-//! that block. Since Fabric 1.4.1, orderers write the number in the signatures slot. Earlier releases use the `LastConfig` slot.
+//! Fabric has no request for this block. Instead, fetch the newest block, read the config block's number from its metadata, and fetch the
+//! block with that number. Block metadata is a list of slots. Since Fabric 1.4.1, orderers write the number in the slot that holds the
+//! signatures. Earlier releases use the `LastConfig` slot.
 
 use fabric_proto::Message;
 use fabric_proto::common::{Block, BlockMetadataIndex, LastConfig, Metadata, OrdererBlockMetadata};
@@ -22,7 +23,7 @@ pub enum ConfigBlockError {
         #[source]
         source: fabric_proto::prost::DecodeError,
     },
-    /// The metadata refers to a later block.
+    /// The block's metadata names a config block with a higher number than the block itself, which is impossible.
     #[error("block {block} refers to a later block ({index}) as its last config block")]
     Later {
         block: u64,
@@ -31,7 +32,8 @@ pub enum ConfigBlockError {
     },
 }
 
-/// Returns the number of the latest config block at the height of `block`. If `block` is a config block, this is its own number.
+/// Reads the number of the latest config block from the metadata of `block`. If `block` is itself a config block, the result is its own
+/// number.
 ///
 /// Fails if the metadata is malformed or missing, as in a block that was copied without its metadata.
 pub fn last_config(block: &Block) -> Result<u64, ConfigBlockError> {
@@ -41,8 +43,8 @@ pub fn last_config(block: &Block) -> Result<u64, ConfigBlockError> {
     let index = if signatures.value.is_empty() {
         let slot = BlockMetadataIndex::LastConfig as usize;
         let last = metadata(block, number, slot)?;
-        // Detect missing metadata. A config block number of 0 is encoded as an empty value, but such a slot still has signatures. A
-        // completely empty slot is valid only in block 0.
+        // Fail if the metadata slot is completely empty, which is valid only in block 0. In later blocks, the slot always has signatures.
+        // This is true even if its value is empty, which encodes the config block number 0.
         if last.encoded_len() == 0 && number != 0 {
             return Err(ConfigBlockError::Missing {
                 block: number,
@@ -142,14 +144,14 @@ mod tests {
 
     #[test]
     fn later_blocks_point_back() {
-        // Metadata{value: OrdererBlockMetadata{last_config: {index: 5}}}
+        // These bytes encode the protobuf message `Metadata{value: OrdererBlockMetadata{last_config: {index: 5}}}`.
         let signatures: &[u8] = &[0x0a, 4, 0x0a, 2, 8, 5];
         assert_eq!(last_config(&block(9, &[signatures])).unwrap(), 5);
         assert!(matches!(
             last_config(&block(4, &[signatures])),
             Err(ConfigBlockError::Later { .. })
         ));
-        // Fabric 1.4: the signatures slot has no value, and slot 1 has LastConfig{index: 3}.
+        // Test the block metadata format of Fabric 1.4. The signatures slot has no value, and slot 1 holds the config block number, 3.
         let signed = Metadata {
             value: Vec::new(),
             signatures: vec![MetadataSignature::default()],

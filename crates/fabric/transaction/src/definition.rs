@@ -95,8 +95,8 @@ pub struct Definition {
     pub name: String,
     /// The version, as free-form text. It is informational only.
     pub version: String,
-    /// The sequence number, starting at 1. In a requested definition, 0 means that the number is chosen automatically. The number then
-    /// increases only if the definition differs from the committed definition.
+    /// The sequence number of the definition, starting at 1. A caller can pass 0 to select the number automatically. An unchanged
+    /// definition then keeps the committed number, and a changed definition gets the next number.
     pub sequence: i64,
     /// The name of the endorsement plugin.
     pub endorsement_plugin: String,
@@ -146,7 +146,7 @@ pub enum InvalidDefinition {
     },
 }
 
-/// Returns whether a signature from any single principal satisfies the rule.
+/// Returns whether the policy rule is a plain `OR`, which needs a signature from only one of its principals.
 fn is_any_of(rule: &SignaturePolicy) -> bool {
     match &rule.r#type {
         Some(SignatureRule::NOutOf(gate)) => gate.n == 1 && gate.rules.iter().all(is_any_of),
@@ -293,8 +293,8 @@ impl Definition {
         all
     }
 
-    /// Returns the fields that differ between two definitions, ignoring the sequence number. Until a sequence is committed, an
-    /// organization can approve different content for it.
+    /// Returns the fields that differ between two chaincode definitions, ignoring the sequence number. Two definitions with the same number
+    /// can differ, because an organization may change its approval until that number is committed.
     pub fn differences_of_content(&self, other: &Self) -> Vec<Difference> {
         let mut all = Vec::new();
         let mut compare = |part, ours: &str, theirs: &str| {
@@ -355,7 +355,7 @@ impl Definition {
         all
     }
 
-    /// Builds the argument of `CommitChaincodeDefinition` and `CheckCommitReadiness`.
+    /// Builds the request message for the lifecycle functions `CommitChaincodeDefinition` and `CheckCommitReadiness`.
     pub fn commit_args(&self) -> CommitChaincodeDefinitionArgs {
         CommitChaincodeDefinitionArgs {
             sequence: self.sequence,
@@ -369,8 +369,8 @@ impl Definition {
         }
     }
 
-    /// Builds the argument of `ApproveChaincodeDefinitionForMyOrg`. Without a package ID, the organization approves the definition but
-    /// does not endorse.
+    /// Builds the request message for `ApproveChaincodeDefinitionForMyOrg`. If `package_id` is `None`, the organization approves the
+    /// definition, but its peers will not run the chaincode or endorse its transactions.
     pub fn approve_args(&self, package_id: Option<&str>) -> ApproveChaincodeDefinitionForMyOrgArgs {
         let commit = self.commit_args();
         let source = match package_id {
@@ -394,7 +394,8 @@ impl Definition {
         }
     }
 
-    /// Converts the argument of a commit to a definition. The argument of an approval starts with the same fields.
+    /// Converts a `CommitChaincodeDefinition` request message to a definition. An approval request starts with the same fields, so it can
+    /// be decoded as this message too.
     pub fn from_commit_args(args: &CommitChaincodeDefinitionArgs) -> Self {
         Self {
             name: args.name.clone(),
@@ -412,7 +413,7 @@ impl Definition {
         (!self.collections.config.is_empty()).then(|| self.collections.clone())
     }
 
-    /// Converts a peer's response about the committed definition.
+    /// Builds a definition from a peer's response to `QueryChaincodeDefinition`, which returns the committed definition.
     pub fn from_committed(name: &str, result: &QueryChaincodeDefinitionResult) -> Self {
         Self {
             name: name.to_owned(),
@@ -426,11 +427,12 @@ impl Definition {
         }
     }
 
-    /// Converts a peer's response about the definition and package that its organization has approved.
+    /// Builds an approval from a peer's response to `QueryApprovedChaincodeDefinition`. The response holds the definition and the package
+    /// that the peer's organization has approved.
     pub fn from_approved(name: &str, result: &QueryApprovedChaincodeDefinitionResult) -> Approved {
         let source = result.source.as_ref().and_then(|s| s.r#type.as_ref());
         let package_id = match source {
-            // A peer returns an empty ID if the organization approved without a package.
+            // Treat an empty package ID as no package. A peer returns an empty ID if the organization approved without a package.
             Some(ChaincodeSourceKind::LocalPackage(package)) if !package.package_id.is_empty() => {
                 Some(package.package_id.clone())
             }

@@ -43,7 +43,7 @@ pub enum EndorsementError {
         #[source]
         source: AnswerError,
     },
-    /// The call succeeded but was not endorsed, because it named no channel.
+    /// The call succeeded, but the response has no endorsement. Peers do not endorse a proposal that names no channel.
     #[error("peer {peer} responded without an endorsement: only calls on a channel are endorsed")]
     Unsigned { peer: String },
     /// The response belongs to another proposal.
@@ -132,7 +132,7 @@ pub fn combine_endorsements(
             }
             Some(_) => {}
         }
-        // An endorser that replied twice counts once.
+        // Add only one endorsement per endorser, even if an endorser replied twice.
         if let Some((_, endorsed)) = &mut endorsed
             && endorsers.insert(&endorsement.endorser)
         {

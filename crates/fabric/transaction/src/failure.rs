@@ -56,8 +56,8 @@ pub fn verdict(status: i32, text: &str) -> Verdict {
     known_error(text).map_or(by_status, |known| known.verdict)
 }
 
-/// The known errors. An entry matches if the message contains all of its fragments. The first match wins, so specific entries come
-/// before general entries.
+/// The known error messages of Fabric nodes. Each entry has a list of substrings, how to handle the error, and an explanation. An entry
+/// matches if the message contains all its substrings. The first match wins, so specific entries come before general entries.
 const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
     // Errors which mean that the network is already in the requested state.
     (

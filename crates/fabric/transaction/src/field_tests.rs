@@ -1,5 +1,5 @@
-//! Compares encoded messages with reference hashes from Fabric 2.5.16. The reference messages were built with the same functions that
-//! Fabric's own client uses. They had the same input as these tests, and a fixed nonce, time and signature.
+//! Checks that this crate encodes messages exactly as Fabric 2.5.16 does, by comparing hashes. The reference hashes come from messages that
+//! were built with the Go functions of Fabric's own client. Both sides use the same input, and a fixed nonce, time and signature.
 
 use fabric_proto::peer::{
     ApplicationPolicy, ChaincodeAction, ChaincodeType, CollectionConfig, CollectionConfigKind,

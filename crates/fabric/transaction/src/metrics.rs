@@ -27,8 +27,8 @@ pub struct MetricsError {
 pub struct Metrics {
     /// The state of each channel, by name.
     pub channels: BTreeMap<String, Channel>,
-    /// The number of pending requests in a BFT orderer's pool. It is set only if the metric has no channel label. If the number stays
-    /// above 0 while the other orderers report 0, this orderer is stuck and needs a restart.
+    /// The number of pending requests in a BFT orderer's request pool. This field is set only if the orderer reports the metric without a
+    /// channel label. An orderer is stuck and needs a restart if its number stays above 0 while the other orderers report 0.
     pub pool: Option<u64>,
 }
 
@@ -53,7 +53,8 @@ pub struct Channel {
     pub committed_block: Option<u64>,
     /// The consenter ID of the BFT leader.
     pub bft_leader: Option<u64>,
-    /// The consenter ID of the current BFT view's leader. Unlike `bft_leader`, it also changes while no blocks are produced.
+    /// The consenter ID of the leader in the current BFT view. This value changes even while the channel produces no blocks, whereas
+    /// `bft_leader` does not.
     pub bft_view_leader: Option<u64>,
     /// The number of blocks in the ledger (`ledger_blockchain_height`).
     pub height: Option<u64>,
@@ -66,8 +67,8 @@ pub struct Channel {
 }
 
 impl Channel {
-    /// Returns whether the orderer is an active consenter of the channel. An orderer that should be a consenter becomes a follower if its
-    /// TLS key is missing from the channel config.
+    /// Returns whether the orderer is an active consenter of the channel. If the channel config lacks the orderer's TLS key, the orderer is
+    /// only a follower, even if it was meant to be a consenter.
     pub fn takes_part(&self) -> bool {
         self.relation == Some(Relation::Consenter) && self.status == Some(State::Active)
     }

@@ -51,13 +51,14 @@ pub enum OpenError {
         /// The chaincode named in the input.
         input: String,
     },
-    /// The proposal has transient data, which anyone with the file could read.
+    /// The proposal contains transient data, which is private. A proposal file must not contain such data, because anyone with the file
+    /// could read it.
     #[error("it contains private data (a transient map), which must not be stored in a file")]
     Private,
     /// The transaction does not have exactly one action.
     #[error("it has {0} actions, expected 1")]
     Actions(usize),
-    /// The action and the header belong to different proposals.
+    /// The transaction's action was created for a different proposal than the transaction's header.
     #[error("its action and its header belong to different proposals")]
     Action,
 }
@@ -154,7 +155,8 @@ impl PreparedProposal {
     }
 }
 
-/// Decodes a transaction envelope into its proposal and one response per endorsement. The proposal lacks the creator's signature.
+/// Decodes a transaction envelope. Returns the original proposal, and one proposal response for each endorsement. The returned proposal is
+/// unsigned, because a transaction does not contain the proposal's signature.
 ///
 /// Fails in the same cases as [`PreparedProposal::open`].
 pub fn transaction(

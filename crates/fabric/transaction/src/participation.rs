@@ -10,7 +10,7 @@ use thiserror::Error;
 
 use crate::failure::Verdict;
 
-/// The path of the channel collection. GET lists the channels, and POST joins a channel.
+/// The URL path for an orderer's channels. A GET request lists the channels, and a POST request joins a channel.
 pub const CHANNELS: &str = "/participation/v1/channels";
 /// The default limit on the size of a request body. `ORDERER_CHANNELPARTICIPATION_MAXREQUESTBODYSIZE` overrides it.
 pub const MAX_BODY: usize = 1024 * 1024;
@@ -104,7 +104,7 @@ pub enum Relation {
 pub enum State {
     /// The channel is running.
     Active,
-    /// The orderer is catching up. It fetches all blocks up to the config block from its join request.
+    /// The orderer is catching up. It is fetching all blocks up to the config block that it received when it joined the channel.
     Onboarding,
     /// The channel is not running, because the orderer was removed from the consenter set.
     Inactive,
@@ -186,8 +186,8 @@ pub enum ParticipationError {
 }
 
 impl ParticipationError {
-    /// Returns how the caller should handle the error. [`Verdict::Done`] only means that the orderer has a channel with the same name. In
-    /// that case, verify that it is the intended channel.
+    /// Returns how the caller should handle the error. After a join request, [`Verdict::Done`] only means that the orderer already has a
+    /// channel with the same name. The caller must verify that this channel is the intended one.
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Exists(_) => Verdict::Done,
@@ -268,7 +268,7 @@ fn refusal(status: u16, body: &[u8]) -> ParticipationError {
     struct Refusal {
         error: String,
     }
-    // A proxy may return an HTML page instead of JSON.
+    // Use the error message from the JSON body. If the body is not JSON, such as an HTML page from a proxy, use its first 200 characters.
     let text = serde_json::from_slice(body).map_or_else(
         |_| String::from_utf8_lossy(body).chars().take(200).collect(),
         |refusal: Refusal| refusal.error,

@@ -42,8 +42,8 @@ pub fn is_read_only(response: &ProposalResponse) -> bool {
         .is_some_and(|namespaces| namespaces.iter().all(only_reads))
 }
 
-/// Finds the private data that is missing from a delivered block. Returns the chaincode and collection of each affected write. Only valid
-/// transactions count.
+/// Finds the private data that a peer did not include with a delivered block. Returns the chaincode name and the collection name for each
+/// write whose data is missing. Ignores invalid transactions.
 pub fn missing_private_data(delivered: &BlockAndPrivateData) -> Vec<(String, String)> {
     let block = delivered.block.iter();
     let codes = block

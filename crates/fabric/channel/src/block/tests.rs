@@ -23,7 +23,7 @@ fn hashes_of_block_0_are_those_that_peers_report() {
         hash_of(vectors::SOLO),
         "OSMPEKWe3ws+1/y300BQB9KPWhu6VEtOEIgqIi5MpYE="
     );
-    // The fixture for this block only exists as JSON.
+    // Load the block from JSON, because this fixture has no binary form.
     let created = vectors::created_json();
     let header = BlockHeader {
         number: 0,
@@ -112,7 +112,7 @@ fn every_vector_decodes_to_what_the_tool_shows() {
 fn a_decoded_block_encodes_to_an_equal_one() {
     for (name, bytes) in vectors::BLOCKS {
         let block = decode_config_block(bytes).unwrap();
-        // The outer block contains no maps, so its encoding must be identical.
+        // Re-encoding the block must produce identical bytes. The `Block` message itself has no map fields, whose order could vary.
         assert!(block.block.encode_to_vec() == bytes, "{name}");
         // Go writes map entries in random order, so the bytes can differ. Compare only the length and the decoded value.
         let again = block.config_envelope.encode_to_vec();

@@ -9,8 +9,8 @@ use super::{EditError, Endpoint, add_endpoint, decode, group, remove_endpoint, s
 use crate::model::BftConsenter;
 use crate::tree::{ADMINS, CHANNEL, ORDERER, bft_block_validation, bft_mapping, guarded, value};
 
-/// The name of the block validation policy. Orderers require this policy to list all consenters and nobody else, in the order of the
-/// consenter set.
+/// The name of the policy that defines who must sign a block. With BFT, this policy must list exactly the consenters, in the same order as
+/// the consenter set.
 const VALIDATION: &str = "BlockValidation";
 
 fn model(one: &Consenter) -> BftConsenter {

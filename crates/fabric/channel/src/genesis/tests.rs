@@ -6,9 +6,10 @@ use crate::json::block_json;
 use crate::model::Consensus;
 use crate::vectors;
 
-/// Builds `channel` with the fixture's nonce and time, and compares the resulting JSON with `expected`.
+/// Builds the genesis block of `channel`, and asserts that its JSON form equals `expected`. The block gets the same nonce and timestamp as
+/// the expected block.
 ///
-/// The data hash is excluded, because Go writes map entries in random order. The tests in `block` check that hash.
+/// The comparison skips the data hash, because Go writes map entries in random order. The tests in the `block` module check that hash.
 fn same(channel: &Channel, mut expected: Value) {
     let block = genesis_block(channel, &vectors::seed_of(&expected)).unwrap();
     let mut found = block_json(&block).unwrap();
@@ -153,7 +154,7 @@ fn every_vector_is_built_again_from_what_was_read() {
         let channel = crate::read::channel_model(block.channel_id(), &block.group).unwrap();
         let again = channel_group(&channel).unwrap();
         assert_eq!(again, block.group, "{name}");
-        // The tests in `block` check that re-encoding preserves the original length.
+        // The tests in the `block` module check that a block has the same length after it is decoded and encoded again.
         assert!(
             again.encode_to_vec() == block.group.encode_to_vec(),
             "{name}"

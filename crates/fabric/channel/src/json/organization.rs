@@ -168,7 +168,7 @@ fn msp(config: Field<'_>) -> FabricMspConfig {
     }
 }
 
-/// An organization has no subgroups, so all its policies are signature policies.
+/// Parses a policy of an organization as a signature policy. Implicit meta policies need child groups, and an organization has none.
 fn policy(entry: Field<'_>) -> ConfigPolicy {
     let envelope = entry
         .get("policy")

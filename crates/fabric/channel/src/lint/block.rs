@@ -32,7 +32,7 @@ pub fn check_channel_id(id: &str) -> Result<(), &'static str> {
     }
 }
 
-/// Returns whether `slot` decodes as the signatures slot of the block metadata.
+/// Returns whether the bytes (`slot`) are a valid encoding of the block metadata entry that holds the orderers' signatures.
 fn is_signatures(slot: &[u8]) -> bool {
     Metadata::decode(slot)
         .is_ok_and(|one| OrdererBlockMetadata::decode(one.value.as_slice()).is_ok())
@@ -80,7 +80,8 @@ impl Linter<'_> {
         let signature_header = &block.envelope.signature_header;
         let channel_header = &block.envelope.channel_header;
         let expected = transaction_id(&signature_header.nonce, &signature_header.creator);
-        // A genesis block that was created through a system channel has no transaction ID.
+        // Check the transaction ID only if the config sequence is 0. This skips genesis blocks that were created through a system channel,
+        // because they have no transaction ID.
         if channel_header.tx_id != expected && block.config.sequence == 0 {
             self.add(
                 Severity::Warning,

@@ -6,7 +6,8 @@ use super::{Linter, Severity, path_of};
 use crate::model::Release;
 use crate::tree::{APPLICATION, CHANNEL, ORDERER};
 
-/// The channel capabilities in ascending order, each with the first release that supports it. The next two tables have the same format.
+/// The channel capabilities in ascending order, each with the first Fabric release that supports it. The capability tables for the other
+/// config groups, below, have the same format.
 const CHANNEL_LEVEL: [(&str, Release); 6] = [
     ("V1_1", Release::V1_4),
     ("V1_3", Release::V1_4),
@@ -57,7 +58,8 @@ impl Linter<'_> {
             .map(|value| value.capabilities.into_keys().collect())
     }
 
-    /// Returns the [`channel_level`] of the root group.
+    /// Returns the rank of the channel's highest capability, as [`channel_level`] defines it. Reads the capabilities of the root config
+    /// group.
     pub(super) fn root_level(&self) -> i32 {
         channel_level(&crate::read::capability_names(self.root))
     }

@@ -21,7 +21,7 @@ const RSA: &str = "1.2.840.113549.1.1.1";
 const ED25519: &str = "1.3.101.112";
 const CURVES: [&str; 3] = ["1.3.132.0.33", "1.3.132.0.34", "1.3.132.0.35"];
 
-/// The root and intermediate CAs for either identities or TLS.
+/// One set of an MSP's root and intermediate CAs. An MSP has two such sets: one for identities and one for TLS.
 #[derive(Default)]
 pub(super) struct Authorities {
     pub roots: Vec<Certificate>,
@@ -150,8 +150,8 @@ impl Linter<'_> {
             self.check_self_signature(path, root);
         }
         self.duplicate_authorities(path, &own);
-        // Check membership only if the MSP has a root CA, because otherwise every check would fail. A separate rule reports the missing
-        // root CA.
+        // Check that certificates chain to the MSP's CAs only if the MSP has a root CA. Without a root CA, every such check would fail. A
+        // separate rule reports the missing root CA.
         if !own.roots.is_empty() {
             self.units(path, config, &own);
             for admin in &admins {
@@ -180,8 +180,8 @@ impl Linter<'_> {
                     .key_usage()
                     .is_some_and(|usage| !usage.contains(KeyUsage::KEY_CERT_SIGN))
             {
-                // Report the missing key usage only for TLS CAs. Nodes completely reject an identity root CA that lacks it, and
-                // `check_self_signature` reports that case.
+                // Report that this TLS CA lacks the key usage for signing certificates. For the root CA of identities,
+                // `check_self_signature` reports the same problem, because nodes then reject the CA completely.
                 self.add(
                     Severity::Broken,
                     "authority-usage",
@@ -246,8 +246,8 @@ impl Linter<'_> {
         }
     }
 
-    /// Checks that a root CA is self-signed. Nodes normalize the signature of each CA certificate. To do that, they need the public key
-    /// of the certificate's issuer.
+    /// Checks that a root CA certificate is self-signed. Nodes need the issuer of each CA certificate, because they use the issuer's public
+    /// key to convert the signature to low-S form.
     fn check_self_signature(&mut self, path: &str, root: &Certificate) {
         if !root.is_ecdsa_signed() || check::authority(root).is_err() {
             return;
@@ -268,8 +268,8 @@ impl Linter<'_> {
         }
     }
 
-    /// Reports each CA that is listed with two certificates that share a name and a key. An identity from such a CA has two valid
-    /// certificate chains, but nodes require exactly one chain.
+    /// Reports a CA that the MSP lists twice, as two certificates with the same name and public key. An identity from that CA then has two
+    /// valid certificate chains, but nodes require exactly one chain.
     fn duplicate_authorities(&mut self, path: &str, own: &Authorities) {
         let all: Vec<&Certificate> = own.all().collect();
         for (number, one) in all.iter().enumerate() {

@@ -279,8 +279,8 @@ impl Linter<'_> {
         }
     }
 
-    /// Checks a consenter's TLS certificate as orderers do. Orderers ignore its validity period in the config, but TLS clients enforce
-    /// it when they connect.
+    /// Checks a consenter's TLS certificate in the same way as orderers do. Orderers accept an expired certificate in the channel config,
+    /// but TLS clients reject an expired certificate when they connect.
     fn certificate(
         &mut self,
         path: &str,
@@ -318,8 +318,8 @@ impl Linter<'_> {
             .now
             .is_some_and(|now| read.validity().at(now) == ValidityState::Expired)
         {
-            // An expired certificate is only a warning. Orderers compare only the public key, so the consenter still works if it serves a
-            // renewed certificate.
+            // Report an expired certificate only as a warning. The consenter may already serve a renewed certificate with the same key.
+            // That works, because orderers compare only the public key.
             self.add(
                 Severity::Warning,
                 "consenter-expired",

@@ -144,7 +144,7 @@ fn administrators_by_unit_need_a_capability() {
         has(&found, "node-ous-capability", Severity::Broken),
         "{found:#?}"
     );
-    // The same channel description works once its MSPs list the admin certificates.
+    // The same channel passes the linter after the admin certificates are added to its MSPs.
     let all = channel.consortiums.values_mut().flatten();
     let [root, admin] = certificates::root_and_administrator();
     for organization in channel.organizations.iter_mut().chain(all) {
@@ -263,8 +263,8 @@ fn roles_need_units() {
             .find(|one| one.path == path && one.code == "policy-role")
             .map(|one| one.severity)
     };
-    // The Endorsement policy requires the peer role, and no identity has that role now. The Readers policy still works, because admins
-    // satisfy it.
+    // Expect a finding for the Endorsement policy, but not for the Readers policy. Endorsement requires the peer role, which no identity
+    // has now. Admins can still satisfy Readers.
     assert_eq!(
         severity("/Channel/Application/Org1MSP/Endorsement"),
         Some(Severity::Broken)

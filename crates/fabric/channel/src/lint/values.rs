@@ -141,7 +141,7 @@ impl Linter<'_> {
                 "set preferred_max_bytes to at most absolute_max_bytes",
             );
         }
-        // Messages between nodes are limited to 100 MiB, including headers.
+        // Warn if a block may exceed 99 MiB. Messages between nodes are limited to 100 MiB, including headers.
         if size.absolute_max_bytes > 99 * 1024 * 1024 {
             self.add(
                 Severity::Warning,

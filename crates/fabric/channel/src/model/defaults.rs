@@ -78,10 +78,10 @@ pub fn application_organization_policies(
 }
 
 impl Release {
-    /// Returns the default capability of the root group.
+    /// Returns the default capability of the channel's root config group.
     ///
-    /// Fabric 3.x needs `V3_0` only for BFT, but Raft channels get it by default too. The reason is that `V3_0` makes per-organization
-    /// orderer endpoints mandatory, and peers use those endpoints.
+    /// On Fabric 3.x the default is `V3_0`, even for Raft, although only BFT requires it. `V3_0` ensures that each ordering organization
+    /// lists its own orderer endpoints, which peers use.
     pub fn channel_capability(self) -> &'static str {
         match self {
             Self::V1_4 => "V1_4_3",

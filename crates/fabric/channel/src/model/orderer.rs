@@ -21,8 +21,8 @@ pub struct Orderer {
     /// The size limits of blocks.
     #[serde(default)]
     pub batch_size: BatchSize,
-    /// The maximum number of channels that a system channel may create, or 0 for no limit. `None` also means no limit, but omits the
-    /// value from the encoding, as Fabric's tools do.
+    /// The maximum number of channels that a system channel may create. Both `Some(0)` and `None` mean no limit. With `None`, the encoded
+    /// config omits the value, as Fabric's tools do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_channels: Option<u64>,
     /// The global orderer addresses, as `host:port`. Channels below capability `V1_4_2` need them, because those channels have no
@@ -186,7 +186,8 @@ pub struct BftOptions {
     pub request_pool_size: u64,
     /// The time before a pending request is forwarded to the leader.
     pub request_forward_timeout: String,
-    /// How long a node waits after it has forwarded a request. If the request is still pending then, the node complains about the leader.
+    /// How long a node waits for the leader to order a forwarded request. After this time, the node reports the leader as faulty to the
+    /// other nodes.
     pub request_complain_timeout: String,
     /// The time before a pending request is dropped.
     pub request_auto_remove_timeout: String,

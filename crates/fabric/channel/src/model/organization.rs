@@ -113,8 +113,8 @@ pub struct NodeOus {
 }
 
 impl NodeOus {
-    /// Returns the standard OUs `client`, `peer`, `admin` and `orderer`. If `authority` is set, it is the PEM certificate of the only CA
-    /// that may issue identities with these OUs. `None` allows any of the MSP's CAs.
+    /// Returns the standard OUs: `client`, `peer`, `admin` and `orderer`. To accept these OUs from only one CA, pass that CA's PEM
+    /// certificate as `authority`. With `None`, any of the MSP's CAs may issue identities with these OUs.
     pub fn usual(authority: Option<&str>) -> Self {
         let unit = |name: &str| {
             Some(OrganizationalUnit {

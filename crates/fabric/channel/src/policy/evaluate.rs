@@ -168,7 +168,7 @@ fn satisfied_by(group: &ConfigGroup, policy: &Policy, msps: &MemberSet) -> bool 
         Ok(PolicyType::ImplicitMeta) => decode_implicit(policy).is_ok_and(|policy| {
             let all = group.groups.len();
             let needed = match ImplicitMetaRule::try_from(policy.rule) {
-                // Without child groups, the policy is trivially satisfied.
+                // If the group has no child groups, the implicit meta policy needs no signatures.
                 Ok(_) if all == 0 => 0,
                 Ok(ImplicitMetaRule::Any) => 1,
                 Ok(ImplicitMetaRule::All) => all,
@@ -186,10 +186,11 @@ fn satisfied_by(group: &ConfigGroup, policy: &Policy, msps: &MemberSet) -> bool 
     }
 }
 
-/// Returns the smallest set of additional organizations that is needed to satisfy a policy. The organizations in the parameter `have`
-/// already count, and are not part of the result. Returns `None` if even all organizations together cannot satisfy the policy.
+/// Returns the smallest set of organizations that must still sign to satisfy a policy. The parameter `have` lists the organizations that
+/// already count as signers. Returns `None` if even all organizations together cannot satisfy the policy.
 ///
-/// Ties are broken by name. With more than 12 candidates, the result has no redundant member, but may not be the smallest possible set.
+/// If several sets have the same size, the organizations' names decide. With more than 12 candidates, the search is approximate. Every
+/// organization in the result is then needed, but a smaller set may exist.
 pub fn smallest_set(
     root: &ConfigGroup,
     policy: &PolicyPath,

@@ -26,8 +26,8 @@ pub fn channel_creation(channel: &Channel) -> Result<ConfigUpdate, UpdateError> 
         return Err(incomplete(channel, "peer organization"));
     }
     let profile = channel_group(channel)?;
-    // Build the template from which the orderer creates the channel. The template has only the organizations, so the update must supply
-    // the values and policies of the Application group.
+    // Build the initial config that the orderer uses as a template for a new channel. The template contains only the organizations. So the
+    // update must add the values and policies of the Application group.
     let mut template = profile.clone();
     if let Some(application) = template.groups.get_mut(APPLICATION) {
         application.values.clear();

@@ -1,7 +1,8 @@
-//! Computes the update between two configs, as `configtxlator` does.
+//! Computes the update between two channel configs, as `configtxlator` does.
 //!
-//! A group's version is incremented if the group gains or loses a member, or if its modification policy changes. For such a group, the
-//! update lists all members. An unchanged member is listed with only its version. For any other group, the update lists only the changes.
+//! A config group's members are its values, policies and child groups. The update increments a group's version if the group gains or loses
+//! a member, or if its modification policy changes. The update must then list all members of the group. For an unchanged member, it lists
+//! only the version. If a group keeps its version, the update lists only the changed members.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +70,7 @@ impl Element for ConfigPolicy {
     }
 }
 
-/// The differences in one of a group's maps: its values, policies or child groups.
+/// The differences between the old and the new config group, for one kind of member: values, policies or child groups.
 struct Parts<T> {
     /// The read set entries for child groups that contain a change. Empty for values and policies.
     read: BTreeMap<String, T>,

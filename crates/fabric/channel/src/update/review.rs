@@ -91,7 +91,8 @@ impl Reviewer {
         Ok(true)
     }
 
-    /// Returns a group's values or policies after the update. `members` is true if the write set lists all members of the group.
+    /// Returns a config group's values or policies after the update. The flag `members` is true if the update lists all members of the
+    /// group, and not only the changed members.
     fn elements<T: Element>(
         &mut self,
         kind: &str,
@@ -177,7 +178,7 @@ impl Reviewer {
         for (name, read) in read.into_iter().flat_map(|read| &read.groups) {
             let version = current.groups.get(name).map(|group| group.version);
             check_read(version, read.version, || name_of("Group", path, Some(name)))?;
-            // A group that is only in the read set must still match the current config.
+            // If a child group is in the read set but not in the write set, check that its versions match the current config.
             if !write.groups.contains_key(name) {
                 path.push(name.clone());
                 if let Some(below) = current.groups.get(name) {
@@ -255,7 +256,8 @@ fn guarded(element: &str, mod_policy: &str) -> Result<(), UpdateError> {
     Ok(())
 }
 
-/// Checks a new element. Its group's version must be incremented, and the element must have version 0 and a modification policy.
+/// Checks an element that the update adds to a config group. The update must increment the version of that group. The new element must have
+/// version 0 and a modification policy.
 fn added(element: &str, members: bool, version: u64, mod_policy: &str) -> Result<(), UpdateError> {
     if !members {
         return Err(UpdateError::Unlisted {
@@ -334,11 +336,11 @@ pub struct UnsatisfiedPolicy {
     pub organizations: Option<MemberSet>,
 }
 
-/// Returns the modification policies that are still unsatisfied. The parameter `signed` holds the MSP IDs of the organizations that have
+/// Returns the modification policies that need more signatures. The parameter `signed` holds the MSP IDs of the organizations that have
 /// already signed.
 ///
-/// An organization's signature is assumed to have any required role. Only the signer's certificate can show whether the signer is
-/// really an administrator.
+/// This function assumes that each signer has the role that the policy requires, such as admin. It does not inspect the signers'
+/// certificates.
 pub fn missing(
     config: &Config,
     update: &ConfigUpdate,

@@ -110,7 +110,8 @@ fn the_anchor_update_fits_the_channel_that_1_4_made() {
     let organization = &group(&review.result).groups["Application"].groups["Org1MSP"];
     assert!(organization.values.contains_key("AnchorPeers"));
     assert_eq!(organization.version, 1);
-    // An update from `compute_update` has the same effect as the update from Fabric's tool, which only has extra, redundant entries.
+    // Check that `compute_update` has the same effect as the update that Fabric's tool generated. The two updates differ only in redundant
+    // entries that Fabric's tool adds.
     let mut edited = group(&config).clone();
     let peers = [AnchorPeer {
         host: "peer0.org1".to_owned(),
@@ -169,7 +170,7 @@ fn applying_the_difference_gives_the_other_tree() {
             sequence: 4,
             channel_group: Some(original.clone()),
         };
-        // Step through all trees in turn, so that the versions grow and diverge.
+        // Update the config to each test tree in turn. The elements then reach higher versions that differ from each other.
         for (to, updated) in trees.iter().enumerate().chain([(from, original)]) {
             let current = group(&config).clone();
             if plain(&current) == plain(updated) {
@@ -257,7 +258,7 @@ fn who_must_sign_follows_the_guards() {
         open[0].change.policy.clone().unwrap().to_string(),
         "/Channel/Application/Admins"
     );
-    // A majority of two organizations requires both.
+    // The channel has two organizations, so a majority policy requires signatures from both.
     assert_eq!(open[0].organizations, Some(set(&["Org1MSP"])));
 
     // Changing the root capabilities needs a majority of admins in both Orderer and Application.

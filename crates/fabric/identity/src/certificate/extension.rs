@@ -132,7 +132,7 @@ struct BasicConstraintsFields<'a> {
 impl BasicConstraints {
     fn read(value: &[u8]) -> der::Result<Self> {
         let BasicConstraintsFields { ca, path_length } = BasicConstraintsFields::from_der(value)?;
-        // Reduce a larger path length limit to u32::MAX. No certificate chain is that long, so the meaning stays the same.
+        // Cap the path length constraint at u32::MAX. No certificate chain is that long, so the meaning stays the same.
         let path_length = path_length.map(|number| {
             number.as_bytes().iter().fold(0_u32, |length, &digit| {
                 length.saturating_mul(256).saturating_add(u32::from(digit))

@@ -4,9 +4,9 @@ use core::net::IpAddr;
 
 /// Returns whether `host` matches one of a certificate's DNS names or IP addresses.
 ///
-/// An IP address is compared only with `addresses`. DNS names are compared case-insensitively. Two more rules apply if both the
-/// certificate's name and `host` are valid host names: `*` matches the first label, and a trailing dot on `host` is ignored. Invalid host
-/// names must be equal to match.
+/// An IP address is compared only with `addresses`. DNS names are compared case-insensitively. A `*` in a certificate's name matches the
+/// first label of `host`, and a trailing dot on `host` is ignored. These two rules apply only if both names are valid host names. If either
+/// name is invalid, the names must be equal.
 pub fn covers(names: &[String], addresses: &[IpAddr], host: &str) -> bool {
     let bare = host
         .strip_prefix('[')

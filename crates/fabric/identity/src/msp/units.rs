@@ -9,9 +9,9 @@ use crate::check::Role;
 pub enum NodeOus {
     /// Disabled. The MSP has no `config.yaml`, and lists its administrators in `admincerts`.
     Off,
-    /// Enabled for certificates from any of the MSP's CAs.
+    /// `NodeOUs` is enabled. Any of the MSP's CAs may issue certificates with role OUs.
     AnyAuthority,
-    /// Enabled for certificates from the first root CA. `cryptogen` writes this form.
+    /// `NodeOUs` is enabled. Only the first root CA may issue certificates with role OUs. `cryptogen` writes this form.
     FirstRoot,
 }
 

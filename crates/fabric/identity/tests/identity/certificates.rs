@@ -62,8 +62,9 @@ fn tls(names: &[&str]) -> TlsProfile {
     }
 }
 
-/// Asserts that the signed part of our certificate equals that of the test vector, except for bytes that depend on the cryptographic
-/// keys. `swap` lists those exceptions as pairs: the bytes in `vector`, and the corresponding bytes in `ours`.
+/// Asserts that a certificate from this crate (`ours`) has the same signed bytes as a reference certificate (`vector`). Bytes that depend
+/// on the cryptographic keys may differ. `swap` lists these differences, each as the bytes in `vector` and the corresponding bytes in
+/// `ours`.
 fn assert_same_signed_bytes(ours: &Certificate, vector: &Certificate, swap: &[(&[u8], &[u8])]) {
     assert_eq!(ours.subject().der(), vector.subject().der());
     assert_eq!(ours.issuer().der(), vector.issuer().der());
@@ -217,7 +218,7 @@ fn a_renewed_certificate_keeps_name_key_and_extensions() {
     let ca = authority("tlsca.org1", 1, &read(TLS_CA));
     let ca_key = key(1);
     let issuer = Issuer::new(&ca, &ca_key).unwrap();
-    // The private key of this fixture is not available.
+    // Start from an existing TLS certificate. The test does not have this certificate's private key.
     let old = read(TLS);
     let later = Validity::days(NOW + 1000, 30).unwrap();
     let new = issuer.renew(&old, later, &[9; 16]).unwrap();

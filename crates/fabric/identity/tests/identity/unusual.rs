@@ -26,7 +26,7 @@ const SEQUENCE: u8 = 0x30;
 const SET: u8 = 0x31;
 
 const KEY_ID: &[u8] = &[7; 20];
-/// 2.999.1, from the arc for examples.
+/// The object identifier 2.999.1. Identifiers that start with 2.999 are reserved for examples.
 const EXAMPLE_OID: &[u8] = &[0x88, 0x37, 1];
 
 fn element(tag: u8, content: &[u8]) -> Vec<u8> {
@@ -42,7 +42,7 @@ fn attribute(kind: &[u8], tag: u8, value: &[u8]) -> Vec<u8> {
     sequence(&[element(OID, kind), element(tag, value)])
 }
 
-/// A name that consists of one set.
+/// Encodes an X.509 distinguished name that has all its attributes in a single DER SET.
 fn name(attributes: &[Vec<u8>]) -> Vec<u8> {
     sequence(&[element(SET, &attributes.concat())])
 }
@@ -209,7 +209,7 @@ fn explicit_defaults_are_read_and_survive_renewal() {
     let not_critical = sequence(&[
         element(OID, oid::KEY_USAGE),
         element(BOOLEAN, &[0]),
-        // keyCertSign, with trailing zero bits that DER omits.
+        // A key usage value with only the keyCertSign bit set. The encoding has trailing zero bits, which strict DER would omit.
         element(OCTET_STRING, &element(BIT_STRING, &[0, 0x04, 0])),
     ]);
     let mut fields = Fields::new();
@@ -218,7 +218,7 @@ fn explicit_defaults_are_read_and_survive_renewal() {
     assert!(!ca.extension(oid::KEY_USAGE).unwrap().critical);
     assert!(contains(renew(&ca).der(), &not_critical));
 
-    // Version 1, both explicit and omitted.
+    // Test both encodings of X.509 version 1: an explicit version field, and no version field.
     for version in [element(0xa0, &element(INTEGER, &[0])), Vec::new()] {
         fields.version = version;
         fields.extensions.clear();
@@ -250,7 +250,7 @@ fn unknown_extensions_and_unique_ids_are_read() {
     let long_oid = [&[0x2b][..], &[1; 60]].concat();
     let unknown = [
         extension(&long_oid, b"not DER"),
-        // Fabric CA stores attributes as plain JSON in 1.2.3.4.5.6.7.8.1.
+        // The extension with OID 1.2.3.4.5.6.7.8.1, in which Fabric CA stores an identity's attributes. Its value is plain JSON, not DER.
         extension(&[0x2a, 3, 4, 5, 6, 7, 8, 1], br#"{"attrs":{}}"#),
         sequence(&[
             element(OID, EXAMPLE_OID),
@@ -274,7 +274,7 @@ fn known_extensions_have_unusual_values() {
     let purposes = sequence(&[element(OID, EXAMPLE_OID), element(OID, oid::CLIENT_AUTH)]);
     // An x400Address and a DNS name.
     let names = sequence(&[element(0xa3, &sequence(&[])), element(0x82, b"a_b")]);
-    // A key identifier and a long serial number.
+    // Build an authority key identifier that holds a key ID and a 32-byte serial number.
     let authority = sequence(&[element(0x80, KEY_ID), element(0x82, &[0x7f; 32])]);
     fields.extensions.extend([
         extension(oid::EXTENDED_KEY_USAGE, &purposes),
@@ -319,7 +319,7 @@ fn revocation_lists_may_omit_the_next_update_and_have_entry_extensions() {
 fn pkcs8_versions_need_not_match_the_optional_fields() {
     let key = key();
     let plain = key.to_pkcs8();
-    // Skips the header and the version.
+    // Copy the encoded key without its first six bytes, which hold the DER header and the version.
     let algorithm_and_key = plain[6..].to_vec();
     let public_key = element(0x81, &[&[0][..], key.public().point()].concat());
     for (version, tail) in [(1, Vec::new()), (0, element(0xa0, &[])), (0, public_key)] {

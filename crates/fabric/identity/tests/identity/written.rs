@@ -41,7 +41,7 @@ pub fn documents() -> String {
     let ca = issue::authority(&profile, &ca_key, ten_years, &[0x80; 16]).unwrap();
     let issuer = Issuer::new(&ca, &ca_key).unwrap();
 
-    // The set of units is sorted by length, then string type, then value. It keeps duplicates.
+    // Test how multiple OUs are encoded. They are sorted by length, then by string type, then by value. Duplicates are kept.
     let profile = IdentityProfile {
         place,
         organizational_units: strings(&[

@@ -35,7 +35,8 @@ pub struct Options {
     /// The time before a pending request is forwarded to the leader.
     #[prost(string, tag = "6")]
     pub request_forward_timeout: String,
-    /// How long a node waits after it has forwarded a request. If the request is still pending then, the node complains about the leader.
+    /// How long a node waits for the leader to order a forwarded request. After this time, the node reports the leader as faulty to the
+    /// other nodes.
     #[prost(string, tag = "7")]
     pub request_complain_timeout: String,
     /// The time before a pending request is dropped.

@@ -1,4 +1,5 @@
-//! The values in the config tree. Each type is named after its key.
+//! The message types of the values in a channel's config tree. Each type has the name under which the config stores the value, such as
+//! `BatchSize`.
 //!
 //! From `common/configuration.proto`, `orderer/configuration.proto` and `peer/configuration.proto`.
 
@@ -47,7 +48,7 @@ pub struct Capabilities {
 
 impl_message_with_maps!(Capabilities { map capabilities = 1 });
 
-/// An empty marker for a capability, which is identified by its map key.
+/// An empty message that is the value in the capabilities map. Only the map key, which is the capability's name, carries information.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Capability {}
 

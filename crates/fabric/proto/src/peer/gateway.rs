@@ -44,7 +44,7 @@ pub struct GatewayStatus {
 /// A `google.protobuf.Any` that holds an [`ErrorDetail`].
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AnyErrorDetail {
-    /// The content.
+    /// The error detail that this `Any` message wraps.
     #[prost(message, optional, tag = "2")]
     pub value: Option<ErrorDetail>,
 }

@@ -19,15 +19,17 @@ pub struct Approved {
     pub package_id: Option<String>,
 }
 
-/// An organization that the caller acts for.
+/// The chaincode state of one organization that the caller manages: its package, its peers and its approval.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Organisation {
-    /// The ID of the package that its peers should run, or `None` to approve without a package.
+    /// The ID of the package that the organization's peers should run. If `None`, the organization approves the definition without a
+    /// package.
     pub package_id: Option<String>,
     /// The peers that need the package, each with the IDs of its installed packages.
     pub peers: BTreeMap<String, BTreeSet<String>>,
-    /// The organization's approval for the sequence number that [`target`] returns. When you query the approval, pass that number. Do not
-    /// pass 0, which selects the latest approval, because that approval may be for a later sequence that was never committed.
+    /// The definition that this organization has approved, if any. Query it with the sequence number that [`target`] returns. Do not query
+    /// with sequence 0, which selects the latest approval. The latest approval may be for a higher sequence number that was never
+    /// committed.
     pub approved: Option<Approved>,
 }
 
@@ -38,11 +40,11 @@ pub struct State {
     pub committed: Option<Definition>,
     /// The organizations that the caller acts for, by MSP ID.
     pub organisations: BTreeMap<String, Organisation>,
-    /// Whether each organization in the channel has approved the definition that [`target`] returns. This comes from
-    /// `CheckCommitReadiness`, or from the `approvals` of the committed definition.
+    /// For each organization in the channel, whether it has approved the requested definition (see [`target`]). The values come from
+    /// `CheckCommitReadiness`, or from the `approvals` field of the committed definition.
     pub approvals: BTreeMap<String, bool>,
-    /// Whether enough organizations can endorse a commit to satisfy the channel's `LifecycleEndorsement` policy. The caller's own
-    /// organizations always count. Other organizations count if they have approved the definition.
+    /// Whether the definition has enough approvals to be committed under the channel's `LifecycleEndorsement` policy. The organizations
+    /// that the caller manages always count as approvers. Other organizations count only if they have already approved.
     pub can_commit: bool,
 }
 
@@ -64,14 +66,14 @@ pub enum Step {
         definition: Box<Definition>,
         /// The caller's organizations, all of which have approved.
         endorsers: Vec<String>,
-        /// The other organizations that have approved. Some of them must also endorse if `endorsers` does not satisfy the channel's
-        /// policy.
+        /// The organizations that have approved, but that the caller does not manage. If `endorsers` alone does not satisfy the channel's
+        /// policy, some of these organizations must endorse too.
         other_approvers: Vec<String>,
     },
     /// Wait for other organizations to approve.
     Wait(Waiting),
-    /// The chaincode matches the request. If the definition has `init_required`, the chaincode may still need its init call. No query can
-    /// detect whether that call was made.
+    /// The requested chaincode is installed, approved and committed. If the definition has `init_required`, the chaincode may still need
+    /// its init call. No query can detect whether that call was made.
     Done,
 }
 
@@ -176,7 +178,8 @@ pub fn target(
     })
 }
 
-/// Returns the organization, peer and package ID for each peer that lacks its organization's package.
+/// Lists the chaincode packages that still must be installed. Each entry holds an organization, one of its peers, and the ID of the package
+/// that this peer lacks.
 pub fn missing_installs(
     organizations: &BTreeMap<String, Organisation>,
 ) -> Vec<(String, String, String)> {
@@ -224,8 +227,8 @@ pub fn next(wanted: &Definition, state: &State) -> Result<Step, DefinitionError>
         return Ok(Step::Done);
     }
 
-    // Use the channel-wide list of approvals only for other organizations. That list comes from a single peer, and may be outdated. For
-    // the caller's organizations, their own peers have given more recent answers.
+    // Work out which organizations have approved. For the caller's organizations, trust the answers of their own peers. Use the
+    // channel-wide list (`state.approvals`) only for other organizations, because it comes from a single peer and may be outdated.
     let all: BTreeSet<&String> = state
         .approvals
         .keys()
@@ -238,7 +241,7 @@ pub fn next(wanted: &Definition, state: &State) -> Result<Step, DefinitionError>
         })
         .map(|name| (*name).clone())
         .collect();
-    // A peer endorses a commit only if its own organization has approved.
+    // Wait if too few organizations have approved the definition. A peer endorses the commit only if its own organization has approved.
     if !state.can_commit {
         return Ok(Step::Wait(Waiting {
             approved: all.len() - missing.len(),
@@ -270,8 +273,8 @@ pub enum LegacyStep {
     Done,
 }
 
-/// Returns the next step toward `version` of a Fabric 1.x chaincode. `installed_everywhere` is true if all peers have that version
-/// installed.
+/// Returns the next step that is needed to run the given version of a Fabric 1.x chaincode. `installed_everywhere` is true if all peers
+/// have that version installed.
 pub fn next_legacy(
     version: &str,
     installed_everywhere: bool,

@@ -67,7 +67,7 @@ fn act(state: &mut State, step: &Step) {
             organisations,
         } => {
             for (name, package_id) in organisations {
-                // Round-trip the approval through the messages that a peer receives and returns.
+                // Convert the approval to a request message and back, as if a peer had stored it and returned it.
                 let args = definition.approve_args(package_id.as_deref());
                 let result = QueryApprovedChaincodeDefinitionResult {
                     sequence: args.sequence,
@@ -256,7 +256,7 @@ fn sequences_fit_what_is_committed() {
 #[test]
 fn what_a_peer_fills_in_is_no_difference() {
     let wanted = Definition::new("kv", "1.0");
-    // A peer returns these values for a definition that was approved with empty plugins and no policy.
+    // Build the values that a real peer returns if a definition was approved without plugin names and without an endorsement policy.
     let mut parameter = vec![0x12, 0x20];
     parameter.extend(DEFAULT_POLICY.as_bytes());
     assert_eq!(wanted.endorsement.encode(), parameter);

@@ -103,7 +103,8 @@ impl Code {
         }
     }
 
-    /// Returns how to handle this status code. It applies only if the error message is not recognized.
+    /// Returns how the caller should handle this gRPC status code, such as by retrying. This result is a fallback for errors whose message
+    /// text is not recognized.
     fn verdict(self) -> Verdict {
         match self {
             Self::Ok => Verdict::Done,

@@ -202,8 +202,8 @@ impl Index {
 
     /// Checks the file name, the collection name and the basic structure of the index definition.
     ///
-    /// [`check_index`](super::check_index) applies the peer's stricter rules for the definition. Those rules are a separate check, so
-    /// that already installed packages stay valid.
+    /// Peers apply stricter rules to the definition, which [`check_index`](super::check_index) implements. This function does not apply
+    /// those rules, so that packages that are already installed stay valid.
     pub fn check(&self) -> Result<(), PackageError> {
         let bad = |reason| {
             Err(PackageError::Index {

@@ -55,7 +55,8 @@ pub(super) fn unpack(
         if out.len() > limit {
             return Err(PackageError::TooLarge { part, limit });
         }
-        // Some archivers pad the stream with zeros, which `MultiGzDecoder` rejects.
+        // Stop if only zero bytes remain. Some archivers pad the gzip stream with zeros. `MultiGzDecoder` is not used because it rejects
+        // this padding.
         if bytes.iter().all(|byte| *byte == 0) {
             return Ok(out);
         }

@@ -40,7 +40,8 @@ pub struct Contents {
     pub id: String,
     /// The package label.
     pub label: String,
-    /// The code. The package type keeps the spelling that it has in the package, unless it is `ccaas` or `k8s`.
+    /// The chaincode in the package. The types `ccaas` and `k8s` have their own variants. Any other type name is kept exactly as the
+    /// package spells it.
     pub code: Code,
     /// The indexes, sorted by path.
     pub indexes: Vec<Index>,
@@ -61,7 +62,7 @@ pub fn read(bytes: &[u8], limits: &Limits) -> Result<Contents, PackageError> {
     for entry in entries {
         check_path(PACKAGE, &entry.name)?;
         check_kind(PACKAGE, &entry, &[Kind::Regular], "only regular files")?;
-        // As on a peer, the last entry with a given name wins.
+        // If several entries have the same name, use the last entry, as a peer does.
         match entry.name.as_str() {
             METADATA => metadata = Some(entry.data),
             CODE => archive = Some(entry.data),

@@ -57,7 +57,7 @@ fn header(name: &str, size: usize) -> Result<[u8; BLOCK], PackageError> {
     put(116, b"0000000");
     put(124, format!("{size:011o}").as_bytes());
     put(136, b"00000000000");
-    // The checksum is computed with the checksum field set to spaces.
+    // Fill the checksum field with spaces first. The tar format computes the checksum over a header in that state.
     put(148, b"        ");
     put(156, b"0");
     put(257, b"ustar\x0000");
@@ -110,13 +110,13 @@ pub(super) fn read<'a>(
     Ok(entries)
 }
 
-/// Describes an entry of `archive` without copying its data.
+/// Converts a tar entry to an `Entry` that borrows its data from `archive` instead of copying it.
 fn borrow_entry<'a>(archive: &'a [u8], entry: &tar::Entry<'_, &[u8]>) -> io::Result<Entry<'a>> {
     let name = String::from_utf8(entry.path_bytes().into_owned())
         .map_err(|_| io::Error::other("an entry name is not UTF-8"))?;
     let header = entry.header();
     let kind = match header.entry_type() {
-        // Archives from before ustar mark a directory only by a trailing slash.
+        // Treat a regular entry as a directory if its name ends with a slash. Tar formats older than ustar mark directories this way.
         EntryType::Regular if header.as_old().linkflag == [0] && name.ends_with('/') => {
             Kind::Folder
         }

@@ -86,8 +86,8 @@ fn instantiate(
         b"escc".to_vec(),
         b"vscc".to_vec(),
     ];
-    // Add the seventh argument only if there are collections. A channel without private data support rejects that argument, even if it is
-    // empty.
+    // Append the private data collections as the seventh argument, but only if they are set. A channel without private data support rejects
+    // a seventh argument, even an empty one.
     args.extend(with.collections.as_ref().map(Message::encode_to_vec));
     call(channel, args)
 }

@@ -1,7 +1,7 @@
-//! Calls to the system chaincodes `cscc`, which manages a peer's channels, and `qscc`, which queries its ledgers.
+//! Calls to two system chaincodes. `cscc` manages a peer's channels, and `qscc` queries a peer's ledgers.
 //!
-//! As with Fabric's own client, the header names no channel. The peer therefore verifies the signer against its local MSP, and checks
-//! permissions on the channel named in the arguments.
+//! As in Fabric's own client, the proposal header names no channel. The peer therefore verifies the signer against its local MSP. The peer
+//! takes the channel name from the call's arguments, and checks the signer's permissions on that channel.
 
 use fabric_proto::common::HeaderType;
 

@@ -143,7 +143,7 @@ fn lifecycle_calls_take_a_function_and_a_message() {
         panic!("no package")
     };
     assert_eq!(package.package_id, "kv_1:ad");
-    // The empty message Source{unavailable{}} must be present in the encoding.
+    // An approval without a package must still encode its `source` field, as the empty message `Source{unavailable{}}`.
     let without = definition.approve_args(None).encode_to_vec();
     assert!(without.ends_with(&[0x4a, 2, 0x0a, 0]));
 
@@ -216,7 +216,7 @@ fn answer(status: i32, message: &str, payload: &[u8]) -> ProposalResponse {
 
 #[test]
 fn answers_are_results_or_refusals() {
-    // response{status 200, payload ChannelQueryResponse{channels{channel_id "c"}}}
+    // These bytes encode the protobuf message `response{status 200, payload ChannelQueryResponse{channels{channel_id "c"}}}`.
     let body = [
         0, 0, 0, 0, 12, 0x22, 10, 8, 0xc8, 1, 0x1a, 5, 0x0a, 3, 0x0a, 1, b'c',
     ];

@@ -1,5 +1,5 @@
-//! Tests the rules for CA, admin, OU and consenter certificates. The expected results come from Fabric's source code. Some cases are also
-//! in the `fabric-loopback` tests, which confirmed them on real nodes.
+//! Tests the lint rules for CA, admin, OU and consenter certificates. The expected results come from Fabric's source code. The
+//! `fabric-loopback` tests confirmed some of these cases on real nodes.
 
 use fabric_identity::issue::{self, CaProfile, IdentityProfile, Issuer, TlsProfile};
 use fabric_identity::validity::Validity;
@@ -23,7 +23,7 @@ fn valid() -> Validity {
     Validity::days(NOW - 3600, 10 * YEAR).unwrap()
 }
 
-/// Creates a CA certificate for `key(number)`.
+/// Creates a CA certificate. `number` selects which test key the CA uses.
 fn authority(name: &str, number: u8, validity: Validity) -> Certificate {
     let profile = CaProfile {
         common_name: name.to_owned(),
@@ -94,10 +94,10 @@ pub(super) fn root_and_administrator() -> [String; 2] {
     [ca.to_pem(), admin.to_pem()]
 }
 
-/// Returns a channel with one orderer organization and one peer organization.
+/// Returns a test channel with one orderer organization and one peer organization.
 ///
-/// The orderer organization's CA uses key 1, and its TLS CA uses key 2. The peer organization uses keys 3 and 4. Consenters use keys
-/// 11, 12 and so on.
+/// The test private keys are numbered. The orderer organization's CA uses key 1, and its TLS CA uses key 2. The peer organization uses keys
+/// 3 and 4. Consenters use keys 11, 12 and so on.
 pub(super) fn channel_of(orderers: u8) -> Channel {
     let mut channel = vectors::raft_channel();
     channel.organizations.truncate(2);
@@ -174,7 +174,8 @@ fn clean(change: impl FnOnce(&mut Channel)) {
 #[test]
 fn what_is_well_made_has_no_finding() {
     clean(|_| {});
-    // The MSP has intermediate CAs for identities and for TLS. Its OUs are restricted to the intermediate CA for identities.
+    // Expect no findings for an MSP with two intermediate CAs, one for identities and one for TLS. The MSP accepts its OUs only in
+    // certificates from the first of these CAs.
     clean(|channel| {
         let root = authority("root", 21, valid());
         let lower = under(&root, 21, &authority("lower", 22, valid()));
@@ -389,7 +390,8 @@ fn keys_are_of_a_kind_that_nodes_know() {
         channel.capabilities = Some(vec!["V3_0".to_owned()]);
         msp(channel).root_certs.push(ED25519.to_owned());
     });
-    // Go handles TLS, and supports Ed25519 at any capability level.
+    // Expect no findings for an Ed25519 TLS CA. Nodes use Go's TLS library, which supports Ed25519 regardless of the channel's
+    // capabilities.
     clean(|channel| msp(channel).tls_root_certs.push(ED25519.to_owned()));
 }
 
@@ -417,7 +419,7 @@ fn administrators_are_members() {
         }
     };
     clean(without);
-    // Below V1_4_3, an admin must have the client OU.
+    // If the channel capability is older than V1_4_3, an admin certificate must have the client OU.
     let old = |unit: &'static str| {
         move |channel: &mut Channel| {
             channel.capabilities = Some(vec!["V1_4_2".to_owned()]);
@@ -511,7 +513,7 @@ fn consenters_serve_what_others_dial() {
     only("consenter-host", Severity::Broken, |channel| {
         consenters(channel)[1].host = "orderer1.elsewhere".to_owned();
     });
-    // Two invalid consenter certificates. The first is from the peer organization's TLS CA. The second is from none of the TLS CAs.
+    // Test two invalid consenter certificates. The peer organization's TLS CA issued the first one. An unknown CA issued the second one.
     let foreign = server(&authority("tlsca", 4, valid()), 4, 12, "orderer1", valid());
     only("consenter-untrusted", Severity::Refused, |channel| {
         serves(channel, 1, &foreign);

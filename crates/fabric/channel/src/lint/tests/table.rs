@@ -38,7 +38,8 @@ fn channel_capabilities_missing() {
 
 #[test]
 fn neither_units_nor_admins() {
-    // The roles in the organization's policies also become unsatisfiable, so there are more findings.
+    // Allow additional findings. This change also makes the organization's policies unsatisfiable, because no identity has the roles that
+    // they require.
     among("msp-no-admins", Severity::Refused, |root| {
         change_msp(root, "Application/Org1MSP", |msp| {
             msp.fabric_node_ous = None;
