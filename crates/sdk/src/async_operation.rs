@@ -38,7 +38,7 @@ pub use retry::Retry;
 struct StepQueue {
     /// The number of the next step.
     next_number: u32,
-    /// The steps to send to the host in the next turn.
+    /// The steps that the operation has requested, but that were not yet sent to the host.
     new_steps: VecDeque<Step>,
     /// The steps that have no outcome yet.
     under_way: BTreeSet<u32>,
@@ -132,14 +132,15 @@ impl AsyncOperation {
         Self::new(0, |_| std::future::ready(Ok(report)))
     }
 
-    /// Returns the operation's next turn. `outcomes` must hold the outcomes of all unfinished steps, in the order of the steps.
+    /// Resumes the operation, and returns either its next steps or its final result. `outcomes` must hold one outcome for each step that
+    /// the operation is waiting for, in the order of the steps.
     pub fn next(&mut self, outcomes: Vec<Outcome>) -> Turn {
         let numbers: Vec<u32> = self.queue.borrow().under_way.iter().copied().collect();
         self.ended(numbers.into_iter().zip(outcomes).collect())
     }
 
-    /// Returns the operation's next turn. `outcomes` holds the steps that have finished, each with its number and outcome. Steps are
-    /// numbered from 0 across the whole run.
+    /// Resumes the operation after some of its steps have finished. Returns either the next steps or the final result. `outcomes` holds the
+    /// number and the outcome of each finished step. Steps are numbered from 0 across the whole run.
     pub fn ended(&mut self, outcomes: Vec<(u32, Outcome)>) -> Turn {
         {
             let mut queue = self.queue.borrow_mut();

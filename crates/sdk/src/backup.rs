@@ -14,36 +14,36 @@ pub struct Answer {
     /// that are not listed are copied first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub order: Vec<String>,
-    /// The reason why a backup needs a stopped chain: it explains why copies from different times cannot be restored together. If this is
-    /// set, the `backup` command refuses a running chain.
+    /// If not empty, the chain must be stopped for a backup, and the `backup` command refuses a running chain. The text tells the user why:
+    /// it explains why node copies from different times cannot be restored together.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub requires_stop: String,
 }
 
-/// The code of a warning from the hook `health`. The warning means that a node has all blocks, but lacks other data. If this warning
-/// occurs and the hook `backup` also returns a warning, the backup copies every node.
+/// A warning code for the hook `health`. It means that a node has all blocks, but lacks other data. The code can also affect backups: if
+/// the hook `backup` returns a warning too, the backup copies every node.
 pub const INCOMPLETE_DATA: &str = "incomplete-data";
 
 /// An [`Answer`] with the rules for minimal backups, snapshots and restores.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rules {
-    /// The order of the copies.
+    /// The basic backup settings, such as the order in which nodes are copied.
     #[serde(flatten)]
     pub answer: Answer,
     /// Whether backups are minimal by default. A minimal backup copies only one node from each group in `replicas`.
     pub minimal: bool,
     /// Groups of nodes that hold the same data. A minimal backup copies only one node of each group.
     pub replicas: Vec<Replicas>,
-    /// Groups of nodes that are restored from a single copy. All nodes of a group get the data of the group's newest copy. List the
-    /// voters here if they cannot fetch a block that only one other voter has.
+    /// Groups of nodes that must all be restored from the same data. Each node of a group gets the newest copy that the backup has for that
+    /// group. List the voters here if a voter cannot fetch a block that only one other voter has.
     pub restore_from_newest: Vec<Replicas>,
     /// The order in which the volumes of a running node are snapshotted, as a list of volume names.
     pub snapshot_order: Vec<String>,
 }
 
-/// A group of nodes in which each node can start from a copy of another node's volumes. The host splits the group if the nodes differ in
-/// their ledgers, volumes, images or `flags`.
+/// A group of nodes with interchangeable data: each node can start from a copy of another node's volumes. The host splits the group if the
+/// nodes differ in their ledgers, volumes, images or `flags`.
 ///
 /// ```
 /// let group = chain_plugin_sdk::backup::Replicas {
@@ -57,9 +57,10 @@ pub struct Rules {
 pub struct Replicas {
     /// Subject IDs.
     pub nodes: Vec<String>,
-    /// The volumes that can be copied between the nodes, by name. Each value lists the relative paths that must not be copied to other
-    /// nodes. A backup always copies a node that has a PVC that is not listed here.
+    /// The volumes that can be copied between the nodes, by volume name. Each value lists the relative paths that must not be copied to
+    /// other nodes, such as a node's key file. If a node has a PVC that is missing from this map, every backup includes that node.
     pub volumes: BTreeMap<String, Vec<String>>,
-    /// The prefixes of the container arguments that affect which data a node stores.
+    /// The container flags that affect which data a node stores, such as `--pruning`. Each entry is matched as a prefix of the container's
+    /// arguments.
     pub flags: Vec<String>,
 }

@@ -20,14 +20,16 @@ pub struct Arguments {
     /// If true, the hook must change nothing. It only describes the planned changes in the report's text. To refuse the changes, the hook
     /// fails.
     pub plan: bool,
-    /// The new `extra` of each added or changed subject, by ID.
+    /// The subjects that the change adds or modifies. Maps each subject's ID to the new value of its `extra` field, which holds
+    /// stack-specific settings.
     pub changed: BTreeMap<String, Value>,
     /// The IDs of the removed subjects.
     pub removed: BTreeSet<String>,
     /// Whether the previous change failed or is unfinished. The current change may be the fix, so the hook must not rely on working
     /// nodes.
     pub recovering: bool,
-    /// Whether a new release of `kubectl chain` changes the chain's objects. The hook then runs even if no subject changes.
+    /// Whether the chain's objects change because `kubectl chain` itself was upgraded. In that case, the hook runs even if no subject
+    /// changes.
     pub upgrading: bool,
     /// Whether the user accepts that the change may halt the chain.
     pub allow_quorum_loss: bool,

@@ -49,8 +49,8 @@ pub trait Host {
     fn entropy(&self, length: u32) -> Vec<u8>;
     /// Returns the facts that `role` published about `subject`, as pairs of instance name and JSON text.
     fn facts(&self, subject: &str, role: &str) -> Vec<(String, String)>;
-    /// Returns an item that the host stores for a plugin (a kept item), or a file that the `configure` phase created. Returns `None` if
-    /// the item or file does not exist, or if the plugin may not read it.
+    /// Returns a stored key, certificate or other item of a plugin (a kept item). Can also return a file that the `configure` phase
+    /// created. Returns `None` if the item or file does not exist, or if the plugin may not read it.
     fn kept(&self, from: &Ref) -> Option<Vec<u8>>;
     /// Returns the stored state about a subject, as JSON text. This plugin's operations store that state with `Act::Remember`.
     fn state(&self, subject: &str) -> Option<String>;
@@ -109,12 +109,12 @@ impl CallContext<'_> {
             .collect()
     }
 
-    /// Returns a reference to one of this plugin's items or files for the current subject.
+    /// Returns a reference to a stored item or a file that this plugin created for the current subject.
     pub fn own(&self, name: &str) -> Ref {
         self.own_of(&self.call.subject, name)
     }
 
-    /// Returns a reference to one of this plugin's items or files for `subject`.
+    /// Returns a reference to a stored item or a file that this plugin created for the given `subject`.
     pub fn own_of(&self, subject: &str, name: &str) -> Ref {
         Ref {
             role: self.call.role.clone(),

@@ -28,8 +28,8 @@ pub struct Arguments {
 pub struct ChooseArguments {
     /// The options of the last revision, without secrets. Null when a user runs the operation.
     pub before: Value,
-    /// The options of the last revision that was rolled out completely. If they differ from the field `before`, some nodes may still run
-    /// with these older options.
+    /// The options of the last revision that reached all nodes. They differ from the field `before` if a later rollout is unfinished. In
+    /// that case, some nodes may still run with these older options.
     pub applied: Value,
     /// Whether the user accepts that the change may halt the chain.
     pub allow_quorum_loss: bool,
@@ -48,8 +48,8 @@ pub struct NodeArguments {
     pub nodes: Vec<NodeChange>,
     /// The names of the options that the user set in this command, with flags or in the chain file.
     pub given: Vec<String>,
-    /// Whether the hook may cause extra restarts. If true, the user expects that the command may also restart nodes that the requested
-    /// changes do not affect.
+    /// Whether the hook may restart additional nodes. If true, the user expects restarts even of nodes that the requested change does not
+    /// affect.
     pub may_restart: bool,
 }
 
@@ -73,8 +73,8 @@ pub struct NodeChange {
     pub id: String,
     /// The image of the main container after the change.
     pub image: String,
-    /// The options in which this node differs from the request's `options`. Also includes the node's [container
-    /// settings](crate::container), if the plugin asks for them.
+    /// This node's option overrides: the options whose values differ from the `options` of the request. Also includes the node's
+    /// [container settings](crate::container), if the plugin asks for them.
     pub options: Map<String, Value>,
     /// The image in the last revision that was rolled out completely. `None` for a new node.
     pub previous_image: Option<String>,

@@ -24,11 +24,11 @@ pub const ANNOTATION: &str = "checkpoint.chain.dev/";
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub enum Action {
-    /// Links a file that never changes. The node may delete or replace the file.
+    /// Creates a hard link to the file. Use this for a file whose content never changes. The node may still delete or replace the file.
     Link,
-    /// Links a file that only grows, and records its length.
+    /// Creates a hard link to the file, and records the file's current length. Use this for an append-only file.
     Append,
-    /// Skips a file that the node rebuilds.
+    /// Leaves the file out of the checkpoint. Use this for a file that the node can rebuild.
     Omit,
 }
 
@@ -42,8 +42,8 @@ pub struct Rule {
     pub action: Action,
     /// A pattern for the path from the volume's root. `*` matches any text, including slashes.
     pub path: String,
-    /// A file name pattern that restricts the rule to older files. In each folder, the newest file that matches this pattern is the
-    /// reference. The rule applies only to files that are older than that file.
+    /// Restricts the rule to old files. The value is a file name pattern, such as `MANIFEST-*`. In each folder, the host finds the newest
+    /// file that matches the pattern. The rule applies only to files that are older than that file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub older_than: Option<String>,
 }

@@ -19,7 +19,7 @@ pub const LISTING_NAME: &str = "/beside";
 pub struct LocationListing {
     /// The location's path, relative to the directory of the converted file.
     pub path: String,
-    /// Whether the converted file specifies this path. If false, the path is the default.
+    /// Whether this path was read from the config file that is being converted. If false, the path is the format's default location.
     pub named: bool,
     /// The size of each file in bytes, by its path within the location. The path is "" if the location is itself a
     /// file. `None` if the location does not exist.

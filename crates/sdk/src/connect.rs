@@ -38,7 +38,8 @@ pub struct Arguments {
     /// Where the application runs.
     pub location: Location,
     /// The identity that the user asked for, such as `User1@org1`. The hook must fail if that identity does not exist. If this field is
-    /// `None`, the hook chooses an identity that is neither a node nor an administrator. It may also return no credentials.
+    /// `None`, the hook either returns no credentials or chooses an identity itself. The chosen identity must not be a node or an
+    /// administrator.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     /// Whether the hook should return private variables and files. If false, the hook cannot read secrets, and returns only the public

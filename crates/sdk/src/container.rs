@@ -10,8 +10,8 @@ use serde_json::Value;
 /// name.
 pub const KEYWORD: &str = "x-chain-container";
 
-/// The code of a warning which means that a setting prevents a node from working. The host refuses to change a service if the result has
-/// this warning. For an already stored chain, it stays only a warning, so that the user can still stop and back up the chain.
+/// The warning code for a container setting that prevents a node from working. If a requested change causes this warning, the host refuses
+/// the change. If an existing chain already has the setting, the host only warns, so that the user can still stop and back up the chain.
 pub const INVALID_SETTING: &str = "invalid-setting";
 
 /// The settings of the main container.
@@ -41,7 +41,7 @@ pub struct Variable {
 }
 
 impl Variable {
-    /// Returns the value, unless it comes from another object.
+    /// Returns the variable's literal value. Returns `None` if the value comes from `value_from`, for example from a Secret.
     pub fn text(&self) -> Option<&str> {
         self.value_from.is_none().then_some(&self.value)
     }

@@ -35,12 +35,13 @@ pub struct Descriptor {
     /// `x-chain-fixed`, `x-chain-scope`, `format: file` and `format: folder`.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub options: Value,
-    /// The subject kinds for which the host calls `provision`, `configure` and `render`.
+    /// For each phase, the kinds of subject for which the host calls the plugin. For example, `render` may run for each `node`.
     pub on: BTreeMap<Phase, Vec<String>>,
     /// The facts that the plugin reads from other roles. The host computes them first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub needs: Vec<Need>,
-    /// The items that the host stores for the plugin. Later versions may add items, but must not remove or change any.
+    /// The keys, certificates and other items that the host stores for the plugin. Later versions of the plugin may add items, but must not
+    /// remove or change any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub kept: Vec<KeptSpec>,
     /// The secrets that the plugin requests from other roles.
@@ -88,8 +89,8 @@ pub struct Descriptor {
     /// Stacks only: releases by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub releases: BTreeMap<String, Release>,
-    /// Stacks only: other stacks whose plugins can also implement this stack's roles. Maps the name of each other stack to its compatible
-    /// releases (`series`). The stacks share roles and facts, but this stack has its own defaults.
+    /// Stacks only: the base stacks whose plugins this stack can reuse. Maps the name of each base stack to its compatible releases
+    /// (`series`). This stack has the same roles and facts as its base stacks, but has its own defaults.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub extends: BTreeMap<String, Vec<String>>,
     /// Stacks only: the default release.
@@ -99,7 +100,8 @@ pub struct Descriptor {
     /// replaces nodes one at a time. Implement any other upgrade work as an operation.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrades: BTreeMap<String, Vec<String>>,
-    /// Stacks only: subject kinds other than `chain` and `node`. An entry named `node` adds settings to that kind.
+    /// Stacks only: the stack's additional kinds of subject, such as `org`. The kinds `chain` and `node` always exist. To add settings to
+    /// the `node` kind, include an entry named `node`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub kinds: Vec<Kind>,
     /// Stacks only: subject kinds, such as `node`, whose names must be DNS labels. The host converts non-ASCII names to
@@ -152,7 +154,7 @@ pub struct Need {
     pub optional: bool,
 }
 
-/// Declares a kept item, such as a key or a certificate. The plugin creates the item once, and the host stores it.
+/// Declares a key, certificate or other data that the host stores for a plugin (a kept item). The plugin creates the item only once.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct KeptSpec {
@@ -190,8 +192,8 @@ pub type Take = SecretRequest;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Image {
-    /// The name by which the plugin looks up the image during a call. The user's `image:` setting overrides the image whose name equals
-    /// the main container's name.
+    /// The name that the plugin's code uses to look up this image. If the name equals the name of the main container, the user's `image:`
+    /// setting overrides this image.
     pub name: String,
     /// The default image reference. It must have a tag other than `latest`, or a digest.
     pub default: String,
@@ -250,8 +252,8 @@ pub struct Operation {
     /// The kind of subject that the operation acts on. Defaults to `chain`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kind: String,
-    /// For a hook that runs on the whole chain: the subject kinds that the hook handles in one run. The hook runs only once, even if
-    /// several subjects of these kinds need it.
+    /// The kinds of subject that a chain-wide hook handles, such as `node`. The host runs such a hook once for all subjects of these kinds,
+    /// instead of once per subject.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub covers: Vec<String>,
     /// The JSON Schema of the arguments.
@@ -269,8 +271,8 @@ pub struct Operation {
     /// The secret items that the operation may read.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub secrets: Vec<String>,
-    /// Which subjects' secrets the operation may read. By default, these are the operation's own subject, with its ancestors and
-    /// descendants. The value `chain` allows every subject.
+    /// Selects the subjects whose secrets the operation may read. By default, it may read the secrets of the subject that it runs on, and
+    /// of that subject's ancestors and descendants. With the value `chain`, it may read the secrets of every subject.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub secrets_of: String,
     /// An alternative command name, such as `account create`.
@@ -287,7 +289,8 @@ pub struct Operation {
 pub enum Changes {
     /// The operation administers the running network, for example with a vote or a restart.
     Network,
-    /// The operation also uses `Act::Amend` or `Act::Renew`. The host does not start it while another rollout is pending.
+    /// The operation changes the chain's spec (`Act::Amend`) or reissues stored items (`Act::Renew`). It may also administer the network.
+    /// The host does not start such an operation while another rollout is pending.
     Spec,
 }
 
@@ -340,9 +343,9 @@ pub struct Format {
     pub name: String,
     /// File names that identify the format.
     pub detect: Vec<String>,
-    /// Top-level YAML keys that identify the format, regardless of the file name. Each entry is a space-separated list of keys. A file
-    /// matches an entry if it has all of the entry's keys. An entry in brackets, such as `[[services]]`, is for non-YAML files. Such an
-    /// entry matches a line of the file.
+    /// Patterns that identify the format by a file's content, regardless of the file name. For YAML files, each entry is a space-separated
+    /// list of top-level keys. A file matches if it has all of these keys. For other files, write an entry in brackets, such as
+    /// `[[services]]`. A file matches if it has that line.
     pub keys: Vec<String>,
     /// Whether `convert.read` supports the format.
     pub read: bool,
@@ -357,7 +360,8 @@ pub struct Format {
 pub struct CompanionLocation {
     /// Name of the format.
     pub format: String,
-    /// JSON pointers to the fields that can set the location's path. The first field with a string value is used.
+    /// JSON pointers into the other tool's config file. Each pointer names a field that may hold the path of this location. The host uses
+    /// the first field that has a string value.
     pub named: Vec<String>,
     /// The default path, relative to the directory of the converted file.
     pub usual: String,
@@ -404,22 +408,24 @@ pub struct Kind {
     /// If empty, the kind has no flag.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub flag: String,
-    /// If set, the kind's flag also accepts `NAME=VALUE`. `VALUE` is stored in the subject's spec entry, in the field with this name.
+    /// The name of a spec field that the kind's flag can set. If not empty, the flag also accepts `NAME=VALUE`, and stores `VALUE` in this
+    /// field of the subject's spec entry.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub value: String,
     /// One line of help for the flag.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub summary: String,
-    /// The pattern for generated names, used when the user gives only a count of subjects. The braces hold the first number, as in
-    /// `org{1}` or `peer{0}`. If set, users can combine a count on the command line with a list in `chain.yaml`.
+    /// The pattern for generated subject names, such as `org{1}` or `peer{0}`. The number in braces is the first number to use. Names are
+    /// generated when the user gives only a count of subjects. If this pattern is set, users can combine a count on the command line with a
+    /// list in `chain.yaml`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub numbered: String,
-    /// The kind under which this kind's `key` can also be nested. For example, each organization can have its own `peers`. A count on the
-    /// command line then applies to each parent entry, unless that entry sets the count to 0.
+    /// The parent kind, if subjects of this kind can also be listed inside another kind's spec entry. For example, each organization can
+    /// list its own `peers`. A count on the command line then applies to each parent entry, except entries that set the count to 0.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub within: String,
-    /// Field values that exclude a spec entry from counting. A count on the command line ignores the entries that have these values. A
-    /// missing field is treated as 0, false or an empty list.
+    /// Field values that identify spec entries to ignore when subjects are counted. If the user gives a count on the command line, entries
+    /// with these values do not count toward it. A missing field is treated as 0, false or an empty list.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub uncounted: Value,
 }

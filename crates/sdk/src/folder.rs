@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 
 use crate::descriptor::Descriptor;
 
-/// The entry of `host-features` with which a host announces that it supports folders.
+/// The feature name that a host lists in `host-features` if it supports local folders as spec values.
 pub const HOST_FEATURE: &str = "folders";
 
 /// The special role name that marks a `Ref` as a reference to a folder. The `name` of such a reference is the folder's digest.
@@ -64,20 +64,21 @@ impl schemars::JsonSchema for Folder {
 /// descriptor field, because a new field would break plugins that list all descriptor fields.
 const KIND_PATHS: &str = "x-chain-paths";
 
-/// Declares which fields hold local paths, in the spec entries of one subject kind.
+/// Lists the spec fields that hold local file or folder paths. Each value of this type describes the spec entries of one subject kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct KindPaths {
     /// The fields of a spec entry whose value is the path of a local folder or file.
     pub keys: Vec<PathKey>,
-    /// The field of the spec entry in which the kind's flag stores a path. If this is set, the flag checks whether the `VALUE` in
-    /// `NAME=VALUE` is a path. A path is `.` or `..`, or starts with `./`, `../`, `/` or `~/`. A path goes into this field, and any other
-    /// value goes into the field that the kind's `value` names. The flag removes the unused one of these two fields from the entry.
+    /// The spec field that receives a path from the kind's command-line flag. If this is set, the flag checks whether the `VALUE` in
+    /// `NAME=VALUE` is a path. A path is `.` or `..`, or starts with `./`, `../`, `/` or `~/`. The flag stores a path in this field. It
+    /// stores any other value in the field named by `Kind::value`. In both cases, it removes the other of these two fields from the spec
+    /// entry.
     pub flag_key: String,
 }
 
 impl KindPaths {
-    /// Adds these paths to a stack's `options` schema, for the kind with this `key`.
+    /// Adds this declaration of path fields to a stack's `options` schema. `key` is the spec key of the subject kind, such as `apps`.
     pub fn declare(&self, key: &str, mut options: Value) -> Value {
         if let Some(schema) = options.as_object_mut() {
             let kinds = schema.entry(KIND_PATHS).or_insert_with(|| json!({}));
@@ -88,7 +89,7 @@ impl KindPaths {
         options
     }
 
-    /// Returns the paths that a stack declares for the kind with this `key`.
+    /// Returns the path fields that a stack declares for one subject kind. `key` is the spec key of that kind, such as `apps`.
     pub fn of(stack: &Descriptor, key: &str) -> Self {
         let kinds = stack.options.get(KIND_PATHS);
         let paths = kinds.and_then(|kinds| Self::deserialize(kinds.get(key)?).ok());
@@ -96,7 +97,8 @@ impl KindPaths {
     }
 }
 
-/// A field of a spec entry whose value is a local path. The entry belongs to a subject kind that a stack declares.
+/// Declares one spec field whose value is a local path, such as the `source` folder of an application. The field belongs to the spec
+/// entries of one subject kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PathKey {

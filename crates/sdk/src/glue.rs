@@ -81,8 +81,8 @@ pub struct OperateShim<T>(PhantomData<T>);
 /// Wraps a running operation as an exported resource.
 pub struct RunShim<T>(RefCell<StepCollector<T>>);
 
-/// An operation and the outcomes received so far in the current turn. An operation that implements only [`Operate::next`] gets all
-/// outcomes at once.
+/// Collects the outcomes of an operation's current steps until all of these steps have finished. This is needed for an operation that
+/// implements only [`Operate::next`], which expects all outcomes at once.
 struct StepCollector<T> {
     operation: T,
     /// The number of steps in the current turn.

@@ -39,14 +39,15 @@ impl Arguments {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Answer {
-    /// The messages of the errors that stop the chain from committing transactions. Without this field, the host cannot tell whether a
-    /// chain with reported errors still commits.
+    /// The messages of those reported errors that stop the chain from committing transactions. If this field is absent, the host cannot
+    /// tell whether the reported errors stop the chain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outages: Option<Vec<String>>,
 }
 
 impl Answer {
-    /// Creates the answer of a hook that has checked whether the chain commits.
+    /// Creates the result of the hook `health`. `outages` lists the errors that stop the chain from committing transactions, and is empty
+    /// if the chain works.
     pub fn new(outages: impl IntoIterator<Item = String>) -> Self {
         Self {
             outages: Some(outages.into_iter().collect()),

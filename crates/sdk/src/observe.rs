@@ -13,8 +13,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Arguments {
-    /// IDs of the running nodes to query. If the field `peers` is true, the list has all running nodes. If it is false, the host passes
-    /// only a few nodes in each call. `None` if a user runs the operation directly. The operation then queries all nodes.
+    /// The IDs of the running nodes that the operation should query. If the field `peers` is true, the host lists all running nodes. If
+    /// `peers` is false, the host lists only a few nodes in each call. The field is `None` if a user runs the operation directly. The
+    /// operation then queries all nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready: Option<Vec<String>>,
     /// Whether to report each node's connections, which can require larger responses.
@@ -48,8 +49,8 @@ pub struct Node {
     /// The node's ledgers by name. If the chain has only one ledger, its name is "".
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub ledgers: BTreeMap<String, Ledger>,
-    /// The subject IDs of the nodes that this node is connected to. For a connected node that is not a subject of the chain, use any
-    /// other name. Absent if the connections are unknown.
+    /// The nodes that this node is connected to, as subject IDs. A connected node that does not belong to the chain has no subject ID, so
+    /// use any other name for it. Absent if the connections are unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peers: Option<Vec<String>>,
     /// The error, if the node could not be queried.
@@ -70,8 +71,8 @@ pub struct Ledger {
     /// The node's consensus role in the stack's terms, such as `validator`, `minter` or `consenter`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub part: String,
-    /// The ID of the leader according to this node: the proposer of the latest block, or the node that orders all
-    /// blocks.
+    /// The ID of the node that this node considers the leader. Depending on the consensus, the leader is the proposer of the latest block,
+    /// or the node that orders all blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
 }

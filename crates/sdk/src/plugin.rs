@@ -256,8 +256,8 @@ pub trait Operate: Sized + 'static {
     /// `Act::Remember`. So make the operation idempotent: check first which work is already done.
     fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics>;
 
-    /// Returns the next turn. `outcomes` has one entry per step of the previous turn, in order, and is empty in the
-    /// first call.
+    /// Returns what the operation does next: more steps, or its final result. `outcomes` holds the outcome of each step that the previous
+    /// call returned, in the same order. It is empty in the first call.
     fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn;
 
     /// Returns the next turn as soon as any step finishes. Implement this instead of [`next`](Self::next) if one slow

@@ -57,8 +57,8 @@ impl RenderedBuilder {
         self
     }
 
-    /// Adds an arbitrary file. Use this for a custom mode, for a secret file, or for a file whose content is an item that the host stores
-    /// (a kept item).
+    /// Adds a fully specified `File`. Use this method if the file needs a custom mode or is secret. Also use it if the file's content is a
+    /// stored item, such as a key or certificate.
     #[must_use]
     #[allow(clippy::should_implement_trait)]
     pub fn add(mut self, file: File) -> Self {
@@ -157,7 +157,8 @@ impl RenderedBuilder {
         self
     }
 
-    /// Reserves a resource, such as `nodeport/c1/30004`. Among all chains that the host can see, only one may reserve the same resource.
+    /// Reserves a shared resource for this chain. For example, `nodeport/c1/30004` reserves a node port. The host does not allow two chains
+    /// to reserve the same resource, but it can check only the chains that it can see.
     #[must_use]
     pub fn claim(mut self, claim: impl Into<String>) -> Self {
         self.claims.push(claim.into());

@@ -22,10 +22,10 @@ pub const DISCARD_DATA: &str = "discard-data";
 pub struct Arguments {
     /// Whether to return a [`Plan`] and change nothing.
     pub plan: bool,
-    /// IDs of the nodes whose pods are ready. The list may not include the node that is being repaired.
+    /// The IDs of the nodes whose pods are ready. The node under repair might be missing from this list.
     pub ready: Vec<String>,
     /// The names of the node's volumes that were deleted and then recreated empty. The host tracks such volumes only if the operation's
-    /// `args` schema declares this property.
+    /// `args` schema declares the property `lostVolumes`.
     pub lost_volumes: Vec<String>,
 }
 

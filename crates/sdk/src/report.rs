@@ -15,7 +15,7 @@ impl Report {
         }
     }
 
-    /// Creates a report that only returns `table`, the result of a hook.
+    /// Creates a report that has no text, only a machine-readable result (`table`). Plugin hooks return their results this way.
     pub fn from_table(table: &impl Serialize) -> Self {
         Self {
             table: serde_json::to_string(table).unwrap_or_default(),

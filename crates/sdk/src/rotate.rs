@@ -29,19 +29,20 @@ pub const KEYWORD: &str = "x-chain-rotate";
 /// The name prefix for staged items. During a rotation, the host stores the items of the newly generated key under this prefix.
 pub const STAGED: &str = "@next/";
 
-/// Returns the name under which the host stores the replacement of an item during a rotation. After the new key is activated, the item
-/// and its replacement have the same content.
+/// Returns the temporary name of an item's new value during a key rotation. The host stores the new value under this name. When the new key
+/// is activated, the item itself gets the same value.
 pub fn staged(item: &str) -> String {
     format!("{STAGED}{item}")
 }
 
-/// Returns the name under which `provision` can read the current version of a public item while it generates the item's replacement.
+/// Returns the name under which a plugin can read the old value of a public item, such as a certificate. The plugin's `provision` can use
+/// this name while it generates the new value during a key rotation.
 pub fn previous(item: &str) -> String {
     format!("@previous/{item}")
 }
 
-/// A replaceable cryptographic key, described as a set of stored items that are replaced together. If several plugins declare a key with
-/// the same name, they share one key.
+/// A cryptographic key that can be rotated. It consists of stored items that are replaced together, such as a private key and its
+/// certificate. If several plugins declare a key with the same name, they share one key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -123,8 +124,8 @@ pub struct Arguments<T = Value> {
     pub subject: String,
     /// The name of the key.
     pub key: String,
-    /// The data of the [`Action::Call`] step to perform. If this is `None`, the host is asking for a plan. The hook must then change
-    /// nothing, and either return a [`Plan`] or fail.
+    /// The data of the plan step that the hook must perform now; see [`Action::Call`]. If this is `None`, the host is asking for a plan
+    /// instead. The hook must then change nothing, and either return a [`Plan`] or fail.
     pub step: Option<T>,
 }
 
@@ -163,8 +164,8 @@ pub struct Step {
     pub action: Action,
 }
 
-/// The steps of a rotation. The host stores them, and resumes an interrupted rotation at the unfinished step. A hook returns no
-/// steps for a key that it does not handle.
+/// The steps of a key rotation. The host stores the steps, so that it can resume an interrupted rotation. If a plugin's hook does not
+/// handle the requested key, it returns a plan without steps.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Plan {

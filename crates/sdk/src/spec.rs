@@ -28,8 +28,8 @@ pub struct ExpandSpec {
     pub expose: Value,
     /// Clusters by name.
     pub clusters: BTreeMap<String, Value>,
-    /// The user's values for the stack's own spec fields, such as `orgs`, by field name. Each subject kind of the stack declares one such
-    /// field.
+    /// The values of the stack-specific fields in the user's spec, by field name. There is one such field for each subject kind that the
+    /// stack declares, such as `orgs` for organizations.
     pub kinds: BTreeMap<String, Value>,
     /// Whether the nodes share one PVC.
     pub shared_storage: bool,
@@ -42,13 +42,13 @@ pub struct ExpandSpec {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ForeignSpec {
-    /// The subject's local ID, such as `node/beta/node0`.
+    /// The ID that the subject has in the local party's chain, such as `node/beta/node0`.
     pub id: String,
     /// The subject's kind.
     pub kind: String,
-    /// The subject's local name, such as `beta-node0`.
+    /// The name that the subject has in the local party's chain, such as `beta-node0`.
     pub name: String,
-    /// The subject's `extra`, as set by the other party's stack.
+    /// Stack-specific data about the subject. The other party's stack plugin set this value.
     pub extra: Value,
 }
 

@@ -46,7 +46,7 @@ impl TestHost {
         self
     }
 
-    /// Adds kept items for `subject` from the only instance of `role`.
+    /// Adds stored items, such as keys or certificates, that `role` created for `subject`. Assumes that `role` has only one instance.
     #[must_use]
     pub fn kept(mut self, subject: &str, role: &str, items: &[Item]) -> Self {
         for item in items {

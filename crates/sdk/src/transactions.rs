@@ -29,7 +29,8 @@ pub struct Arguments {
     /// The nodes to query.
     #[serde(flatten)]
     pub observe: observe::Arguments,
-    /// The last cursor of each ledger; empty in the first call. If absent, the host does not need transactions.
+    /// The cursors that the previous call returned, by ledger name. A cursor marks the last reported transaction. The map is empty in the
+    /// first call. If the field is absent, the host does not need transactions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cursors: Option<BTreeMap<String, Value>>,
 }
@@ -49,7 +50,7 @@ pub struct Answer {
     /// The state of the nodes.
     #[serde(flatten)]
     pub observe: observe::Answer,
-    /// New transactions by ledger. Omit a ledger to keep its cursor.
+    /// The new transactions, by ledger name. If you omit a ledger, the host passes that ledger's previous cursor again in the next call.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub transactions: BTreeMap<String, Batch>,
 }
@@ -71,10 +72,10 @@ pub struct Batch {
 pub struct Transaction {
     /// The hash or ID.
     pub id: String,
-    /// The number of the block that contains the transaction. For a group, this is the end of the block range that contains the group's
-    /// transactions.
+    /// The number of the block that contains the transaction. If this entry is a group of transactions, it is the last block of the group's
+    /// block range.
     pub block: u64,
-    /// Set if this entry is a group.
+    /// The transaction count and the first block, if this entry stands for a group of transactions. `None` for a single transaction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<Group>,
     /// When the transaction was committed, in milliseconds since the Unix epoch.

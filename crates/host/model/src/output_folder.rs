@@ -200,7 +200,7 @@ impl OutputFolder {
     /// Writes one part of a chain's files, and removes the part's obsolete files.
     ///
     /// # Errors
-    /// If a path belongs to the user or leads through a symbolic link, the call fails before it changes any of the files.
+    /// Fails if a path names a file that this program did not write, or leads through a symbolic link. In both cases, no file is changed.
     pub fn write(
         &self,
         chain: &str,

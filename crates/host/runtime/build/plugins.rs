@@ -7,7 +7,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 use crate::variable;
 
-/// The source paths of the components.
+/// The repository paths that contain the source code of the built-in plugins.
 const SOURCES: [&str; 8] = [
     "Cargo.lock",
     "Cargo.toml",
@@ -28,11 +28,11 @@ const FOREIGN: [&str; 5] = [
     "RUSTFLAGS",
 ];
 
-/// Builds all plugins, precompiles them for this build's target, and returns their folder.
+/// Builds all plugins, and precompiles them for this build's target. Returns the folder that contains the results.
 ///
-/// The program `chain-plugin` is built with the `dev` profile, which optimizes only its hot dependencies and produces identical components.
-/// That program and the plugins are cached for other builds of the same target. The cache is in folders that the outer Cargo process has
-/// not locked.
+/// The program `chain-plugin` builds the plugins. That program is itself compiled with the `dev` profile, which optimizes only the
+/// performance-critical dependencies. The profile does not affect the resulting components. The program and the plugins are cached for
+/// other builds of the same target. The cache is in folders that the outer Cargo process has not locked.
 pub fn build(root: &Path, out: &Path) -> PathBuf {
     for source in SOURCES {
         println!("cargo::rerun-if-changed={}", root.join(source).display());
@@ -78,7 +78,8 @@ fn run_with_progress(command: &mut Command) -> io::Result<ExitStatus> {
     for line in messages.split(b'\n') {
         let line = String::from_utf8_lossy(&line?).into_owned();
         writeln!(io::stderr(), "{line}")?;
-        // The escape sequence erases Cargo's progress bar. A closed terminal must not fail the build.
+        // Print the line after an escape sequence that erases Cargo's progress bar. Ignore write errors, because a closed terminal must not
+        // fail the build.
         let _ = writeln!(terminal, "\r\x1b[K{line}");
     }
     child.wait()

@@ -11,15 +11,15 @@ use crate::contract::Subject;
 
 pub use chain_model::addon::ADDON as ROLE;
 
-/// The `stack` of an add-on that works with every stack.
+/// The wildcard value for the descriptor's `stack` field. An add-on with this value works with every stack.
 pub const ANY_STACK: &str = "*";
 /// The permission to read the chain's public connection settings.
 pub const CONNECT: &str = "connect";
-/// The permission to read the public connection settings, and to bind the credentials.
+/// The permission to read the chain's public connection settings, and to pass the connection credentials to the add-on's containers.
 pub const CREDENTIALS: &str = "connect:credentials";
 /// The permission to add containers to the pods of nodes.
 pub const SIDECAR: &str = "sidecar";
-/// The permission of a sidecar to bind the volumes of its node.
+/// The permission that lets an add-on's sidecar container mount the volumes of the node in the same pod.
 pub const NODE_VOLUMES: &str = "nodeVolumes";
 /// The permissions that only add-ons use.
 pub const PERMISSIONS: [&str; 4] = [CONNECT, CREDENTIALS, SIDECAR, NODE_VOLUMES];
@@ -28,8 +28,8 @@ const HOOKS: [&str; 2] = ["connect", "status"];
 /// The maximum length of `SUFFIX` in a subject kind of the form `addon.SUFFIX`.
 const MAX_SUFFIX: usize = 10;
 
-/// The value of the field `extra` that marks a subject as belonging to an add-on. The subject's kind is not enough for that, because a
-/// stack may define its own kind named `addon`.
+/// The JSON that marks a subject as belonging to an add-on. It is stored in the subject's `extra` field. The subject's kind cannot serve as
+/// this marker, because a stack may define its own kind named `addon`.
 pub const EXTRA: &str = r#"{"chain.dev/addon":true}"#;
 
 /// Returns the name of the add-on that owns a subject.
@@ -37,7 +37,8 @@ pub fn addon_of(subject: &Subject) -> Option<&str> {
     chain_model::addon::owner(&subject.kind, &subject.name).filter(|_| subject.extra == EXTRA)
 }
 
-/// Returns whether a plugin has the role `addon`. [`Catalog::is_addon`](crate::Catalog::is_addon) also considers its stack.
+/// Returns whether a plugin has the role `addon`. This function checks only the role name. In contrast,
+/// [`Catalog::is_addon`](crate::Catalog::is_addon) also checks whether the plugin's stack defines its own role with that name.
 pub fn is_addon(plugin: &Descriptor) -> bool {
     plugin.role == ROLE
 }
@@ -49,7 +50,7 @@ pub fn fits(addon: &Descriptor, stack: &Descriptor, release: &str) -> bool {
             && (addon.series.is_empty() || fits_release(addon, stack, release)))
 }
 
-/// Returns the kinds of an add-on's own subjects, starting with `addon`.
+/// Returns the subject kinds that belong to an add-on: `addon`, and each kind of the form `addon.SUFFIX` in the add-on's descriptor.
 pub fn own_kinds(addon: &Descriptor) -> BTreeSet<&str> {
     let listed = addon.on.values().flatten().map(String::as_str);
     let own = listed.filter(|kind| is_addon_kind(kind));

@@ -14,7 +14,7 @@ const HOST_BYTES: u64 = 3 << 30;
 /// The recommended limit, which is enough for all commands. An operation that changes a chain runs up to three sandboxes at a time.
 pub const RECOMMENDED_GIB: u64 = (HOST_BYTES + 3 * SANDBOX_BYTES).div_ceil(1 << 30);
 
-/// The limit in bytes, if there is one.
+/// Returns this process's limit on virtual memory in bytes, or `None` if there is no limit.
 pub fn limit() -> Option<u64> {
     cfg_select! {
         unix => rustix::process::getrlimit(rustix::process::Resource::As).current,
@@ -22,25 +22,27 @@ pub fn limit() -> Option<u64> {
     }
 }
 
-/// How many sandboxes may work in parallel, or `None` without a limit.
+/// Returns how many sandboxes may run in parallel. Returns `None` if virtual memory is unlimited.
 pub fn max_parallel_sandboxes() -> Option<usize> {
     static MAX: LazyLock<Option<usize>> = LazyLock::new(|| limit().map(parallel_sandboxes));
     *MAX
 }
 
-/// Returns how many sandboxes may run in parallel. One sandbox is reserved for the operation that starts the others.
+/// Returns how many sandboxes may run in parallel within `limit` bytes of virtual memory. The count excludes one sandbox, which is reserved
+/// for the parent operation that starts the other sandboxes.
 fn parallel_sandboxes(limit: u64) -> usize {
     let total = limit.saturating_sub(HOST_BYTES) / SANDBOX_BYTES;
     usize::from(u16::try_from(total.saturating_sub(1).max(1)).unwrap_or(u16::MAX))
 }
 
 tokio::task_local! {
-    /// The permits for nested operations, such as the hooks of a change that an operation starts.
+    /// The semaphore that limits nested operations. An operation is nested if another operation started it. For example, an operation can
+    /// change the chain, and that change runs plugin hooks.
     static NESTED: Arc<Semaphore>;
 }
 
-/// Runs `operation`, which uses one sandbox, as soon as the virtual memory limit allows it. Nested operations run one at a time and use a
-/// separate permit. A nested operation therefore never waits for the operation that started it.
+/// Waits until there is enough virtual memory for one more sandbox, and then runs `operation`. If `operation` starts further operations,
+/// these nested operations run one at a time and use a separate semaphore. So a nested operation never waits for its parent's permit.
 pub async fn when_available<T>(operation: impl Future<Output = T>) -> T {
     static TOP_LEVEL: LazyLock<Option<Arc<Semaphore>>> =
         LazyLock::new(|| max_parallel_sandboxes().map(|max| Arc::new(Semaphore::new(max))));

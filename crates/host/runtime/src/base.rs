@@ -18,19 +18,20 @@ use crate::component::{Plugin, SharedPlugin};
 /// The keyword of the options schema that names the base.
 pub(crate) const KEYWORD: &str = "x-chain-base";
 
-/// The schema keywords that a derived plugin does not inherit. They describe the program that the base plugin runs, and the derived plugin
-/// may run a different program.
+/// The schema keywords that a derived plugin does not inherit from its base plugin. These keywords describe the program in the base
+/// plugin's container. The derived plugin may run a different program.
 const NOT_INHERITED: [&str; 2] = ["x-chain-advisories", "x-chain-data-format"];
 
-/// The two parts of a derived plugin.
+/// A derived plugin's own descriptor, together with the built-in plugin that it extends (its base).
 pub(crate) struct Derivation {
     pub base: SharedPlugin,
-    /// The descriptor in the derived plugin's component.
+    /// The descriptor that the derived plugin itself declares, without any entries from the base plugin.
     pub declared: Descriptor,
 }
 
 impl Derivation {
-    /// Finds the base plugin that a descriptor names. Fails unless the base is a built-in plugin for the same role and releases.
+    /// Finds the base plugin that a descriptor names. Fails if the base is not a built-in plugin with the same role. If both plugins
+    /// belong to the same stack, also fails if the base does not support all releases of the derived plugin.
     pub fn of(declared: &Descriptor) -> Result<Option<Self>, String> {
         let Some(name) = declared.options.get(KEYWORD) else {
             return Ok(None);
@@ -72,7 +73,7 @@ impl Derivation {
         }))
     }
 
-    /// Returns the declared descriptor, completed with the entries of the base.
+    /// Returns the full descriptor of the derived plugin: its own entries, plus the entries that it inherits from the base plugin.
     pub fn descriptor(&self) -> Descriptor {
         let (mut own, mut base) = (self.declared.clone(), self.base.descriptor.clone());
         if own.series.is_empty() {
@@ -119,14 +120,16 @@ impl Derivation {
     }
 }
 
-/// Prepends each entry of `base` to `own`, unless `own` has the same entry.
+/// Inserts the base plugin's entries (`base`) before the derived plugin's entries (`own`). Skips each base entry that the derived plugin
+/// already has.
 fn inherit<T>(own: &mut Vec<T>, mut base: Vec<T>, is_same: impl Fn(&T, &T) -> bool) {
     base.retain(|inherited| !own.iter().any(|entry| is_same(entry, inherited)));
     base.append(own);
     *own = base;
 }
 
-/// Merges `own` into `base`. Two maps are merged recursively. In other cases, the value in `own` wins unless it is null.
+/// Merges the derived plugin's JSON value (`own`) into the base plugin's value (`base`). Two maps are merged recursively. For other types,
+/// the derived plugin's value wins unless it is null.
 fn merged(base: Value, own: Value) -> Value {
     match (base, own) {
         (Value::Object(mut base), Value::Object(own)) => {

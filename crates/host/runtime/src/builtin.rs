@@ -18,7 +18,7 @@ pub enum Code {
     Compressed(&'static Compressed),
 }
 
-/// The content of a deprecated variant of [`Code`]. The type has no values.
+/// The payload type of the deprecated variant `Compressed` of [`Code`]. This enum is empty, so that variant can never be created.
 #[derive(Debug)]
 pub enum Compressed {}
 
@@ -43,7 +43,8 @@ pub(crate) struct Table {
 
 static TABLE: OnceLock<Table> = OnceLock::new();
 
-/// Registers the plugins that the binary embeds. Has no effect if a built-in plugin has already been used.
+/// Sets the table of built-in plugins to the plugins that are embedded in the binary. Call this first: it has no effect after any built-in
+/// plugin has been used.
 #[doc(hidden)]
 pub fn register(
     plugins: &'static [(&'static str, &'static str, Code)],

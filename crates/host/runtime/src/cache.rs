@@ -112,7 +112,7 @@ pub fn compiled(engine: &Engine, cache: &Cache, digest: &str, bytes: &[u8]) -> R
     load(engine, &code)
 }
 
-/// Loads code that was just compiled, or that was read from the cache under [`name`].
+/// Loads the native code of a component. The code was either just compiled, or read from the cache file that [`name`] identifies.
 #[allow(unsafe_code)]
 fn load(engine: &Engine, code: &[u8]) -> Result<Component> {
     // SAFETY: the bytes come from `Engine::precompile_component` of this engine, or of an engine with the same compatibility hash. The

@@ -1,9 +1,11 @@
 //! The catalog of known plugins: built-in plugins, installed plugins, and `.wasm` files that the user names.
 //!
-//! Each plugin name has one default build. A file takes precedence over an installed plugin, which takes precedence over a built-in plugin.
-//! An existing chain does not use the default builds, but the builds that it has recorded; see [`Catalog::select_recorded`]. If a stack
-//! name or an alias is ambiguous, built-in plugins and their replacements win. Installing a plugin therefore never changes what a command
-//! means.
+//! A plugin can exist in several builds, and one of them is the default. A `.wasm` file has the highest priority, then an installed plugin,
+//! then a built-in plugin. An existing chain ignores the defaults and uses the builds that are recorded in its state; see
+//! [`Catalog::select_recorded`].
+//!
+//! Several plugins may claim the same stack name or alias. In that case, the built-in plugin wins, or the plugin that replaces it. So
+//! installing a plugin never changes what a command means.
 
 mod selection;
 
@@ -35,11 +37,14 @@ pub struct Catalog {
     plugins: BTreeMap<String, SharedPlugin>,
     /// The installed plugins that this host cannot use, each with the reason.
     unusable: BTreeMap<String, String>,
-    /// The original default build of each plugin for which a chain has selected a different build. Indexed by plugin name.
+    /// The default builds that are temporarily replaced, by plugin name. A default build is moved here when the current chain needs a
+    /// different build of the same plugin.
     displaced: BTreeMap<String, Option<SharedPlugin>>,
-    /// The plugin builds that were read from a chain and accepted in this process. All clones of the catalog share this list.
+    /// The plugin builds that were downloaded from a chain's storage, and that the user accepted in this process. All clones of the catalog
+    /// share this list.
     accepted: Arc<std::sync::Mutex<Vec<SharedPlugin>>>,
-    /// The folder of builds that are not installed but that chains may still use, and a lazily read list of those builds.
+    /// The folder of saved plugin builds, and a list of its content that is read on first use. Saved builds are not installed, but existing
+    /// chains may still need them.
     kept: Option<(KeptBuilds, Arc<OnceLock<Vec<SharedPlugin>>>)>,
 }
 
@@ -106,7 +111,7 @@ impl Catalog {
         self.add_shared(Arc::new(plugin))
     }
 
-    /// Like [`Self::add`], for a plugin that is already shared.
+    /// Like [`Self::add`], but takes a plugin that is already wrapped in an `Arc`.
     pub fn add_shared(&mut self, shared: SharedPlugin) -> SharedPlugin {
         self.displaced.remove(shared.name());
         self.plugins
@@ -152,9 +157,10 @@ impl Catalog {
         plugin.is_built_in().then(|| Arc::clone(plugin))
     }
 
-    /// Finds a plugin by name or alias, or adds it by the path of a `.wasm` file or a template folder.
+    /// Finds a plugin by name or alias. If `name` is the path of a `.wasm` file or of a template folder, loads that plugin and adds it to
+    /// the catalog.
     ///
-    /// `name` must come from the command line. For any other name, use [`Self::find_for`].
+    /// `name` must come from the command line. For a name from any other source, use [`Self::find_for`].
     pub fn find(&mut self, name: &str) -> Result<SharedPlugin, PluginError> {
         if is_file_name(name) || name.starts_with(['.', '/']) {
             return self.add_file(Path::new(name));
@@ -162,7 +168,8 @@ impl Catalog {
         self.known(name)
     }
 
-    /// Like [`Self::find`], but opens a path only if the user has written it in `spec`.
+    /// Like [`Self::find`], but for a plugin name from a chain spec. If `name` is a path, loads the plugin only if the user wrote that path
+    /// in `spec`.
     pub fn find_for(&mut self, spec: &ChainSpec, name: &str) -> Result<SharedPlugin, PluginError> {
         if !name.contains(['.', '/', '\\']) || spec.user_names_plugin(name) {
             return self.find(name);
@@ -190,7 +197,8 @@ impl Catalog {
             })
     }
 
-    /// The stack with this name. A plugin that was given by path or selected for a chain comes first.
+    /// Returns the stack plugin with this name. If several plugins match, prefers a plugin that the user passed as a file, or that was
+    /// selected for the current chain.
     pub fn stack(&self, name: &str) -> Result<SharedPlugin, PluginError> {
         let is_chosen = |plugin: &&SharedPlugin| {
             plugin.is_from_file() || self.displaced.contains_key(plugin.name())
@@ -212,8 +220,8 @@ impl Catalog {
             })
     }
 
-    /// Returns the name of the built-in stack that uses `plugin` by default, if exactly one stack does. This helps users who know a stack
-    /// only by the program that it runs.
+    /// Finds the built-in stack that has `plugin` as a default plugin, and returns the stack's name. Returns `None` unless exactly one
+    /// stack matches. This helps users who type the name of a node program instead of a stack name.
     pub fn stack_with_default(&self, plugin: &str) -> Option<String> {
         let stacks = self.stacks().map(|stack| &stack.descriptor);
         let mut matching = stacks.filter(|stack| {
@@ -227,7 +235,7 @@ impl Catalog {
         matching.next().is_none().then(|| first.stack.clone())
     }
 
-    /// The default plugins of a stack's default release, in the order of its roles.
+    /// Returns the plugins that a stack uses by default, in the order of the stack's roles. Considers only the stack's default release.
     pub fn default_plugins(&self, stack: &Descriptor) -> Vec<&Descriptor> {
         let release = stack.releases.get(&stack.default_release);
         let roles = release.into_iter().flat_map(|release| &release.roles);
@@ -255,8 +263,8 @@ impl Catalog {
             .filter(|plugin| plugin.descriptor.role.is_empty())
     }
 
-    /// Returns whether a plugin can be used in `stack`. That is the case if the plugin targets `stack`, targets a stack that `stack`
-    /// extends, or supports all stacks.
+    /// Returns whether a plugin can be used in `stack`. The plugin must be written for `stack`, for a base stack that `stack` extends, or
+    /// for all stacks.
     pub fn is_of_stack(&self, plugin: &Descriptor, stack: &str) -> bool {
         let mut stacks = self.stacks().map(|shared| &shared.descriptor);
         plugin.stack == stack
@@ -284,7 +292,7 @@ impl Catalog {
     }
 }
 
-/// Returns whether a plugin targets `stack`, or a stack that `stack` extends.
+/// Returns whether a plugin is written for `stack`, or for a base stack that `stack` extends.
 pub fn is_made_for(plugin: &Descriptor, stack: &Descriptor) -> bool {
     let is_extended = !plugin.role.is_empty() && stack.extends.contains_key(&plugin.stack);
     plugin.stack == stack.stack || is_extended

@@ -86,8 +86,8 @@ pub struct Plugin {
     /// Held while loading, so that concurrent threads load the component only once.
     preparing: Mutex<()>,
     budget: SandboxBudget,
-    /// The templates and settings of a template plugin, if the plugin runs in this binary's precompiled template engine. Set when the
-    /// plugin is loaded.
+    /// The bundle that holds a template plugin's templates and settings. It is set when the plugin is loaded, but only if the plugin runs
+    /// in the precompiled template engine of this binary.
     bundle: OnceLock<Arc<str>>,
     pub(crate) derivation: Option<Arc<Derivation>>,
 }
@@ -159,7 +159,7 @@ impl Plugin {
         }
     }
 
-    /// Completes the descriptor with the base that it names, if any.
+    /// If the descriptor names a base plugin, merges the base plugin's descriptor into this plugin's descriptor.
     fn with_base(mut self) -> Result<Self, PluginError> {
         let derivation =
             Derivation::of(&self.descriptor).map_err(|cause| PluginError::Foreign {
@@ -179,7 +179,8 @@ impl Plugin {
         Some(&self.derivation.as_ref()?.base)
     }
 
-    /// Returns the built-in plugin that implements the operation `name`. That is this plugin, or its base if the operation is inherited.
+    /// Returns the built-in plugin that implements the operation `name`. This is either the plugin itself, or the base plugin from which it
+    /// inherits the operation.
     pub fn built_in_for_operation(&self, name: &str) -> Option<&Self> {
         let is_own = self
             .declared()
@@ -190,8 +191,8 @@ impl Plugin {
         built_in.or(self.base().filter(|_| !is_own))
     }
 
-    /// Returns the built-in plugin that defines the default of the image `name`. That is this plugin, or its base if the image is
-    /// inherited.
+    /// Returns the built-in plugin that defines the default value of the image `name`. This is either the plugin itself, or the base plugin
+    /// from which it inherits the image.
     pub fn built_in_for_image(&self, name: &str) -> Option<&Self> {
         let is_own = self.declared().images.iter().any(|own| own.name == name);
         let built_in = self.is_built_in().then_some(self);
@@ -257,8 +258,8 @@ impl Plugin {
         Self::new(descriptor, digest, what, contract, source).with_base()
     }
 
-    /// Returns a copy of a third-party descriptor in which the hints and hint-like lines are marked. Users then cannot mistake them for
-    /// hints from the host.
+    /// Returns a copy of a third-party plugin's descriptor that is safe to print. Each hint gets the plugin's name, and each other line
+    /// that looks like a hint is quoted. So users cannot mistake this text for a hint from the host.
     pub fn marked(descriptor: &Descriptor) -> Descriptor {
         let mut value = serde_json::json!(descriptor);
         super::plugin_text::mark_json(&descriptor.name, &mut value);
@@ -280,7 +281,8 @@ impl Plugin {
         matches!(self.source, Source::Placeholder)
     }
 
-    /// Turns a component that was read from a chain into an accepted build with these permissions.
+    /// Records that the user accepted this plugin build, and granted it `permissions`. Used for a build that was downloaded from a chain's
+    /// storage.
     pub(crate) fn accepted(mut self, permissions: BTreeSet<String>) -> Self {
         if let Source::Component(bytes) = self.source {
             self.source = Source::Accepted(bytes, permissions);
@@ -288,7 +290,8 @@ impl Plugin {
         self
     }
 
-    /// Returns the granted permissions, if this build was read from a chain and accepted in this process.
+    /// Returns the permissions that the user granted to this build. Returns `None` unless the build was downloaded from a chain's storage
+    /// and accepted in this process.
     pub fn accepted_permissions(&self) -> Option<&BTreeSet<String>> {
         match &self.source {
             Source::Accepted(_, permissions) => Some(permissions),
@@ -296,8 +299,8 @@ impl Plugin {
         }
     }
 
-    /// Returns the component's bytes, for storing with a chain. Returns `None` for a built-in plugin, and for a component that is too large
-    /// to store.
+    /// Returns the component's bytes, so that the caller can store the plugin together with a chain. Returns `None` for a built-in plugin,
+    /// and for a component that is too large to store.
     pub fn storable(&self) -> Result<Option<Cow<'_, [u8]>>, PluginError> {
         Ok(self
             .component()?
@@ -477,7 +480,8 @@ pub fn digest_of(bytes: &[u8]) -> String {
     format!("sha256:{}", hex::encode(digest))
 }
 
-/// Returns the limits that the descriptor requests, clamped between the defaults and the maximums.
+/// Returns the sandbox's memory and time limits, as requested in the descriptor. Each limit is at least the default and at most the allowed
+/// maximum.
 fn sandbox_budget(descriptor: &Descriptor) -> SandboxBudget {
     let memory = descriptor
         .budget

@@ -27,7 +27,7 @@ pub use generated::exports::chain::plugin::plugin::{
 pub use generated::exports::chain::plugin::{convert, stack};
 
 impl Rendered {
-    /// Returns all references to stored items and files that occur in this output's bindings and files.
+    /// Returns every `Ref` in the bindings and files of this render output. A `Ref` points to a stored item, such as a key, or to a file.
     pub fn references(&self) -> impl Iterator<Item = &Ref> {
         let bound = self
             .bindings

@@ -64,7 +64,7 @@ impl Runtime {
         self.cache.note()
     }
 
-    /// Sets a maximum duration for each plugin call. It overrides any longer time limit in a plugin's descriptor.
+    /// Sets a maximum duration for each plugin call. This maximum also applies if a plugin's descriptor requests a longer time limit.
     #[must_use]
     pub fn with_max_call_time(mut self, max_call_time: Duration) -> Self {
         self.max_call_time = max_call_time;

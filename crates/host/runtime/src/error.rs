@@ -69,14 +69,14 @@ pub enum PluginError {
         /// The command that installs the recorded build.
         install: String,
     },
-    /// The command would use a plugin build that differs from the build recorded in the chain or in the chain file.
+    /// The plugin build on this computer is not the build that the chain or the chain file records.
     #[error("{mismatch}{HINT}{recorded_hint}{HINT}{accept_hint}")]
     OtherBuild {
         /// A description of the recorded build, and of the build that the command would use.
         mismatch: String,
-        /// How to use the recorded build.
+        /// A hint that tells the user how to keep using the recorded build.
         recorded_hint: String,
-        /// How to use the other build.
+        /// A hint that tells the user how to switch the chain to the new build.
         accept_hint: String,
     },
     /// The operating system refused to reserve the address space of a sandbox.
@@ -87,7 +87,7 @@ pub enum PluginError {
     )]
     AddressSpace {
         plugin: String,
-        /// The limit of this process in bytes, if it has one.
+        /// This process's limit on virtual memory in bytes, if a limit is set.
         limit: Option<u64>,
     },
     /// The built-in plugins were compiled for a different CPU architecture than this program. This is a packaging error.
@@ -111,7 +111,7 @@ pub enum PluginError {
     #[error("{}", diagnosed(plugin, diagnostics))]
     Diagnosed {
         plugin: String,
-        /// The service, phase and subject of the call.
+        /// Describes the failed call for the error message. Names the service, the phase and the subject.
         about: String,
         diagnostics: Vec<Diagnostic>,
     },
@@ -132,7 +132,7 @@ pub enum PluginError {
     )]
     Refused {
         plugin: String,
-        /// The rejected output and its subject.
+        /// Describes the rejected output for the error message, including the subject that the output was for.
         what: String,
         why: String,
     },

@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use super::addon::is_addon;
 
-/// The long flag names that plugins may not use: the host's flags on commands that accept plugin flags, and other reserved words.
+/// The long flag names that plugins may not use. Most are the host's own flags, from the commands that also accept plugin flags. The other
+/// names are reserved words.
 pub const RESERVED: [&str; 57] = [
     "adopt",
     "all",
@@ -69,8 +70,9 @@ pub const RESERVED: [&str; 57] = [
     "yes",
 ];
 
-/// Host flags that were added in a later release. Existing plugins may already use these names, so such plugins are not rejected. The
-/// plugin's flag still works on commands that lack the host flag. It also has a [longer alias](longer), which works on all commands.
+/// The names of host flags that were added after the first release. Older plugins may already have flags with these names, so the host does
+/// not reject them. On a command that has no such host flag, the name still means the plugin's flag. The plugin's flag also gets a
+/// [longer alias](longer), which works on all commands.
 pub const TAKEN_LATER: [&str; 9] = [
     "accept-plugin",
     "addon",
@@ -83,8 +85,9 @@ pub const TAKEN_LATER: [&str; 9] = [
     "v",
 ];
 
-/// Host flags that set a field of the spec and were added after the first release. If a plugin has a flag with the same name, the plugin's
-/// flag wins. The host's flag is always available under its [qualified] name. Add every new flag for the spec to this list.
+/// The names of newer host flags that set a field of the chain spec. These flags were added after the first release, so a plugin may have a
+/// flag with the same name. In that case, the name means the plugin's flag. The host's flag is always available under its [qualified] name.
+/// When you add a flag that sets a spec field, add its name to this list.
 pub const SHARED: [&str; 8] = [
     "addon",
     "addon-option",
@@ -123,7 +126,7 @@ pub fn kebab(name: &str) -> String {
     out
 }
 
-/// A flag that a descriptor adds.
+/// A command-line flag that a plugin adds through its descriptor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Flag {
     /// The flag's long name, without the leading dashes.
@@ -132,7 +135,8 @@ pub struct Flag {
     pub path: String,
 }
 
-/// Returns all flags that a descriptor adds. A role and a kind may share a flag, but any other duplicate is an error.
+/// Returns all command-line flags that a plugin's descriptor adds. A role and a subject kind may use the same flag name. Any other
+/// duplicate name is an error.
 pub fn added(descriptor: &Descriptor) -> Vec<Flag> {
     // Add-ons get no flags, because the host's `--addon-option` sets their options.
     if is_addon(descriptor) {
@@ -186,8 +190,8 @@ pub fn image_flag(role: &str) -> String {
     format!("{}-image", kebab(role))
 }
 
-/// Returns the image flags that the host adds. New plugins should avoid these names. If an option already has such a name, the flag
-/// sets the option.
+/// Returns the flags that the host generates for overriding a plugin's container image. New plugins should not use these names for options.
+/// If an option already has such a name, the flag sets the option instead of the image.
 pub fn images(descriptor: &Descriptor) -> Vec<Flag> {
     let flag = |role: &str, path: String| Flag {
         name: image_flag(role),

@@ -22,7 +22,8 @@ pub mod recorded;
 pub mod sandbox;
 pub mod template;
 
-/// The keyword in an operation's `args` that declares that its requests need its secrets.
+/// A keyword in the `args` schema of an operation. It declares that the operation needs its secrets to authenticate the requests that it
+/// sends.
 #[doc(hidden)]
 pub const AUTHENTICATES: &str = "x-chain-authenticates";
 

@@ -61,7 +61,8 @@ impl ResourceLimiter for Limits {
             .saturating_sub(current)
             .saturating_add(desired);
         let fine = total <= self.memory;
-        // Growth beyond the memory's own maximum fails regardless of this result, so do not count it.
+        // Count the new size as used memory only if the growth will succeed. Growth beyond the memory's declared maximum always fails, even
+        // if this limiter allows it.
         if fine && maximum.is_none_or(|most| desired <= most) {
             self.used.0.store(total, Ordering::Relaxed);
         }

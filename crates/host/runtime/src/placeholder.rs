@@ -14,7 +14,8 @@ use crate::Plugin;
 use crate::addon::{ANY_STACK, ROLE};
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase, Volume};
 
-/// Returns the placeholder for a build, if the chain uses the build as an add-on.
+/// Creates a placeholder plugin, which has no code, for a plugin build of a stored chain. Returns `None` unless the chain uses that build
+/// as an add-on.
 pub fn of(
     build: &OutsidePlugin,
     spec: &ChainSpec,

@@ -4,13 +4,13 @@ use serde_json::Value;
 
 use crate::contract::Diagnostic;
 
-/// The JSON keys whose values the host prints as hints. They occur in descriptors and in the tables that hooks return.
+/// The JSON keys whose values the host prints as hints. These keys occur in plugin descriptors, and in the JSON results of plugin hooks.
 const HINT_KEYS: [&str; 3] = ["hint", "x-chain-change-hint", "x-chain-name-taken"];
 /// The JSON keys whose values are data for the plugin itself, instead of text for the user.
 const DATA_KEYS: [&str; 2] = ["default", "x-chain-previous-default"];
 
-/// Returns whether a line starts with `hint:`. Also returns true if the line starts with invisible characters, because it could read
-/// `hint:` after they are removed for the terminal.
+/// Returns whether a line starts with `hint:`. A line that starts with invisible characters also counts as a hint. Such characters are
+/// removed before printing, and the rest of the line could then start with `hint:`.
 fn looks_like_hint(line: &str) -> bool {
     let start: String = line.trim_start().chars().take("hint:".len()).collect();
     let is_invisible = |c: char| c.is_control() || ('\u{200b}'..='\u{2069}').contains(&c);
@@ -31,13 +31,14 @@ pub(crate) fn message(text: &str) -> String {
     quoted(first) + &others.trim_end().replace('\n', "\n| ")
 }
 
-/// Returns a plugin's hint with the name of its author.
+/// Adds the plugin's name to a hint, so that the user sees that the hint comes from the plugin.
 fn attributed(plugin: &str, hint: &str) -> String {
     let lead = format!("plugin {plugin} suggests: ");
     format!("{lead}{}", quoted(hint.strip_prefix(&lead).unwrap_or(hint)))
 }
 
-/// Attributes the messages and hints in `notes` to `plugin`.
+/// Marks a plugin's diagnostics (`notes`) as third-party text. Adds the plugin's name to each hint, and quotes other lines that look like a
+/// hint.
 pub(crate) fn mark_notes(plugin: &str, notes: &mut [Diagnostic]) {
     for note in notes {
         for text in [&mut note.message, &mut note.path, &mut note.code] {
@@ -47,7 +48,7 @@ pub(crate) fn mark_notes(plugin: &str, notes: &mut [Diagnostic]) {
     }
 }
 
-/// Like [`mark_notes`], for a descriptor or the table of a hook. A second call changes nothing.
+/// Like [`mark_notes`], but for the strings in a JSON value, such as a descriptor or a hook's result. This function is idempotent.
 pub(crate) fn mark_json(plugin: &str, value: &mut Value) {
     match value {
         Value::String(text) => *text = quoted(text),

@@ -15,8 +15,8 @@ const FIRST_RELEASE: &str = include_str!("../../../../plugins/first-release.txt"
 /// The size of the largest build that is stored with a chain and in its backups.
 pub const MAX_STORED_BYTES: usize = 16 << 20;
 
-/// Returns the key under which a chain's archives store a plugin build. The key is the hex part of `digest`. Returns `None` if the digest
-/// is invalid.
+/// Returns the storage key of a plugin build in a chain's archives. The storage key is the hex part of `digest`. Returns `None` if the
+/// digest is invalid.
 pub fn stored_address(digest: &str) -> Option<&str> {
     digest
         .strip_prefix("sha256:")
@@ -77,7 +77,7 @@ pub fn changed_builds(before: &Revision, after: &Revision) -> Vec<String> {
     changed.into_iter().collect()
 }
 
-/// The record of a plugin's build.
+/// Returns the record that identifies this plugin build in a chain's spec.
 pub fn record_of(plugin: &Plugin) -> OutsidePlugin {
     let if_known = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     OutsidePlugin {
@@ -134,7 +134,7 @@ impl Direction {
         Self::between(from.unwrap_or_default(), to.unwrap_or_default())
     }
 
-    /// The verb for messages.
+    /// Returns the verb that messages use for this change of version.
     pub fn verb(self) -> &'static str {
         match self {
             Self::Upgrade => "upgrade",
@@ -153,8 +153,8 @@ pub fn switch_word(from: &OutsidePlugin, to: &OutsidePlugin) -> String {
     }
 }
 
-/// Returns whether the user has accepted `plugin` in place of the `recorded` build. For a downgrade, the user must also have selected
-/// the build by path, by version, or by its digest in `pins`.
+/// Returns whether the user allowed the chain to switch from the recorded build (`recorded`) to `plugin`. The plugin's name must be in
+/// `accepted`. A downgrade also requires that the user chose this exact build: by its path, by its version, or by its digest in `pins`.
 pub fn may_switch(
     recorded: &OutsidePlugin,
     plugin: &Plugin,
@@ -169,8 +169,8 @@ pub fn may_switch(
                 .any(|pin| pin.digest.as_ref() == Some(&plugin.digest)))
 }
 
-/// Returns the command that installs a recorded build and verifies its signer. The record may have been written by someone else. So if its
-/// source is not a plain URL, the command shows a placeholder instead.
+/// Returns the command that installs a recorded plugin build and verifies its signer. The record is untrusted, because another person may
+/// have written it. So the command includes the recorded source only if it is a plain URL. Any other source is replaced by a placeholder.
 pub fn install_command(build: &OutsidePlugin) -> Suggestion {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || ":/.-_@+%~".contains(letter);
     let source = build.source.as_deref().filter(|source| {

@@ -1,7 +1,8 @@
 //! A sandbox: a wasmtime store with one component instance, and the calls into that instance.
 //!
-//! A guest reads all data through [`GuestView`], which the render pipeline implements. So one place controls what a plugin may read. Each
-//! pair of plugin and subject has its own entropy stream, so the order of calls never matters.
+//! A plugin reads all data through the trait [`GuestView`], which the render pipeline implements. So this trait is the only place that
+//! controls what a plugin may read. A plugin gets a separate stream of random bytes for each subject, so the order of calls does not affect
+//! the results.
 
 mod call_log;
 mod entropy;
@@ -34,9 +35,11 @@ pub use entropy::{Entropy, EntropyRefusal};
 
 /// The data that a plugin may read during a call. Each implementation must hide the data that the plugin may not read.
 pub trait GuestView: Send + Sync {
-    /// Returns the facts that `role` produced about `subject`, by instance.
+    /// Returns the facts (public JSON) that the plugins of `role` published about `subject`. Each pair holds an instance name and the JSON
+    /// text.
     fn facts(&self, subject: &str, role: &str) -> Result<Vec<(String, String)>, String>;
-    /// Returns the content that `from` refers to: an item that a plugin has stored, or a file from the configure phase.
+    /// Returns the content that the reference (`from`) points to. That content is a stored item, such as a key or certificate, or a file
+    /// from the `configure` phase.
     fn kept(&self, from: &Ref) -> Result<Option<Vec<u8>>, String>;
     /// Returns the state that this plugin's operations stored for `subject`.
     fn state(&self, subject: &str) -> Option<String>;
@@ -65,7 +68,7 @@ impl GuestView for EmptyView {
 pub struct StoreData {
     limits: Limits,
     view: Arc<dyn GuestView>,
-    /// Set only during `provision`.
+    /// The stream of random bytes for the plugin. It is set only during the `provision` phase.
     entropy: Option<Entropy>,
     lines: usize,
     call_log: CallLog,
@@ -136,7 +139,7 @@ pub struct Sandbox {
     store: Store<StoreData>,
     instance: Instance,
     time: Duration,
-    /// An instance of the plugin's base.
+    /// The sandbox of the base plugin, if this plugin is derived from a built-in plugin.
     base: Option<Box<Self>>,
 }
 
@@ -205,8 +208,8 @@ impl Sandbox {
 
     /// Calls `describe` and returns the descriptor JSON.
     pub fn describe(&mut self) -> Result<String, PluginError> {
-        // Do not call the guest if it is the precompiled template engine. The engine has no descriptor of its own, and may not ask the host
-        // for one during `describe`.
+        // If this sandbox runs the precompiled template engine, answer without calling it. The engine has no descriptor of its own, and it
+        // may not call the host during `describe` to get one.
         if self.store.data().bundle.is_some() {
             return Ok(serde_json::to_string(self.plugin.declared()).unwrap_or_default());
         }
@@ -219,7 +222,8 @@ impl Sandbox {
         let guest = self.service()?;
         let opened = self.call("open", |store| guest.session().call_open(store, topology))?;
         let session = self.check_answer("open", opened)?;
-        // Skip the base plugin if there are no subjects, as in `plugin build`. The base plugin may refuse such a session.
+        // Also open a session in the base plugin, unless the topology has no subjects. `plugin build` uses such an empty topology, and the
+        // base plugin may refuse it.
         let base = match self.base.take().zip(self.plugin.derivation.clone()) {
             Some((base, derivation)) if !topology.subjects.is_empty() => Some(Box::new(
                 BaseSession::new(base.open(topology)?, derivation, topology),
@@ -326,7 +330,8 @@ impl Sandbox {
             guest.run().call_start(store, topology, request)
         })?;
         let run = self.check_answer("start", started)?;
-        // Only the tables of hooks other than `connect` contain messages. All other tables are data for the user's programs.
+        // Decide whether the operation's JSON result (its table) may contain messages that the host prints. This is true for every hook
+        // except `connect`. The results of all other operations are plain data for the user's programs.
         let has_messages = self.plugin.descriptor.operations.iter().any(|operation| {
             operation.name == request.operation && !["", "connect"].contains(&&*operation.hook)
         });
@@ -448,8 +453,8 @@ impl Session {
         })
     }
 
-    /// Runs `provision` in either a derived plugin or its base. Afterward, `entropy` holds the unused rest of the random stream, so that
-    /// the two plugins get different random bytes.
+    /// Runs `provision` in one plugin: either the derived plugin or its base plugin. Afterward, `entropy` holds the unused part of the
+    /// random stream. The other plugin continues from there, so it gets different random bytes.
     fn provision_part(
         &mut self,
         call: &Call,
@@ -527,7 +532,7 @@ pub struct Run {
     sandbox: Sandbox,
     guest: operate::Guest,
     run: ResourceAny,
-    /// Whether the host prints texts from the report's table as its own messages.
+    /// Whether the operation's JSON result contains third-party text that the host prints as messages.
     has_messages: bool,
 }
 
@@ -542,7 +547,8 @@ impl Run {
         self.sandbox.store.data().call_log.redact(text)
     }
 
-    /// Returns the operation's next turn. `outcomes` holds the number and outcome of each finished step.
+    /// Passes the finished steps to the operation, and returns what the operation does next: more steps, or its final result. `outcomes`
+    /// holds the number and the outcome of each finished step.
     pub fn next(
         &mut self,
         outcomes: &[(u32, operate::Outcome)],

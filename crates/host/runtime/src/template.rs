@@ -1,4 +1,5 @@
-//! Template plugins: builds a component from a folder, and recognizes components that contain this binary's own engine.
+//! Support for template plugins, which consist of templates instead of code. This module builds a component from a template folder. It also
+//! detects whether a component uses the same template engine as this binary.
 
 mod connect;
 mod files;

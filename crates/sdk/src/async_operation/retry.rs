@@ -131,8 +131,8 @@ impl Retry {
         true
     }
 
-    /// [Waits](Self::wait) with the message `waiting: REASON`. If the reason differs from the previous call, this counts as progress, and
-    /// the timeout restarts with `timeout_ms`.
+    /// [Waits](Self::wait) before the next attempt, and shows the message `waiting: REASON`. A changed `reason` counts as progress. So if
+    /// `reason` differs from the previous call, the timeout restarts with the length `timeout_ms`.
     #[must_use]
     pub async fn wait_unless_stalled(&mut self, on: &str, reason: &str, timeout_ms: u64) -> bool {
         if self.reason.replace(reason.to_owned()).as_deref() != Some(reason) {

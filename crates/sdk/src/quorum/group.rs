@@ -38,18 +38,18 @@ pub struct Group {
     pub called: String,
     /// The subject IDs of all voters. Use any other name for a voter that is not a subject of the chain.
     pub voters: Vec<String>,
-    /// The voters that are down, among the voters that the host cannot observe itself. The host cannot observe a voter that belongs to
-    /// another party or has no node.
+    /// The external voters that are down. An external voter belongs to another party or has no node, so the host cannot check its state
+    /// itself.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub away: Vec<String>,
     /// The share of the total voting weight that the running voters must have.
     pub needed: Rule,
-    /// The voting weight of each voter, such as its stake. A voter without an entry has weight 1. If the field `follows` is true, also
-    /// list the nodes that are about to become voters.
+    /// The voting weight of each voter, such as its stake. A voter without an entry has weight 1. If the plugin adds voters automatically
+    /// (`follows` is true), also list the weights of the nodes that are about to become voters.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub weights: BTreeMap<String, u64>,
-    /// Whether the plugin's hooks manage the voter set. If so, the hooks make a node a voter before the node starts, and remove the voter
-    /// before the node is deleted.
+    /// Whether the plugin's hooks add and remove voters automatically. If true, a hook registers each new node as a voter before the node
+    /// starts. A hook also unregisters the voter before its node is deleted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub follows: bool,
     /// What the user must do before removing a voter, usually a `kubectl chain run` command. The host replaces `{name}`

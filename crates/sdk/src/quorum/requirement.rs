@@ -24,7 +24,7 @@ pub const SPREAD_GROUP: &str = "chain.dev/spread-group";
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Requirement {
-    /// What fails if the condition does not hold, such as `endorsement of kv on channel trade`.
+    /// Names the activity that fails if the condition does not hold, such as `endorsement of kv on channel trade`.
     pub name: String,
     /// The subjects that must run.
     pub needs: Condition,
@@ -39,7 +39,7 @@ pub struct Requirement {
 )]
 #[non_exhaustive]
 pub enum Condition {
-    /// The subject with this ID runs. The host assumes that the subjects of other parties run.
+    /// Holds if the subject with this ID is running. The host assumes that the subjects of other parties are always running.
     Running(String),
     /// At least a given number of the nested conditions hold.
     Threshold {

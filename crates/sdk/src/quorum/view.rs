@@ -23,8 +23,8 @@ use serde::{Deserialize, Serialize};
 pub struct Member {
     /// The subject ID, or any other name for a node that is not a subject. A voter has the same ID as in `voters`.
     pub id: String,
-    /// The party that runs the node. For a subject of the chain, the host already knows the party from the bundle that imported the
-    /// subject.
+    /// The name of the party that runs the node. If the node is a subject of the chain, the host already knows its party from the imported
+    /// bundle file.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub party: String,
     /// Whether the node takes part in the network.
@@ -104,7 +104,8 @@ impl Wait {
     }
 }
 
-/// The [`Arguments`](super::Arguments) of the hook `quorum`, extended by a flag that requests details about other parties.
+/// The [`Arguments`](super::Arguments) of the hook `quorum`, with the additional field `details`. The host sets that field to request
+/// information about other parties.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]

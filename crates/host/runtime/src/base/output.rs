@@ -7,9 +7,9 @@ use crate::contract::{Configured, Diagnostic, Place, Provisioned, Rendered};
 
 const CONTAINER_LISTS: [&str; 2] = ["/spec/containers", "/spec/initContainers"];
 
-/// The result of a phase.
+/// The data that a plugin returns from one phase: `provision`, `configure` or `render`.
 pub(crate) trait Output {
-    /// Copies into `self` each part of `base` that `self` does not override.
+    /// Adds the base plugin's output (`base`) to the derived plugin's output (`self`). Skips the parts that the derived plugin overrides.
     fn inherit(&mut self, base: Self);
 
     fn notes(&mut self) -> &mut [Diagnostic];
@@ -92,8 +92,8 @@ fn inherit_facts(own: &mut String, base: &str) {
     }
 }
 
-/// Merges each container in `changes` into the container with the same name in `pod`, and removes the merged container from `changes`. The
-/// base plugin decides whether a container is a sidecar.
+/// Applies a derived plugin's container changes to the base plugin's pod. Each container in `changes` is merged into the container with the
+/// same name in `pod`, and is then removed from `changes`. The base plugin decides whether a container is a sidecar.
 fn move_containers(changes: &mut Value, pod: &mut Value) {
     for list in CONTAINER_LISTS {
         for container in pod

@@ -74,9 +74,9 @@ impl BaseSession {
 }
 
 impl Derivation {
-    /// Hides the derived plugin's images from the base plugin, because the base may read its program's version from the image tag. Each
-    /// image is replaced by a placeholder that has the base's default tag. An image of the base's own program is left unchanged. Returns
-    /// each placeholder with its real image.
+    /// Replaces the derived plugin's image references in `call` with placeholders, before the base plugin sees them. This is needed because
+    /// the base plugin may read a program version from the image tag. Each placeholder has the tag of the base plugin's default image. An
+    /// image is not replaced if it contains the same program as that default image. Returns pairs of placeholder and real image.
     fn hide_images(&self, call: &mut Call) -> Vec<(String, String)> {
         let hide = |(name, image): &mut (String, String)| {
             self.declared.images.iter().find(|own| own.name == *name)?;
@@ -95,8 +95,8 @@ impl Derivation {
     }
 }
 
-/// Filters `options` down to the options that `part` declares, because a plugin may refuse unknown options. `part` describes either the
-/// derived plugin or its base.
+/// Removes from `options` every option that the descriptor (`part`) does not declare, because a plugin may refuse unknown options. The
+/// descriptor belongs to either the derived plugin or its base plugin.
 pub(crate) fn options_for(part: &Descriptor, options: &str) -> String {
     let mut options: Map<String, Value> = serde_json::from_str(options).unwrap_or_default();
     let declared = part.options.get("properties");

@@ -14,8 +14,8 @@ use chain_process::own_folder::{self, check_writers, open, open_or_create, repla
 
 /// A file that has been unused for this long is removed.
 const UNUSED: Duration = Duration::from_hours(90 * 24);
-/// The age after which a temporary file is assumed to be left by a killed process. Also the interval for refreshing the modification
-/// time of a file in use.
+/// One day, which is used for two purposes. A temporary file that is older than this is assumed to be left over from a killed process.
+/// Also, the modification time of a used cache file is refreshed at this interval.
 const DAY: Duration = Duration::from_hours(24);
 
 /// Returns the cache folder that the environment selects. Returns `None` if the cache is disabled or the user has no home directory.
@@ -46,7 +46,8 @@ pub fn read(path: &Path, name: &str) -> Option<Vec<u8>> {
     let length = code.len();
     bytes.truncate(length);
     if age(&meta) > DAY {
-        // Ignore errors. The update fails in a read-only cache, but no file is ever evicted from such a cache.
+        // Record this use in the file's modification time, so that the file is not evicted. Ignore errors: they occur in a read-only cache,
+        // and such a cache never evicts files.
         let _ = file.set_modified(SystemTime::now());
     }
     Some(bytes)
@@ -81,7 +82,8 @@ fn remove_unused(folder: &Dir) {
     }
 }
 
-/// Returns how long a file with this name may stay unused, or `None` if no version of this program creates such files.
+/// Returns how long a cache file may stay unused before it is deleted. The duration depends on the file name. Returns `None` if the name
+/// shows that this program did not create the file.
 fn longest_unused(name: &str) -> Option<Duration> {
     let (stem, kind) = name.rsplit_once('.')?;
     let (digest, _) = stem.split_once('-')?;

@@ -16,8 +16,8 @@ use chain_model::state::Head;
 use chain_model::state::Revision;
 
 impl Catalog {
-    /// Clears any earlier selection, and selects the plugin builds that are recorded in `revision`. The plugins named in `accepted` keep
-    /// their default build.
+    /// Selects the plugin builds that a chain's `revision` records, and discards any earlier selection. `accepted` lists the plugins that
+    /// the user agreed to switch. These plugins use their default build instead of the recorded build.
     pub fn select_recorded(&mut self, revision: &Revision, accepted: &BTreeSet<String>) {
         for name in self.displaced.keys().cloned().collect::<Vec<_>>() {
             self.deselect(&name);
@@ -38,7 +38,8 @@ impl Catalog {
         self.select_pinned(&builds_of(revision), accepted);
     }
 
-    /// Selects the pinned builds that are available. Plugins in `accepted` get their default build, if they have one.
+    /// Selects each plugin build in `pins`, if the build is available on this computer. `accepted` lists the plugins that the user agreed
+    /// to switch. Such a plugin uses its default build instead, if it has one.
     pub fn select_pinned(&mut self, pins: &[OutsidePlugin], accepted: &BTreeSet<String>) {
         for pin in pins {
             if accepted.contains(&pin.name) && self.default_build(&pin.name).is_some() {
@@ -77,8 +78,8 @@ impl Catalog {
         self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the values of `--accept-plugin`. For each value `NAME@VERSION` that matches the plugin's default build, the result also
-    /// contains the plain `NAME`.
+    /// Converts the values of `--accept-plugin` to a set. A value may have the form `NAME@VERSION`. If the plugin's default build has that
+    /// version, the plain `NAME` is added to the set too.
     pub fn accepted_names(&self, words: &[String]) -> BTreeSet<String> {
         let selected = words.iter().filter_map(|word| {
             let (name, version) = word.split_once('@')?;
@@ -93,7 +94,7 @@ impl Catalog {
         displaced.map_or_else(|| self.plugins.get(name), Option::as_ref)
     }
 
-    /// The build with the name and digest of `pin`, if it is on this computer.
+    /// Finds the plugin build that has the same name and digest as `pin`. Returns `None` if this computer does not have that build.
     pub fn build(&self, pin: &OutsidePlugin) -> Option<SharedPlugin> {
         let digest = pin.digest.as_ref()?;
         let is_pinned =
@@ -110,15 +111,16 @@ impl Catalog {
         found.cloned()
     }
 
-    /// Returns whether any build other than the default builds is available to chains.
+    /// Returns whether the catalog has any plugin build in addition to the default builds, such as an older build that a chain may still
+    /// use.
     pub fn has_other_builds(&self) -> bool {
         self.all().any(|plugin| plugin.replaces.is_some())
             || !self.kept_builds().is_empty()
             || !self.accepted().is_empty()
     }
 
-    /// Returns a copy of the catalog that also lists the builds that are not installed but that chains may still use. The copy is used to
-    /// parse the flags of those builds before the chain is known.
+    /// Returns a copy of the catalog that also contains the saved plugin builds. Saved builds are not installed, but existing chains may
+    /// still use them. The command line parser needs this copy, because it must accept the flags of those builds before it knows the chain.
     #[must_use]
     pub fn with_kept_builds(&self) -> Self {
         let mut catalog = self.clone();
@@ -129,8 +131,8 @@ impl Catalog {
         catalog
     }
 
-    /// Returns the builds that are not installed but that chains may still use. Reads them on first use. An unusable build is treated as
-    /// missing, so that a chain that needs it gets an error with the install command.
+    /// Returns the saved plugin builds, which are not installed but which existing chains may still use. Reads them from disk on first use.
+    /// Unusable builds are left out. If a chain needs such a build, the user gets an error that shows the install command.
     pub fn kept_builds(&self) -> &[SharedPlugin] {
         let Some((folder, builds)) = &self.kept else {
             return &[];
@@ -141,8 +143,8 @@ impl Catalog {
                 let path = folder.component(&entry.digest);
                 let origin = path.display().to_string();
                 let mut plugin = Plugin::installed(entry, path).ok()?;
-                // Keep the build's path as its origin, because hints must show that path. A plugin name without a path would select the
-                // default build.
+                // Set the plugin's origin to the path of the saved build. Hints must show that path, because the plugin's name alone would
+                // select the default build.
                 plugin.origin = origin;
                 plugin.replaces = self.built_in_named(plugin.name());
                 Some(Arc::new(plugin))

@@ -65,7 +65,7 @@ pub fn read(from: impl Read) -> io::Result<Vec<(Vec<u8>, PluginOrigin)>> {
     let mut archive = tar::Archive::new(GzDecoder::new(from).take(MAX_BYTES));
     let mut origins: BTreeMap<String, PluginOrigin> = BTreeMap::new();
     let mut components = Vec::new();
-    // In raw mode, the size limit also applies to long names and pax headers.
+    // Iterate over the entries in raw mode. In this mode, the size limit also applies to long file names and pax headers.
     for entry in archive.entries()?.raw(true) {
         let (name, bytes) = read_entry(entry?)?;
         if name == ORIGINS {
@@ -74,7 +74,8 @@ pub fn read(from: impl Read) -> io::Result<Vec<(Vec<u8>, PluginOrigin)>> {
             components.push(bytes);
         }
     }
-    // Read to the end, so that the gzip checksum is verified. A complete tar archive still has one empty block left at this point.
+    // Read the rest of the stream, so that the gzip checksum is verified. A complete tar archive ends with one more empty block. If no
+    // bytes are left, the archive is truncated.
     if io::copy(&mut archive.into_inner(), &mut io::sink())? == 0 {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }

@@ -29,7 +29,7 @@ struct Index {
     plugins: Vec<InstalledPlugin>,
 }
 
-/// The field that all index formats share.
+/// The format version of an index file. This is the only field that every version of the index has.
 #[derive(Deserialize)]
 struct Format {
     format: u32,
@@ -101,8 +101,8 @@ pub(super) fn from_components(folder: &Dir, path: &Path) -> io::Result<Vec<Insta
     Ok(newest.into_values().map(|(_, entry)| entry).collect())
 }
 
-/// Removes the components that the index does not list. If the flag `alone` is true, also removes temporary files that killed processes
-/// left behind. Failed removals are retried on the next change.
+/// Deletes the component files that the index does not list. The parameter `alone` means that this process holds the folder's lock. In that
+/// case, also deletes the temporary files of killed processes. If a deletion fails, the next change of the index tries again.
 pub(super) fn remove_unnamed(folder: &Dir, plugins: &[InstalledPlugin], alone: bool) {
     let named: Vec<String> = plugins
         .iter()

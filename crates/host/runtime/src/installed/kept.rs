@@ -26,8 +26,8 @@ impl KeptBuilds {
         }
     }
 
-    /// Lists the builds by name. If a build's entry is damaged, reads the information from its component. Fails if the folder cannot be
-    /// read, or if other users can write to it.
+    /// Lists the saved builds, sorted by plugin name. If a build's metadata file is damaged, reads the metadata from the build's component
+    /// instead. Fails if the folder cannot be read, or if other users can write to the folder.
     pub fn all(&self) -> Result<Vec<InstalledPlugin>, InstalledError> {
         let folder = match own_folder::open(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -55,8 +55,8 @@ impl KeptBuilds {
         self.path.join(file_name(digest))
     }
 
-    /// Saves a build in the folder. If `entry` has no source, an existing entry for the build is not overwritten, because the existing
-    /// entry may include the source and the signer.
+    /// Saves a plugin build and its metadata (`entry`) in the folder. If the new metadata has no source, keeps any existing metadata file,
+    /// because that file may record the build's source and signer.
     pub fn add(&self, component: &[u8], entry: &InstalledPlugin) -> Result<(), InstalledError> {
         let write = || -> io::Result<()> {
             let (folder, file) = (open_or_create(&self.path)?, file_name(&entry.digest));
@@ -76,7 +76,7 @@ impl KeptBuilds {
         let delete = || -> io::Result<()> {
             let (folder, file) = (own_folder::open(&self.path)?, file_name(digest));
             folder.remove_file(&file)?;
-            // Ignore errors, because an entry without a component has no effect.
+            // Delete the build's metadata file too. Ignore errors, because a metadata file without a component has no effect.
             let _ = folder.remove_file(entry_name(&file));
             Ok(())
         };

@@ -145,7 +145,7 @@ impl InstalledPlugins {
         self.path.join(file_name(&installed.digest))
     }
 
-    /// The builds that are not installed, but that chains may still use.
+    /// Returns the folder of saved plugin builds. These builds are not installed, but existing chains may still use them.
     pub fn kept(&self) -> KeptBuilds {
         KeptBuilds::in_folder(&self.path)
     }
@@ -181,7 +181,7 @@ impl InstalledPlugins {
         })
     }
 
-    /// Rebuilds the index from the component files. The plugins' origins are lost.
+    /// Rebuilds the index from the component files. The new index does not record where each plugin was installed from.
     pub fn rebuild(&self) -> Result<Vec<InstalledPlugin>, InstalledError> {
         let folder = open_or_create(&self.path).map_err(|fault| self.refuse(fault))?;
         let _alone = own_folder::lock(&self.path);

@@ -33,7 +33,7 @@ impl CallLog {
         }
     }
 
-    /// Records data that the plugin received or returned, and that may be secret.
+    /// Registers data that may be secret, so that it is masked in the log. Call this for data that the plugin receives or returns.
     pub(super) fn add_secret(&mut self, secret: &[u8]) {
         if self.is_enabled {
             self.secrets.add(secret);
@@ -70,7 +70,7 @@ impl CallLog {
         }
     }
 
-    /// Returns text from the plugin without its secrets.
+    /// Returns a plugin's text with all registered secrets masked.
     pub(super) fn redact(&self, text: &[u8]) -> String {
         let text = self.secrets.redact(text);
         if self.secrets.is_empty() {

@@ -27,7 +27,8 @@ pub(super) fn failed(
     let data = store.data();
     let mistake = mistake(data, &source);
     let timed_out = source.downcast_ref::<Trap>() == Some(&Trap::Interrupt);
-    // When the cause is known, wasmtime's backtrace adds nothing.
+    // Check whether the cause is already known: a bug in the plugin, the memory limit or a timeout. If so, the error omits wasmtime's
+    // backtrace, which would add no information.
     let is_explained = mistake.is_some() || data.limits.exceeded || timed_out;
     let why = mistake.unwrap_or_else(|| explanation(data, time, &source));
     let source = if is_explained {
@@ -69,7 +70,8 @@ fn explanation(data: &StoreData, time: Duration, source: &wasmtime::Error) -> St
         Some(trap) => format!("it trapped: {trap}"),
         None => {
             let cause = source.root_cause().to_string();
-            // wasmtime has no error type for this case. A test checks that the message has not changed.
+            // Detect this failure by its message text, because wasmtime has no error type for it. A test checks that the text has not
+            // changed.
             if cause.contains("fuel allocated for hostcalls") {
                 format!(
                     "it exceeded the output limit of {} MiB per call",

@@ -14,7 +14,8 @@ use super::keys::Key;
 pub struct Connect {
     endpoints: BTreeMap<String, Endpoint>,
     pub variables: BTreeMap<String, Value>,
-    /// Maps the name of each secret variable to the entry of `keys` that provides its value.
+    /// The environment variables that hold credentials. Maps each variable's name to the name of a key in the `keys` section of
+    /// `plugin.yaml`. That key is the variable's value.
     credentials: BTreeMap<String, String>,
 }
 

@@ -31,7 +31,7 @@ pub fn too_large(path: &Path) -> PluginError {
     invalid(path, message)
 }
 
-/// Whether `name` is valid as one component of a file name in the plugin contract.
+/// Returns whether the plugin contract allows `name` as one segment of a file path.
 pub fn is_valid_name(name: &str) -> bool {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-@+".contains(c);
     !name.is_empty() && !name.starts_with('.') && name.chars().all(is_allowed)

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 const DEFAULT_LENGTH: u32 = 32;
 const LENGTHS: std::ops::RangeInclusive<u32> = 8..=1024;
 
-/// An entry of `keys`.
+/// The declaration of one cryptographic key or password, from the section `keys` of `plugin.yaml`.
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Key {
@@ -16,7 +16,7 @@ pub struct Key {
     encoding: Option<Encoding>,
     #[serde(default)]
     pub kinds: Vec<String>,
-    /// A secret option whose value replaces the generated key.
+    /// The name of a secret option. If the user sets that option, its value is used instead of a generated key.
     pub option: Option<String>,
     /// Whether `rotate` may replace the key.
     #[serde(default, skip_serializing)]
@@ -24,7 +24,8 @@ pub struct Key {
     /// The roles that may request the key.
     #[serde(default, skip_serializing)]
     share: Vec<String>,
-    /// The public item that is stored with the key: its public key, or a marker.
+    /// The name of the public item that is stored next to the secret key. For a key pair, that item is the public key (`NAME.pub`). For
+    /// other keys, it only records that the key was created (`NAME.created`).
     #[serde(skip_deserializing)]
     public_item: String,
 }
@@ -49,7 +50,7 @@ enum Encoding {
 }
 
 impl Key {
-    /// Returns the declaration for `rotate`, if the key is replaceable.
+    /// Returns the descriptor entry that lets `kubectl chain rotate` replace this key. Returns `None` if the key is not replaceable.
     pub fn rotation(&self, name: &str) -> Option<chain_plugin_sdk::rotate::Key> {
         self.replaceable
             .then(|| chain_plugin_sdk::rotate::Key::new(&[name, &self.public_item]))

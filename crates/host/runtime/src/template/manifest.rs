@@ -29,7 +29,7 @@ pub struct Manifest {
     /// The strings of `plugin.yaml` that are templates.
     pub inline_templates: Templates,
     pub exports: Vec<String>,
-    /// The engine's settings for a stack, or null.
+    /// The stack's settings for the template engine. Null if the plugin is not a stack.
     pub stack: Value,
 }
 
@@ -354,7 +354,7 @@ fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(
     }
 }
 
-/// Checks the generated keys, and the secret options that replace them.
+/// Validates the section `keys`. Also validates the secret options with which a user can supply a key instead of generating it.
 fn check_keys(root: &Node, fields: &Fields, templates: &Templates) -> Result<(), ManifestError> {
     let is_secret = |option: &String| {
         let keyword = fields

@@ -12,7 +12,7 @@ use super::files::Templates;
 use super::keys::Key;
 use super::manifest::{ManifestError, error_at, extract_templates, invalid};
 
-/// The requests that can be a list of calls.
+/// The names of the requests that may consist of several calls. In `plugin.yaml`, such a request can be a list.
 const SEQUENCES: [&str; 2] = ["send", "setup"];
 
 /// The fields of the section. [`Requests::settings`] validates their values.
@@ -93,7 +93,8 @@ impl Requests {
                 }
                 _ => vec![&*entry.value],
             };
-            // `receipt` can read the results of `send`.
+            // If this is the request `receipt`, collect the names of the calls in the request `send`. The templates of `receipt` may read
+            // the results of those calls.
             let sent = self
                 .send
                 .iter()
@@ -181,8 +182,9 @@ impl Requests {
     }
 }
 
-/// Marks each template that reads `secrets` or `results`. Adds the name of each secret key that a template uses to the set `read`. Fails if
-/// a template uses an undeclared key, or a result that does not come from an earlier call.
+/// Finds the templates in `value` that use the variable `secrets` or `results`, and flags them for the template engine. Collects the names
+/// of the used secret keys in the set `read`. Fails if a template uses an undeclared secret key. Also fails if a template uses a result
+/// that no earlier call produces.
 fn mark(
     value: &mut Value,
     templates: &Templates,

@@ -37,7 +37,7 @@ pub struct Declared<'a> {
 }
 
 impl Declared<'_> {
-    /// Turns `descriptor` into a stack's descriptor, and returns the engine's settings.
+    /// Adds the fields that a stack needs to `descriptor`. Returns the stack's settings for the template engine.
     pub fn complete(
         &self,
         root: &Node,

@@ -22,8 +22,8 @@ use crate::trie;
 
 pub use file::{Entries, File};
 
-/// The mix hash of Istanbul and QBFT, and by convention also of Clique. With this value, the client treats the extra data as Istanbul's
-/// and omits the seals when it hashes the header.
+/// The mix hash that Istanbul and QBFT blocks use. By convention, Clique uses it too. If a block has this mix hash, the Ethereum client
+/// parses the extra data in the Istanbul format, and hashes the header without the seals.
 pub const ISTANBUL_MIX_HASH: [u8; 32] = *b"ctical byzantine fault tolerance";
 
 /// The gas limit that a client uses if the file sets 0.
@@ -227,7 +227,8 @@ impl Block {
         self.header_hash(self.hashed_extra_data(), later_fields)
     }
 
-    /// Like [`Self::hash_with`], but includes the round and the seals of the extra data. Besu hashes block 0 this way.
+    /// Like [`Self::hash_with`], but hashes the complete extra data, including the round number and the seals. Besu hashes block 0 this
+    /// way.
     #[must_use]
     pub fn unfiltered_hash(&self, later_fields: Vec<Item>) -> BlockHash {
         self.header_hash(self.extra_data.clone(), later_fields)

@@ -1,8 +1,8 @@
-//! The extra data of a block header, in which each consensus stores its validators.
+//! The extra data of a block header, in which each consensus protocol stores its validators.
 //!
-//! A genesis block lists the initial validators nowhere else. Istanbul and QBFT use the addresses of node keys, Clique uses account
-//! addresses, and Raft has no list. This module never sorts the addresses: they stay in configuration order, with the local party's nodes
-//! first.
+//! In a genesis block, only the extra data lists the initial validators. Istanbul and QBFT list the addresses of node keys. Clique lists
+//! account addresses, and Raft has no list. This module never sorts the addresses. They stay in the order of the configuration, with the
+//! local party's nodes first.
 
 pub mod bft;
 pub mod clique;

@@ -6,7 +6,7 @@ use alloy_trie::{HashBuilder, Nibbles};
 
 /// Returns the root of the trie with these entries, which may be in any order. For a duplicate key, the last entry wins.
 pub(crate) fn root(entries: impl IntoIterator<Item = ([u8; 32], Vec<u8>)>) -> [u8; 32] {
-    // The builder panics unless the keys are strictly ascending.
+    // Sort the entries by key and remove duplicates, because the trie builder panics unless the keys are strictly ascending.
     let sorted: BTreeMap<[u8; 32], Vec<u8>> = entries.into_iter().collect();
     let mut builder = HashBuilder::default();
     for (key, value) in sorted {

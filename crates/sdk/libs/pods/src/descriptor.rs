@@ -1,11 +1,13 @@
-//! Constructors for the entries of a plugin descriptor, and for the items that the host stores for a plugin (kept items).
+//! Constructors for the entries of a plugin descriptor. Also has constructors for kept items, which are keys, certificates and other data
+//! that the host stores for a plugin.
 
 use chain_plugin_sdk::Item;
 use chain_plugin_sdk::descriptor::{KeptSpec, Need, Operation, Phase};
 use serde_json::{Value, json};
 
-/// Declares a dependency on the facts of another role. `role` publishes the facts about subjects of `kind`. The parameter `from` is the
-/// phase that publishes them, and `phase` is the phase in which this plugin reads them.
+/// Declares that this plugin reads facts that another role publishes. `role` is the publishing role, and `kind` is the kind of subject that
+/// the facts describe. The parameter `from` is the publishing phase. The parameter `phase` is the phase in which this plugin reads the
+/// facts.
 pub fn need(phase: Phase, role: &str, from: Phase, kind: &str, optional: bool) -> Need {
     Need {
         phase,
@@ -138,9 +140,9 @@ pub fn backup(name: &str, summary: &str) -> Operation {
     }
 }
 
-/// Declares an operation for the `repair` hook, for nodes of `kind`. If `tracks_lost_volumes` is true, the host detects when a node's
-/// volume is replaced by an empty volume. It then reports the node as broken until the node is repaired. Pass `false` if such a node
-/// recovers by itself.
+/// Declares an operation for the `repair` hook, which repairs a node of the given `kind`. Set `tracks_lost_volumes` if a node cannot
+/// recover by itself after it loses a volume. The host then detects that the volume was replaced by an empty one, and reports the node as
+/// broken until it is repaired.
 pub fn repair(name: &str, summary: &str, kind: &str, tracks_lost_volumes: bool) -> Operation {
     let names = json!({"type": "array", "items": {"type": "string"}});
     let mut properties = serde_json::Map::new();
@@ -169,8 +171,8 @@ pub fn kept_by_node(name: &str, secret: bool) -> KeptSpec {
     }
 }
 
-/// Adds the keyword `x-chain-data-formats` to the options schema of a stack. The keyword lists the plugins that each store data and keys
-/// in their own unique format.
+/// Adds the keyword `x-chain-data-formats` to the options schema of a stack. The keyword lists plugins whose data and key files are
+/// incompatible with those of every other plugin.
 #[must_use]
 pub fn with_data_formats(mut schema: Value, plugins: &[&str]) -> Value {
     if let Some(keywords) = schema.as_object_mut() {

@@ -19,7 +19,7 @@ pub fn refuse_with(
     vec![error(code, path, message).hint(hint)]
 }
 
-/// Returns a note that needs no action.
+/// Returns an informational diagnostic, which requires no action from the user.
 pub fn info(code: &str, message: impl Into<String>) -> Diagnostic {
     Diagnostic {
         severity: Severity::Info,

@@ -49,8 +49,8 @@ pub fn request(operation: &str, subject: &str, role: &str, args: &Value) -> Requ
     }
 }
 
-/// Runs an operation to its end, and answers each remaining step with a timeout. Returns the operation's last turn. The callback (`next`)
-/// passes the outcomes to the operation.
+/// Runs an operation until it finishes, and makes every remaining step fail with a timeout. Returns the operation's final `Turn`. The
+/// callback (`next`) must pass the step outcomes to the operation, and return the operation's response.
 pub fn time_out(mut turn: Turn, mut next: impl FnMut(Vec<Outcome>) -> Turn) -> Turn {
     while let Turn::Steps(steps) = &turn {
         let outcome = |_| Outcome {

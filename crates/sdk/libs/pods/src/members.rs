@@ -8,7 +8,7 @@ pub const NO_RESPONSE: &str = "no response";
 /// The maximum number of nodes that are all queried at once. In a larger chain, a sample of the nodes is queried first.
 const MAX_FIRST_BATCH: usize = 25;
 
-/// The number of nodes to query first in a large chain. The other nodes are queried only if at least one node in this sample responds.
+/// The size of the first sample of nodes to query in a large chain. If no node in the sample responds, the other nodes are not queried.
 const SAMPLE: usize = 3;
 
 /// Queries the nodes, and returns the answers of the nodes that respond. In a large chain, queries a sample of the nodes first, and stops

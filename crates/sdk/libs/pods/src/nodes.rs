@@ -11,7 +11,7 @@ use crate::{CHAIN, NODE};
 pub struct Nodes {
     /// The indexed topology.
     pub topology: Topology,
-    /// Indices of the nodes in `topology.subjects`, by ordinal; nodes of other parties come last.
+    /// The positions of the nodes in `topology.subjects`, sorted by node ordinal. The nodes of other parties come last.
     order: Vec<usize>,
     /// Indices of all subjects, sorted by ID.
     by_id: Vec<usize>,
@@ -60,8 +60,9 @@ impl Nodes {
             .filter_map(|place| self.topology.subjects.get(*place))
     }
 
-    /// Returns the nodes that can be reached at `port`. All nodes of the local party are included. Another party's node is included only
-    /// if it has an endpoint for `port`, because files imported from other tools do not list every port.
+    /// Returns the nodes that have a known address for the named `port`. This includes all nodes of the local party. It includes another
+    /// party's node only if that node has an endpoint for `port`. The endpoint may be missing, because files imported from other tools do
+    /// not list every port.
     pub fn with_port(&self, port: &str) -> impl Iterator<Item = &Subject> {
         let has = move |node: &Subject| node.endpoints.iter().any(|endpoint| endpoint.port == port);
         self.all().filter(move |node| !node.foreign || has(node))
@@ -106,10 +107,11 @@ impl Nodes {
         self.clusters < 2 && self.namespaces < 2 && self.all().all(|node| !node.foreign)
     }
 
-    /// Returns the host and port at which a client node (`from`) reaches a named port of a target node (`to`). If no client node is
-    /// given, the address works for every node.
+    /// Returns the host and port that a client node (`from`) uses to connect to a target node (`to`). The target port is given by name. If
+    /// no client node is given, returns an address that works for every node.
     ///
-    /// Within a cluster, the host is the target node's Service. The Service name exists before any pod does, and its address is stable.
+    /// Within a cluster, the host is the name of the target node's Service. That name exists before any pod does, and its address is
+    /// stable.
     pub fn address(
         &self,
         from: Option<&Subject>,
@@ -184,7 +186,7 @@ mod tests {
         }
     }
 
-    /// Returns another party's node as the host reports it, without a cluster or namespace.
+    /// Returns a test node that belongs to another party. The host gives such nodes no cluster or namespace.
     fn foreign(ordinal: u32) -> Subject {
         let mut node = node(ordinal, "", "", Some("beta.example:30010"));
         node.id = format!("node/beta/node{ordinal}");

@@ -2,9 +2,12 @@
 
 use chain_plugin_sdk::{Diagnostics, Subject, warning};
 
-/// Warns if the chain has too few validators to tolerate a failure. Returns one warning for each non-voting node (from `candidates`) that
-/// must become a validator. Returns no warnings if even all candidates would not be enough. `quorum` returns the quorum size for a number
-/// of validators. `command` turns arguments into the full `kubectl chain` command for the hint.
+/// Warns if the failure of one validator would halt the chain, and more validators would prevent that. `candidates` are the nodes that do
+/// not vote. Returns one warning for each candidate that must become a validator. Returns no warnings if there are too few candidates to
+/// fix the problem.
+///
+/// The callback `quorum` returns the quorum size for a number of validators. The callback `command` builds the full `kubectl chain` command
+/// for the hint.
 pub fn warnings(
     validators: usize,
     candidates: &[&Subject],

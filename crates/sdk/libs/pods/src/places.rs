@@ -26,8 +26,8 @@ pub struct PlannedNode<'a> {
 }
 
 impl PlannedNode<'_> {
-    /// Returns the JSON pointer to use in an error about the node's name. It points to the `name` of the node's spec entry. If the entry
-    /// has no name, it points to the chain's name.
+    /// Returns the JSON pointer for an error about the node's name. This is normally the `name` field of the node's entry in the spec. If
+    /// that entry has no `name`, returns the pointer to the chain's name.
     pub fn name_pointer(&self) -> String {
         if self.entry.name.is_some() {
             format!("/nodes/{}/name", self.index)

@@ -1,8 +1,8 @@
-//! Parts of the converters that prepare a chain for `kubectl chain take-over`.
+//! Helpers for converters that import an existing deployment, so that `kubectl chain take-over` can manage it.
 
 use serde_json::{Map, Value};
 
-/// The annotation with which a new workload names the old workload that it replaces. An example value is `deployment/node1`.
+/// The annotation on a new workload that identifies the old workload to replace, such as `deployment/node1`.
 pub const REPLACES: &str = "chain.dev/replaces";
 
 /// Sets the value at a JSON pointer such as `/spec/stopped`. Creates missing parents as maps, and replaces any non-map parent with a map.

@@ -20,8 +20,8 @@ use crate::two_lanes::TwoLanes;
 
 /// The maximum output length in bytes.
 const MAX_OUTPUT: u64 = 32 * 0xffff_ffff;
-/// The maximum table size per lane, in bytes, for mixing two lanes in parallel. The limit exists because parallel mixing needs two tables
-/// in memory.
+/// The largest lookup table, in bytes, for which two scrypt lanes are mixed in parallel. Each lane needs its own table, so parallel mixing
+/// doubles the memory use.
 const MAX_PAIRED_TABLE: u64 = 16 << 20;
 
 /// Why no key could be derived.

@@ -21,7 +21,8 @@ mod vector {
     pub struct Quad(v128);
 
     impl Quad {
-        /// Creates a quad from two words of each lane. The first word is in the low half of each argument.
+        /// Creates a `Quad` from two `u64` values, one for each lane. Each value holds two 32-bit words, with the first word in the low
+        /// half.
         #[inline]
         pub const fn new(one: u64, other: u64) -> Self {
             Self(u64x2(one, other))
@@ -87,7 +88,8 @@ mod array {
     pub struct Quad([u64; 2]);
 
     impl Quad {
-        /// Creates a quad from two words of each lane. The first word is in the low half of each argument.
+        /// Creates a `Quad` from two `u64` values, one for each lane. Each value holds two 32-bit words, with the first word in the low
+        /// half.
         #[inline]
         pub const fn new(one: u64, other: u64) -> Self {
             Self([one, other])

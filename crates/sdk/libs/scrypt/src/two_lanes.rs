@@ -11,7 +11,8 @@ use core::sync::atomic::{Ordering, compiler_fence};
 use crate::quad::Quad;
 use crate::words;
 
-/// One block from each of two lanes. Each diagonal of the word matrix occupies two vectors.
+/// Two scrypt blocks, one from each lane. A block is a 4x4 matrix of words. Each array element holds one diagonal of both matrices, in two
+/// vectors.
 pub type LanePair = [[Quad; 2]; 4];
 
 /// The blocks of two lanes, wiped on drop.
@@ -121,8 +122,9 @@ pub fn ro_mix(lanes: &mut [LanePair], other: &mut [LanePair], table: &mut [LaneP
     }
     block_mix(row.last(), row.iter().copied(), lanes);
 
-    // Each table row holds blocks of both lanes, but the two lanes need different rows. These masks select one lane's half of a row.
-    // `black_box` hides the masks from the compiler, which would otherwise emit a slow shuffle instruction.
+    // Create two bit masks, each of which selects one lane's half of a table row. They are needed because a row holds blocks of both lanes,
+    // but each lane reads a different row. `black_box` hides the masks from the compiler, which would otherwise emit a slow shuffle
+    // instruction.
     let (ones, others) = black_box((Quad::new(u64::MAX, 0), Quad::new(0, u64::MAX)));
     let (mut from, mut to) = (lanes, other);
     for _ in 0..n {
@@ -147,7 +149,7 @@ pub fn ro_mix(lanes: &mut [LanePair], other: &mut [LanePair], table: &mut [LaneP
         block_mix(last.as_ref(), blocks, to);
         swap(&mut from, &mut to);
     }
-    // After an even number of swaps, the result is in `lanes`.
+    // The two buffers were swapped an even number of times, so the result is now in `lanes`.
 }
 
 /// Returns the first word of each lane's block (Integerify). The second word would only matter for n above 2^32.

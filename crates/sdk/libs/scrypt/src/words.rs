@@ -42,7 +42,7 @@ pub fn ro_mix(lane: &mut [Block], other: &mut [Block], table: &mut Vec<Block>, n
         block_mix(from, to);
         swap(&mut from, &mut to);
     }
-    // After an even number of swaps, the result is in `lane`.
+    // The two buffers were swapped an even number of times, so the result is now in `lane`.
 }
 
 /// Returns the first word of the last block (Integerify). The second word would only matter for n above 2^32.

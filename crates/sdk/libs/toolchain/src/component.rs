@@ -22,9 +22,9 @@ pub fn componentize(what: &str, module: &[u8]) -> Result<Vec<u8>, BuildError> {
     wrap(what, module).map(|(component, _)| component)
 }
 
-/// Turns an externally built `.wasm` file into a plugin. Use it for files that do not come from [`guest`](crate::guest). If the file is a
-/// core module, wraps it as a component first. Checks the component against the contract. Then writes the same custom sections as
-/// [`componentize`], and replaces any existing copies of them.
+/// Turns a `.wasm` file into a plugin. Use this function for files from other build tools, instead of files from [`guest`](crate::guest).
+/// If the file is a core module, wraps it as a component first. Checks the component against the plugin contract. Then writes the same
+/// custom sections as [`componentize`], and replaces any existing copies of those sections.
 pub fn stamp(what: &str, binary: &[u8]) -> Result<Vec<u8>, BuildError> {
     if !Parser::is_component(binary) {
         return componentize(what, binary);
@@ -163,8 +163,8 @@ fn has_interface(exports: &[String], name: &str) -> bool {
     exports.iter().any(|export| export.contains(&functions))
 }
 
-/// Returns the WIT source of a world. It consists of the base world, and of each optional interface for which the callback (`has`)
-/// returns true.
+/// Returns the WIT source text of a plugin's world. The world always includes the required interfaces. It includes an optional interface if
+/// the callback (`has`) returns true for the interface's name.
 fn world(has: impl Fn(&str) -> bool) -> String {
     let version = version();
     let extra: String = OPTIONAL

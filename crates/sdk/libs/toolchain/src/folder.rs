@@ -18,8 +18,8 @@ use crate::Arguments;
 /// The file extensions of a component and of its precompiled code.
 const EXTENSIONS: [&str; 2] = ["wasm", "cwasm"];
 
-/// The source files of the `chain-plugin` binary, which count as build inputs of every plugin. The executable itself does not count,
-/// because its debug and release builds produce the same output.
+/// The source files of the `chain-plugin` tool. If one of them changes, every plugin is rebuilt. The tool's executable is not checked for
+/// changes, because its debug and release builds produce the same plugins.
 const SOURCES: [&str; 16] = [
     CONTRACT,
     include_str!("../../../../../Cargo.lock"),
@@ -57,7 +57,8 @@ pub fn fill(arguments: &Arguments) -> Result<(), BuildError> {
             let name = &guest.package;
             let module = read(module)?;
             let [wasm, cwasm] = EXTENSIONS.map(|extension| out.join(format!("{name}.{extension}")));
-            // Include the output files in the fingerprint. An interrupted build can replace those files without updating the index.
+            // Compute the build fingerprint from the output files as well as the inputs. This detects an interrupted build that replaced
+            // the output files but did not update the index.
             let fingerprint = |component: &[u8], code: &[u8]| {
                 let inputs = tool.clone().chain_update(&module);
                 hex::encode(inputs.chain_update(component).chain_update(code).finalize())

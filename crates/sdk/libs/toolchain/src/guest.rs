@@ -193,7 +193,7 @@ fn rustflags(guest: &Guest) -> String {
     let mut remap = |folder: &Path, name: &str| {
         rustflags.push(format!("--remap-path-prefix={}={name}", folder.display()));
     };
-    // The last matching prefix wins, so more specific prefixes come later.
+    // Add the path prefixes from general to specific, because rustc applies the last prefix that matches.
     if let Some(home) = home("CARGO_HOME", ".cargo") {
         remap(&home, "cargo");
     }

@@ -1,4 +1,4 @@
-//! Shrinks a module so that it compiles quickly. Only one exported function is kept, with the functions that it reaches through direct
+//! Shrinks a module so that it compiles quickly. Keeps one exported function, and all functions that are reachable from it through direct
 //! calls.
 
 use std::collections::BTreeSet;

@@ -39,8 +39,8 @@ pub fn without(component: &[u8], names: &[&str]) -> Result<Vec<u8>, wasmparser::
             put(&mut out, id, component.get(range).unwrap_or_default());
         }
         match payload {
-            // The parser returns the payloads of this nested module or component next. Skip them, because they were already copied as
-            // part of this section.
+            // A nested module or component starts here. Increase the depth to skip its inner sections, which the parser returns next. They
+            // were already copied as part of this section.
             Payload::ModuleSection { .. } | Payload::ComponentSection { .. } => depth += 1,
             Payload::End(_) => depth = depth.saturating_sub(1),
             _ => {}

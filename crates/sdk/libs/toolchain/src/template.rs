@@ -22,8 +22,8 @@ const COMPONENT_MODULE: u8 = 1;
 const MODULE_DATA: u8 = 11;
 const MODULE_DATA_COUNT: u8 = 12;
 
-/// Returns a copy of `engine` with a bundle and a descriptor. Returns None if the bundle is too large, or if `engine` is not
-/// the template engine.
+/// Builds a template plugin: copies the template engine's component (`engine`), and embeds the bundle of templates and the descriptor.
+/// Returns `None` if the bundle is too large, or if `engine` is not the template engine.
 pub fn attach(engine: &[u8], bundle: &[u8], descriptor: &[u8]) -> Option<Vec<u8>> {
     if bundle.len() > MAX_BUNDLE_BYTES {
         return None;
@@ -58,7 +58,8 @@ fn sections(binary: &[u8]) -> Result<Vec<(u8, &[u8])>, BinaryReaderError> {
     Ok(all)
 }
 
-/// Returns the module with a data segment for the bundle, or None if the module has no marker.
+/// Returns a copy of the module with a new data segment that contains the bundle of templates. Returns `None` if the module lacks the
+/// marker bytes that show where the bundle belongs.
 fn fill(module: &[u8], bundle: &[u8]) -> Option<Vec<u8>> {
     let sections = sections(module).ok()?;
     let (_, data) = sections.iter().find(|(id, _)| *id == MODULE_DATA)?;
@@ -69,7 +70,7 @@ fn fill(module: &[u8], bundle: &[u8]) -> Option<Vec<u8>> {
             section::put(&mut filled, id, body);
             continue;
         }
-        // The data section and the data count section both start with the number of segments.
+        // Read the number of segments. Both the data section and the data count section start with this number.
         let mut reader = BinaryReader::new(body, 0);
         let mut longer = Vec::new();
         let count = reader.read_var_u32().ok()?.checked_add(1)?;
@@ -83,7 +84,8 @@ fn fill(module: &[u8], bundle: &[u8]) -> Option<Vec<u8>> {
     Some(filled)
 }
 
-/// Returns the memory address after the marker.
+/// Finds the marker bytes in the data section, and returns the memory address that follows them. The bundle of templates is placed at that
+/// address.
 fn slot_address(data_section: &[u8]) -> Option<usize> {
     let segments = DataSectionReader::new(BinaryReader::new(data_section, 0)).ok()?;
     segments.into_iter().find_map(|segment| {
@@ -108,7 +110,7 @@ fn segment(address: usize, bundle: &[u8]) -> Option<Vec<u8>> {
     const END: u8 = 0x0b;
     let [.., highest] = i32::try_from(address).ok()?.to_le_bytes();
     let mut segment = vec![0, I32_CONST];
-    // A signed LEB128 number, padded to five bytes.
+    // Encode the address as a signed LEB128 number, padded to five bytes.
     for shift in [0, 7, 14, 21] {
         segment.push(u8::try_from((address >> shift) & 0x7f).ok()? | 0x80);
     }
@@ -140,7 +142,7 @@ mod tests {
         let read = |name| section::read(&component, name).unwrap().unwrap();
         assert_eq!(read(section::DESCRIPTOR), b"new");
         assert_eq!(read(SECTION), b"[1]");
-        // 70023 is 0x07, 0x23 and 0x04 in groups of seven bits.
+        // In LEB128, the address 70023 consists of the 7-bit groups 0x07, 0x23 and 0x04.
         let expected = b"\0\x41\x87\xa3\x84\x80\0\x0b\x07\x03\0\0\0[1]";
         assert!(
             component

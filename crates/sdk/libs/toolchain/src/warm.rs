@@ -41,10 +41,11 @@ fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
 
 /// Calls [`EXPORT`] in a new instance of `module`.
 fn initialize(module: &[u8]) -> wasmtime::Result<InitializedInstance> {
-    // The module runs once for a few milliseconds, so optimization would not pay off.
+    // Compile without optimization, because the module runs only once, for a few milliseconds.
     let engine = Engine::new(crate::engine::config()?.cranelift_opt_level(OptLevel::None))?;
     let mut store = Store::new(&engine, ());
-    // The epoch never advances, so there is no time limit. The plugin's author can interrupt the build.
+    // Set the epoch deadline that wasmtime requires. It never expires, because nothing advances the epoch here. If the initialization
+    // hangs, the plugin's author can interrupt the build.
     store.set_epoch_deadline(1);
     let module = Module::new(&engine, module)?;
     let mut linker = Linker::new(&engine);

@@ -28,12 +28,13 @@ pub struct View<'a, 's> {
     pub quorums: &'a [Group],
     /// The conditions that must hold in addition to the quorums, such as running endorsers.
     pub requirements: &'a [Requirement],
-    /// Returns the state of a member, or `None` if there is no report about the member. By default, a voter without a report counts as
-    /// running. The exception is a voter that its group lists as `away`. Such a voter has no node, so it never comes back.
+    /// Returns the state of a network member, or `None` if nothing was reported about that member. A voter without a report counts as
+    /// running, unless it is in its group's `away` list. A voter in that list has no node, so it is treated as permanently down.
     pub state: &'s dyn Fn(&str) -> Option<Liveness>,
 }
 
-/// A proposed change to the network. The default value changes nothing, so its verdict describes the current state of the network.
+/// A proposed change to the network, such as stopping some nodes. The default value is an empty change. Use it to check the current state
+/// of the network.
 #[derive(Debug, Clone, Default)]
 pub struct Change {
     /// Members that are assumed to be running again before the change begins.
@@ -99,8 +100,8 @@ impl<'a> Verdict<'a> {
         outcomes.max().unwrap_or(Outcome::Safe)
     }
 
-    /// Returns the reason to refuse the change. A change that makes nothing worse is never refused, so a halted chain can be
-    /// repaired.
+    /// Returns the unmet quorum because of which the change must be refused, or `None` if the change is allowed. A change is allowed if it
+    /// makes nothing worse. This lets the user repair a chain that is already halted.
     pub fn refusal(self) -> Option<Shortage<'a>> {
         let mut shortages = self.shortages.into_iter();
         shortages.find(|shortage| shortage.is_new && shortage.outcome > Outcome::Pauses)
@@ -122,8 +123,8 @@ pub fn judge<'a>(view: &View<'a, '_>, change: &Change) -> Verdict<'a> {
 /// shortcut to [`judge`] for callers that know only these two counts.
 #[doc(hidden)]
 pub fn has_quorum(rule: impl Into<Rule>, voters: usize, running: usize) -> bool {
-    // Model the group as just two weighted voters: the running voters and all others. The counts may come from a node, and this way a
-    // huge count needs no extra memory.
+    // Model the group as only two voters with weights: one stands for all running voters, and one for the rest. So memory use stays
+    // constant, even if a node reports a huge voter count.
     let running = running.min(voters);
     let weights = [("running", running), ("absent", voters - running)];
     let weights = weights.map(|(id, count)| (id.to_owned(), count as u64));
@@ -222,8 +223,8 @@ fn judge_quorum<'a>(
         && joining.is_empty()
         && (voters.iter()).all(|id| !change.takes_down(id) || change.restarting.contains(*id));
     let is_unavoidable = if is_only_restart {
-        // The pause is unavoidable if the quorum needs the restarting members even in the best case. Also allow the restart of a member
-        // whose state is unknown, because that member may hang and need the restart.
+        // Allow the restart in two cases. First, the quorum needs the restarting members even if all other voters run, so the pause is
+        // unavoidable. Second, the restarting members are not known to be running. They may hang and need the restart.
         at_best(&mut voters.iter().copied(), &change.restarting).lacking() > 0
             || after.alive == before.alive
     } else {
@@ -256,8 +257,8 @@ fn judge_quorum<'a>(
     })
 }
 
-/// Returns the shortage if a requirement would not be met. A requirement never blocks a change, because an organization with one peer
-/// must be able to stop that peer.
+/// Checks one requirement, such as an endorsement policy. Returns a `Shortage` if the requirement is not met after the change. Such a
+/// result never blocks the change, because an organization with only one peer must be able to stop that peer.
 fn judge_requirement<'a>(
     view: &View<'a, '_>,
     needed: &'a Requirement,

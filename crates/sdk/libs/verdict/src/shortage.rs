@@ -1,4 +1,4 @@
-//! The reason for a verdict.
+//! Types that explain why a chain cannot commit transactions, such as a quorum with too few running voters.
 
 use std::fmt;
 
@@ -40,17 +40,17 @@ impl Need<'_> {
 /// A condition for committing transactions that is not met after a change, or that may not be met.
 #[derive(Debug)]
 pub struct Shortage<'a> {
-    /// The condition.
+    /// The quorum or requirement that is not met.
     pub need: Need<'a>,
-    /// The effect on commits.
+    /// How the unmet condition affects the chain. For example, the chain pauses or halts.
     pub outcome: Outcome,
-    /// Whether the change causes the shortage, or makes it worse.
+    /// Whether the proposed change breaks the condition, or makes an already broken condition worse.
     pub is_new: bool,
-    /// All members that the condition refers to after the change.
+    /// The IDs of all members that count for the condition after the change, whether or not they run.
     pub members: Vec<String>,
     /// The members that still help to meet the condition after the change.
     pub left: Vec<String>,
-    /// The members that are not running, although the change does not affect them.
+    /// The members that are not running for reasons unrelated to the proposed change.
     pub absent: Vec<String>,
 }
 
@@ -81,7 +81,7 @@ pub fn requirement<T: AsRef<str>>(quorum: &Group, voters: &[T]) -> String {
     }
 }
 
-/// Describes a number of votes: `3`, or `weight 9`.
+/// Formats a voting weight for a message: `3` if all voters have weight 1, or `weight 9` in a weighted group.
 pub fn amount(quorum: &Group, weight: u128) -> String {
     if quorum.is_weighted() {
         format!("weight {weight}")
@@ -90,7 +90,7 @@ pub fn amount(quorum: &Group, weight: u128) -> String {
     }
 }
 
-/// Returns the members that a condition mentions, each once.
+/// Returns the IDs of all members in a condition, without duplicates.
 pub(crate) fn mentioned(condition: &Condition) -> Vec<String> {
     let (mut ids, mut pending) = (Ids::new(), vec![condition]);
     while let Some(condition) = pending.pop() {

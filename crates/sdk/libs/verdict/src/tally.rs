@@ -55,8 +55,8 @@ impl Tally {
         self.alive + self.unknown + self.catching_up >= self.needed
     }
 
-    /// Returns whether this tally has less weight to spare above its quorum than `other`. The comparison is made twice: with and without
-    /// the voters whose state is unknown. One smaller result is enough.
+    /// Returns whether this tally is closer to losing its quorum than the tally `other`. Compares the spare voting weight twice: with and
+    /// without the voters whose state is unknown. Returns true if this tally has less spare weight in either comparison.
     pub fn is_weaker_than(&self, other: &Self) -> bool {
         let (own, others) = (self.alive + other.needed, other.alive + self.needed);
         own < others || own + self.unknown < others + other.unknown
@@ -72,8 +72,8 @@ pub fn margin(view: &View<'_, '_>, quorum: &Group) -> Option<u128> {
     tally.alive.checked_sub(tally.needed)
 }
 
-/// Returns how many voters can be down at once, in any combination, without breaking the quorum. `weights` holds the voters' weights.
-/// Their lost weight must not exceed the spare weight (see [`margin`]).
+/// Returns how many voters can be down at once, in any combination, without breaking the quorum. `weights` holds the voters' weights. The
+/// total weight of the failed voters must not exceed the spare weight (see [`margin`]).
 pub fn count_within(mut margin: u128, mut weights: Vec<u128>) -> usize {
     weights.sort_unstable_by_key(|weight| std::cmp::Reverse(*weight));
     for (count, weight) in weights.iter().enumerate() {
@@ -82,7 +82,7 @@ pub fn count_within(mut margin: u128, mut weights: Vec<u128>) -> usize {
         };
         margin = left;
     }
-    // All of these voters can be down. Add the remaining spare weight to the count, so that this quorum does not lower the limit for the
-    // voters of another quorum.
+    // The quorum survives even if all of these voters are down. Return their count plus the remaining spare weight. Without the extra
+    // weight, this quorum would needlessly limit how many voters of other quorums may be down.
     usize::try_from(margin).map_or(usize::MAX, |rest| rest.saturating_add(weights.len()))
 }

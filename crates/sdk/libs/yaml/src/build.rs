@@ -100,7 +100,7 @@ impl Size {
     }
 }
 
-/// One event of a document.
+/// One parser event of a YAML document, such as a scalar or the start of a map.
 struct Step<'a> {
     mark: Mark,
     kind: StepKind<'a>,
@@ -124,13 +124,13 @@ enum StepKind<'a> {
     ForwardAlias(Cow<'a, str>),
 }
 
-/// All steps of a document.
+/// All parser events of one YAML document, with an index of its anchors.
 #[derive(Default)]
 struct Steps<'a> {
     all: Vec<Step<'a>>,
-    /// Maps each anchor to the step at which its node starts.
+    /// Maps each anchor ID to the index of the parser event at which the anchored node starts.
     anchors: BTreeMap<usize, usize>,
-    /// Maps each name to the last anchor with that name.
+    /// Maps each anchor name to an anchor ID. If several anchors have the same name, the last one wins.
     names: BTreeMap<String, usize>,
 }
 
@@ -201,10 +201,11 @@ impl<'a> Steps<'a> {
 
 struct Builder<'a> {
     steps: Steps<'a>,
-    /// Maps each anchor to its node and the index of the following step. The value is `None` while the node is being built.
+    /// The anchored nodes that are already built, by anchor ID. Each value also holds the index of the first parser event after the node.
+    /// The value is `None` while the node is being built.
     built: BTreeMap<usize, Option<(Rc<Node>, usize)>>,
-    /// The number of nodes and merged entries built so far. An alias does not increase this count, because it builds no nodes. But the
-    /// aliased node counts toward the size of the alias's parent.
+    /// The number of nodes and merged map entries that were built so far. An alias does not increase this count, because it reuses an
+    /// existing node. However, the reused node is added to the size of the list or map that contains the alias.
     node_count: usize,
 }
 

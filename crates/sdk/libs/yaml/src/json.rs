@@ -71,8 +71,9 @@ impl Node {
         }
     }
 
-    /// Converts JSON to a node. The host passes parts of the user's file to a stack plugin as JSON, and this function lets the plugin
-    /// [`read`](Node::read) those parts. The resulting nodes have no line or column, so errors identify a value by its JSON pointer.
+    /// Converts JSON to a YAML node. A stack plugin receives parts of the user's file as JSON. After this conversion, the plugin can
+    /// deserialize those parts with [`read`](Node::read). The resulting nodes have no line or column, so errors identify a value by its
+    /// JSON pointer.
     pub fn of_json(value: &Json) -> Rc<Self> {
         let plain = |text: String| Kind::Scalar { text, plain: true };
         Self::without_mark(match value {

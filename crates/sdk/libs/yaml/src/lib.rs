@@ -202,7 +202,7 @@ impl Node {
         }
     }
 
-    /// Reads the node as a single value. Returns the item of a one-item list, and otherwise the node itself.
+    /// Unwraps a list that has exactly one item, and returns that item. Returns any other node unchanged.
     pub fn single(&self) -> &Self {
         match &self.kind {
             Kind::List(items) => match items.as_slice() {

@@ -112,7 +112,8 @@ fn normalize_letters(text: &str) -> Option<String> {
     for change in changes {
         while kept.next_if(|(range, _)| range.end <= change.at).is_some() {}
         let within = kept.peek().filter(|(range, _)| range.start < change.at);
-        // Restore the original characters in quoted text. In unquoted text, restore only spaces, not invisible characters.
+        // Undo a character change that lies inside a scalar. In quoted text, undo every change. In unquoted text, restore Unicode spaces,
+        // but leave invisible characters removed.
         if within.is_some_and(|(_, quoted)| *quoted || change.replacement.is_some()) {
             restored.push((
                 change.at..change.at + change.replacement.map_or(0, char::len_utf8),
@@ -135,8 +136,9 @@ fn normalize_letters(text: &str) -> Option<String> {
 
 type Scalars = (Vec<(Range<usize>, bool)>, Vec<(Range<usize>, char)>);
 
-/// Parses the text, and returns two lists. The first has the range of each scalar, with a flag that is true for a quoted or block scalar.
-/// The second has the curly quotes to replace, each with its ASCII equivalent. Returns `None` if the text is not valid YAML.
+/// Parses the text, and finds its scalars. Returns `None` if the text is not valid YAML. The result has two lists. The first list has each
+/// scalar's range, and a flag that is true for a quoted or block scalar. The second list has the curly quotes to replace, each with its
+/// ASCII equivalent.
 fn find_scalars(plain: &str) -> Option<Scalars> {
     let mut options = granit_parser::options! { emit_unresolved_aliases: true };
     options.set_emit_comments(false);
@@ -176,8 +178,8 @@ fn curly_quotes_around(plain: &str, range: &Range<usize>) -> Option<[(Range<usiz
 /// Tab widths that editors use.
 const WIDTHS: [usize; 4] = [1, 2, 4, 8];
 
-/// Replaces indentation tabs with spaces. Does so only if the tabs make the YAML invalid. The document must also mean the same for every
-/// common tab width.
+/// Replaces tabs in the indentation with spaces, if the tabs make the YAML invalid. Returns `None` if the document's meaning would depend
+/// on the tab width.
 fn replace_tabs(text: &str) -> Option<String> {
     let indents = |line: &str| {
         let begins = line.trim_start_matches([' ', '\t', '-']);

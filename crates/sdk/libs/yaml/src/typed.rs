@@ -97,7 +97,7 @@ fn named_values(node: &Node) -> Option<Vec<Entry>> {
     let entries = items.iter().map(|item| {
         let name = item.get("name").or_else(|| item.get("key"))?;
         let value = match item.entries().len() {
-            // As in Kubernetes, the value defaults to empty text.
+            // The entry has a `name` but no `value`. Use an empty string as the value, as Kubernetes does.
             1 => Node {
                 kind: Kind::Scalar {
                     text: String::new(),

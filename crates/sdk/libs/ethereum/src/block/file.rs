@@ -16,7 +16,8 @@ pub type Entries = Vec<(String, Value)>;
 pub struct File {
     /// All entries except `alloc`.
     pub fields: Entries,
-    /// Each `alloc` object of the file, as a pair: the JSON key exactly as it is spelled in the file, and the accounts in the object.
+    /// The file's `alloc` objects, which list the initial accounts. Each pair holds the JSON key with its original spelling, and the
+    /// accounts under that key.
     pub allocs: Vec<(String, Entries)>,
 }
 

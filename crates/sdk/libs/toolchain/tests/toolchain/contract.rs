@@ -228,7 +228,7 @@ fn the_page_has_the_functions_of_the_contract() {
     for (_, interface) in &resolve.interfaces {
         let of = name_of(interface);
         for (name, function) in &interface.functions {
-            // `[method]session.render` is a function of a session.
+            // Remove the bracketed prefix from a method name. For example, `[method]session.render` becomes `session.render`.
             let name = name.rsplit(']').next().unwrap_or_default();
             let place = place(name.rsplit('.').next().unwrap_or_default());
             let takes = code(arguments(resolve, function));

@@ -16,7 +16,7 @@ use crate::{Entry, Kind, Mark, Node};
 pub(super) struct LocatedNode<'n, 'p> {
     pub(super) node: &'n Node,
     pub(super) path: Path<'p>,
-    /// The position of the node's key, or of the node itself if it has no key.
+    /// The line and column of the node's map key. If the node is not a map value, this is the position of the node itself.
     pub(super) mark: Mark,
 }
 
@@ -73,7 +73,7 @@ pub(super) fn one_of(words: &[&str]) -> String {
     }
 }
 
-/// Describes an expected map for a message.
+/// Returns the text that an error message uses when a map was expected. The text shows the first of `fields` as an example.
 pub(super) fn keys(fields: &[&str]) -> String {
     match fields {
         [] => "a map".to_owned(),
@@ -170,7 +170,7 @@ impl<'de> MapAccess<'de> for Entries<'_, '_> {
         let key: StrDeserializer<'_, DeserializeError> = entry.key.as_str().into_deserializer();
         let read = seed.deserialize(key);
         read.map(Some).map_err(|fault| {
-            // An unknown key is reported at its own position, with the path of the map.
+            // Report an unknown map key at the key's own line and column. Use the path of the enclosing map as the error's path.
             let here = LocatedNode {
                 mark: entry.mark,
                 ..*self.above

@@ -92,7 +92,7 @@ impl Display for DeserializeError {
 
 impl std::error::Error for DeserializeError {}
 
-/// Describes an unexpected value for a message.
+/// Returns the text that an error message uses for a value of the wrong type.
 fn plain(found: &Unexpected<'_>) -> String {
     match found {
         Unexpected::Bool(value) => format!("`{value}`"),

@@ -2,7 +2,8 @@
 
 use serde::de::{Error, Visitor};
 
-/// The maximum number of digits in a hex number. Longer values are addresses or keys, whose leading zeros matter.
+/// The maximum number of digits for which a hex value is parsed as a number. Longer values stay strings, because they are addresses or
+/// cryptographic keys, in which leading zeros matter.
 const DIGITS: usize = 16;
 
 /// Infers the type of an unquoted scalar, and calls the matching visitor method.
@@ -13,14 +14,14 @@ pub(super) fn visit<'de, V: Visitor<'de>, E: Error>(text: &str, visitor: V) -> R
         "false" | "False" | "FALSE" => return visitor.visit_bool(false),
         _ => {}
     }
-    // In YAML 1.2, `1_000` is a string.
+    // Parse the text as an integer, unless it contains underscores. In YAML 1.2, `1_000` is a string.
     if let Some(number) = integer(text).filter(|_| !text.contains('_')) {
         if let Ok(number) = u64::try_from(number) {
             return visitor.visit_u64(number);
         }
         return match i64::try_from(number) {
             Ok(number) => visitor.visit_i64(number),
-            // The value is too large for a JSON number, as account balances often are.
+            // Keep the value as a string, because it is too large for a JSON number. This is common for account balances.
             Err(_) => visitor.visit_str(text),
         };
     }
