@@ -43,15 +43,14 @@ fn the_flag_overrides_the_verdict_and_all_views_show_the_halt() {
 }
 
 #[test]
-fn a_change_that_ends_on_a_halted_chain_prints_the_cause_first() {
+fn a_change_that_fails_on_a_halted_chain_prints_the_cause_first() {
     let mut world = World::new(Chain::find("goquorum"));
     world.expect("isolate node1", &[]);
-    world.expect("isolate node2", &[]);
-    let refusal = world.expect("stop node0", &[1]);
+    world.expect("stop node0 --allow-quorum-loss", &[0]);
+    let refusal = world.expect("stop node2", &[1]);
     let cause = refusal.find("cannot commit transactions").expect(&refusal);
     assert!(Some(cause) < refusal.find("error: "), "{refusal}");
     refusal.assert_contains("--allow-quorum-loss");
-    world.expect("heal", &[]);
 }
 
 #[test]
