@@ -23,6 +23,8 @@ const (
 
 	// These limit the CPU time per transaction: beside the makers' reference, and during an overload beside the normal load.
 	directLimit, proxyLimit, overloadLimit = 1.05, 1.15, 1.5
+	// fabricLimit allows for the additional blocks of the default batch timeout, which is shorter than that of the reference.
+	fabricLimit = 1.15
 )
 
 func init() {
@@ -145,7 +147,7 @@ func (n loadNetwork) compareWithReference(r *run) client.Throughput {
 	}()
 	reference.create()
 	service, theirs := r.serviceTarget(), reference.directTarget()
-	paths := []loadPath{{"", service, directLimit}}
+	paths := []loadPath{{"", service, fabricLimit}}
 	if n.protocol != "fabric" {
 		// Both paths must lead to the same node, because the nodes may have different amounts of CPU.
 		method := map[string]string{"besu": "net_enode", "goquorum-qbft": "eth_coinbase"}[n.protocol]
