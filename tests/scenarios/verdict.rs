@@ -43,14 +43,22 @@ fn the_flag_overrides_the_verdict_and_all_views_show_the_halt() {
 }
 
 #[test]
-fn a_change_that_fails_on_a_halted_chain_prints_the_cause_first() {
-    let mut world = World::new(Chain::find("goquorum"));
-    world.expect("isolate node1", &[]);
-    world.expect("stop node0 --allow-quorum-loss", &[0]);
-    let refusal = world.expect("stop node2", &[1]);
-    let cause = refusal.find("cannot commit transactions").expect(&refusal);
-    assert!(Some(cause) < refusal.find("error: "), "{refusal}");
-    refusal.assert_contains("--allow-quorum-loss");
+fn a_change_on_a_halted_chain_prints_the_cause_and_its_remedy() {
+    let user = RUNTIME.block_on(Operator::new(&PLANE, "halted"));
+    user.run("create halted --nodes 4 --wait");
+    user.run("stop halted node1 node2 --allow-quorum-loss");
+    let (code, _, messages) = user.output("apply halted --expose-type ClusterIP");
+    assert_eq!(code, Some(0), "{messages}");
+    messages.assert_contains("chain halted cannot commit transactions");
+    messages.assert_contains("hint: kubectl chain start node1 node2");
+
+    let (code, _, messages) =
+        user.output("set image halted kms=example/neverready:1 --timeout 5s --wait");
+    assert_eq!(code, Some(1), "{messages}");
+    let (cause, error) = messages.split_once("error: ").unwrap();
+    cause.assert_contains("hint: kubectl chain start node1 node2");
+    error.assert_contains("first follow the hints above");
+    error.assert_contains("kubectl chain rollback halted");
 }
 
 #[test]
