@@ -1,7 +1,7 @@
 //! Remembers the secrets that this process has seen. [`hide`] removes them from every message before the message is shown.
 
 use std::collections::HashSet;
-use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
 
@@ -22,10 +22,10 @@ pub enum Author {
 
 #[derive(Default)]
 struct Known {
-    seen: HashSet<Vec<u8>>,
+    seen: HashSet<Arc<[u8]>>,
     /// Secrets that have not yet been split into searchable fragments. The split happens on demand, because most commands print few
     /// messages.
-    pending: Vec<Vec<u8>>,
+    pending: Vec<Arc<[u8]>>,
     /// The parts of secrets that are unlikely to occur in a message by chance. They are hidden in all messages.
     distinct: Redactor,
     /// All parts of secrets, even short parts and ordinary words. They are hidden in messages from third-party plugins.
@@ -40,8 +40,10 @@ fn known() -> MutexGuard<'static, Known> {
 /// Registers a secret, so that later messages hide it. The secret can be a private key, a password, or a file that contains either.
 pub fn remember(secret: &[u8]) {
     let mut known = known();
-    if known.seen.insert(secret.to_vec()) {
-        known.pending.push(secret.to_vec());
+    if !known.seen.contains(secret) {
+        let secret = Arc::<[u8]>::from(secret);
+        known.seen.insert(Arc::clone(&secret));
+        known.pending.push(secret);
     }
 }
 

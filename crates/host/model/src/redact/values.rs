@@ -3,7 +3,7 @@
 //! A log may wrap or truncate a secret, so this module searches for short fragments of each secret. If a fragment matches, the whole word
 //! around it is hidden.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::sync::LazyLock;
 
 use base64::Engine as _;
@@ -128,12 +128,25 @@ impl Redactor {
         if length < MIN_SECRET_LENGTH {
             return;
         }
-        let is_padding = |fragment: &[u8]| fragment.iter().collect::<BTreeSet<_>>().len() < 5;
         let fragments = text.chunks_exact(length).chain(text.rchunks(length).next());
         let fragments = fragments.filter(|fragment| !(skip_padding && is_padding(fragment)));
         let known = self.fragments.entry(length).or_default();
-        known.extend(fragments.map(<[u8]>::to_vec));
+        for fragment in fragments {
+            if !known.contains(fragment) {
+                known.insert(fragment.to_vec());
+            }
+        }
     }
+}
+
+/// Whether a fragment has fewer than five different bytes. This runs for every fragment of every key file, so it does not allocate.
+fn is_padding(fragment: &[u8]) -> bool {
+    let mut seen = [false; 256];
+    let is_new = |byte: &&u8| {
+        let flag = seen.get_mut(usize::from(**byte));
+        flag.is_some_and(|flag| !std::mem::replace(flag, true))
+    };
+    fragment.iter().filter(is_new).nth(4).is_none()
 }
 
 /// Masks everything that could be an encoded cryptographic key: long words, and long lists of numbers such as `[1, 2, …]`. Use this for
