@@ -45,6 +45,7 @@ pub fn quote(word: &str) -> String {
 }
 
 /// The hint for a revoked user or peer that is still in the spec. A chain that was created with flags has no file yet.
+/// The hint writes a separate file, so that it does not overwrite the user's `chain.yaml`.
 pub fn remove_from_spec(network: &Network, identity: &Subject) -> String {
     let chain = &network.topology.chain;
     let namespace = network
@@ -52,8 +53,9 @@ pub fn remove_from_spec(network: &Network, identity: &Subject) -> String {
         .map(|subject| format!(" -n {}", subject.namespace))
         .unwrap_or_default();
     format!(
-        "to remove {}, run `kubectl chain get {chain} -o yaml{namespace} > chain.yaml`, list only the remaining names in \
-         `orgs: [{{name: ORG, {}s: [NAME]}}]`, and run: kubectl chain apply -f chain.yaml{namespace}",
+        "to remove {}, run `kubectl chain get {chain} -o yaml{namespace} > without-revoked.yaml`, list only the remaining names in \
+         `orgs: [{{name: ORG, {}s: [NAME]}}]`, keep the other organizations, and run: \
+         kubectl chain apply -f without-revoked.yaml{namespace}",
         identity.name, identity.kind
     )
 }
