@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
 
-use super::Redactor;
+use super::values::{Redactor, shorten_padding};
 
 /// The minimum length of a secret to hide. A shorter secret may be an ordinary word, such as the chain's name, and hiding it would
 /// break the commands in hints.
@@ -28,6 +28,8 @@ struct Known {
     pending: Vec<Arc<[u8]>>,
     /// The parts of secrets that are unlikely to occur in a message by chance. They are hidden in all messages.
     distinct: Redactor,
+    /// The parts that have not yet been added to `all`. Most commands never hide anything in a third-party plugin's message.
+    pending_parts: Vec<String>,
     /// All parts of secrets, even short parts and ordinary words. They are hidden in messages from third-party plugins.
     all: Redactor,
 }
@@ -39,10 +41,9 @@ fn known() -> MutexGuard<'static, Known> {
 
 /// Registers a secret, so that later messages hide it. The secret can be a private key, a password, or a file that contains either.
 pub fn remember(secret: &[u8]) {
+    let secret = Arc::<[u8]>::from(shorten_padding(secret));
     let mut known = known();
-    if !known.seen.contains(secret) {
-        let secret = Arc::<[u8]>::from(secret);
-        known.seen.insert(Arc::clone(&secret));
+    if known.seen.insert(Arc::clone(&secret)) {
         known.pending.push(secret);
     }
 }
@@ -116,11 +117,15 @@ impl Known {
         }) {
             self.distinct.add(word.as_bytes());
         }
-        for part in lines.iter().chain(&whole) {
-            // Also register the escaped forms of the secret, because error messages may escape quotes and backslashes.
+        self.pending_parts.extend(lines.into_iter().chain(whole));
+    }
+
+    /// Adds the pending parts to `all`, with their escaped forms, because error messages may escape quotes and backslashes.
+    fn add_pending_parts(&mut self) {
+        for part in std::mem::take(&mut self.pending_parts) {
             let backslashes = part.replace('\\', "\\\\");
             for form in [
-                part,
+                &part,
                 &backslashes.replace('"', "\\\""),
                 &backslashes.replace('\'', "\\'"),
                 &backslashes,
@@ -138,10 +143,11 @@ pub fn hide(text: &str, author: Author) -> String {
         known.add(&secret);
     }
     let text = known.distinct.redact(text.as_bytes());
-    match author {
-        Author::Plugin if !known.all.is_empty() => known.all.redact(text.as_bytes()),
-        _ => text,
+    if author == Author::Host {
+        return text;
     }
+    known.add_pending_parts();
+    known.all.redact(text.as_bytes())
 }
 
 #[cfg(test)]

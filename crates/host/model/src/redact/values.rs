@@ -31,7 +31,14 @@ static PEM_PRIVATE_KEY: LazyLock<Option<Regex>> = LazyLock::new(|| {
 #[derive(Default)]
 pub struct Redactor {
     /// The byte sequences to search for, grouped by their length.
-    fragments: BTreeMap<usize, HashSet<Vec<u8>>>,
+    fragments: BTreeMap<usize, HashSet<Fragment>>,
+}
+
+/// A part of a secret, filled up with zeros. A large chain has hundreds of thousands of fragments, so they are stored inline.
+type Fragment = [u8; FRAGMENT_LENGTH];
+
+fn fragment_of(bytes: &[u8]) -> Fragment {
+    std::array::from_fn(|index| bytes.get(index).copied().unwrap_or_default())
 }
 
 impl Redactor {
@@ -77,7 +84,7 @@ impl Redactor {
         let mut hidden = vec![false; text.len()];
         for (length, fragments) in &self.fragments {
             for (start, window) in text.windows(*length).enumerate() {
-                if fragments.contains(window)
+                if fragments.contains(&fragment_of(window))
                     && let Some(flags) = hidden.get_mut(start..start + length)
                 {
                     flags.fill(true);
@@ -131,12 +138,22 @@ impl Redactor {
         let fragments = text.chunks_exact(length).chain(text.rchunks(length).next());
         let fragments = fragments.filter(|fragment| !(skip_padding && is_padding(fragment)));
         let known = self.fragments.entry(length).or_default();
-        for fragment in fragments {
-            if !known.contains(fragment) {
-                known.insert(fragment.to_vec());
-            }
-        }
+        known.extend(fragments.map(fragment_of));
     }
+}
+
+/// Shortens long runs of zeros, such as the unused part of a database page. The result is still too long to count as a key, so a
+/// [`Redactor`] hides the same text for it as for the whole file.
+pub(super) fn shorten_padding(secret: &[u8]) -> Vec<u8> {
+    let mut shortened = Vec::new();
+    for run in secret.chunk_by(|left, right| (*left == 0) == (*right == 0)) {
+        let limit = match run.first() {
+            Some(0) => MAX_KEY_LENGTH + 1,
+            _ => run.len(),
+        };
+        shortened.extend(run.iter().take(limit));
+    }
+    shortened
 }
 
 /// Whether a fragment has fewer than five different bytes. This runs for every fragment of every key file, so it does not allocate.
@@ -232,6 +249,21 @@ mod tests {
         let zero_hash = "0".repeat(64);
         let database = [vec![0xff], vec![0; 4096]].concat();
         assert_eq!(redact(&database, &zero_hash), zero_hash);
+    }
+
+    #[test]
+    fn a_shortened_file_hides_the_keys_of_the_whole_file() {
+        let key = Sha256::digest("key").to_vec();
+        for zeros in 4096..4099 {
+            let database = [vec![0xff], vec![0; zeros], key.clone(), vec![0; zeros]].concat();
+            let shortened = shorten_padding(&database);
+            assert_eq!(shortened.len(), 1 + 257 + 32 + 257);
+            for form in [hex::encode(&key), STANDARD_NO_PAD.encode(&database)] {
+                assert_eq!(redact(&shortened, &form), MASK);
+            }
+            let zero_hash = "0".repeat(64);
+            assert_eq!(redact(&shortened, &zero_hash), zero_hash);
+        }
     }
 
     #[test]
