@@ -75,7 +75,7 @@ pub struct Outcome {
     pub found: Vec<Vault>,
     /// The non-secret data to store: the plugins' facts, the output of `configure`, and public items such as certificates.
     pub public: PublicData,
-    /// All stored keys, certificates and passwords (kept items). The content is included only for items that are not secret.
+    /// All stored keys, certificates and passwords (kept items). The content of a secret item can be missing.
     pub items: HashMap<ItemAddress, Item>,
     /// The contents of the files that `configure` returned.
     pub configured: HashMap<ItemAddress, Vec<u8>>,

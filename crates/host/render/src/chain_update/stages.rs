@@ -302,6 +302,10 @@ impl<S: Store> Run<'_, S> {
         };
         let running = own_secrets::run_with_secrets(store, resolved, &mut known, secrets, run_once);
         let mut outcome = Box::pin(running).await?;
+        // The new key Secrets have the same bytes. For a large chain, a second copy would add much to the peak memory.
+        for item in outcome.items.values_mut().filter(|item| item.secret) {
+            item.bytes = None;
+        }
         outcome.notes.extend(notes.into_iter().chain(old_keys));
         outcome
             .notes
