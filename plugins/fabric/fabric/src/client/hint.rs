@@ -1,7 +1,7 @@
 //! Builds the commands that hints suggest. Each command is complete, so the user can paste it.
 
 use chain_plugin_sdk::Subject;
-use fabric_service::Network;
+use fabric_service::{Network, extra};
 
 /// Returns `kubectl chain ARGUMENTS` with the chain's name and namespace.
 pub fn command(network: &Network, arguments: &str) -> String {
@@ -52,10 +52,28 @@ pub fn remove_from_spec(network: &Network, identity: &Subject) -> String {
         .chain()
         .map(|subject| format!(" -n {}", subject.namespace))
         .unwrap_or_default();
+    let org = identity.parent.as_deref().unwrap_or_default();
+    let org_name = network.subject(org).map_or("ORG", |org| org.name.as_str());
+    // Administrators have their own list in the spec.
+    let is_admin = |subject: &Subject| {
+        extra::of::<extra::User>(subject).is_ok_and(|user| user.role == "admin")
+    };
+    let remaining: Vec<&str> = network
+        .children(org, &identity.kind)
+        .filter(|other| other.id != identity.id && is_admin(other) == is_admin(identity))
+        .filter_map(|other| other.name.strip_suffix(org_name)?.strip_suffix(['@', '.']))
+        .filter(|name| *name != "Admin")
+        .collect();
+    let list = if is_admin(identity) {
+        "admin"
+    } else {
+        &identity.kind
+    };
     format!(
-        "to remove {}, run `kubectl chain get {chain} -o yaml{namespace} > without-revoked.yaml`, list only the remaining names in \
-         `orgs: [{{name: ORG, {}s: [NAME]}}]`, keep the other organizations, and run: \
+        "to remove {}, set `orgs: [{{name: {org_name}, {list}s: [{}]}}]` in your chain file, keep the other organizations and settings, and apply the file; \
+         without a file, run `kubectl chain get {chain} -o yaml{namespace} > without-revoked.yaml`, edit that file, and run: \
          kubectl chain apply -f without-revoked.yaml{namespace}",
-        identity.name, identity.kind
+        identity.name,
+        remaining.join(", ")
     )
 }
