@@ -7,6 +7,7 @@ mod before_apply;
 mod capacity;
 mod checks;
 mod chosen_options;
+mod default_user;
 mod diff;
 mod disruption;
 mod downtime;

@@ -128,6 +128,18 @@ pub enum ChangeError {
         revision: FailedRevision,
         source: Box<Error>,
     },
+    #[doc(hidden)]
+    #[error(
+        "cannot remove {user}: the connection Secret `{entry}` names no user, so it would get another user's key\
+         {HINT}to delete the Secret, remove `connectSecrets.{entry}` from your chain file, and run: {}\
+         {HINT}to give the application another key, set `connectSecrets.{entry}.user` in your chain file",
+        suggest!("connect", chain, "--remove-secret", entry)
+    )]
+    DefaultUserRemoved {
+        chain: String,
+        entry: String,
+        user: String,
+    },
 }
 
 pub(super) fn review_and_apply(chain: &str) -> String {

@@ -23,6 +23,7 @@ impl Plan {
         tracing::info!(target: STEP, "checking quorum and changed options");
         self.check_predecessors().await?;
         Box::pin(self.check_exported_ports()).await?;
+        Box::pin(self.check_default_user()).await?;
         let upgrade = Box::pin(self.check_versions()).await?;
         Box::pin(self.check_quorum(progress)).await?;
         Box::pin(self.check_planned_restarts(progress)).await?;
@@ -85,6 +86,7 @@ impl Plan {
         let results = [
             self.prepared.check_not_from_git().map_err(Error::from),
             Box::pin(self.check_exported_ports()).await,
+            Box::pin(self.check_default_user()).await,
             Box::pin(self.check_versions()).await.map(drop),
             Box::pin(self.check_quorum(progress)).await,
             Box::pin(self.check_planned_restarts(progress)).await,
