@@ -43,3 +43,33 @@ async fn the_members_of_a_channel_follow_apply_and_rollback() {
         assert_eq!(members(), expected, "{screen}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_connection_secret_does_not_pass_from_a_revoked_user_to_the_next() {
+    let _front = Front::of(plane(), "next");
+    let one = Operator::new(plane(), "fabricnext").await;
+    one.run("create next --stack fabric --namespaces one --orgs 1 --peers 1 --users 3 --orderers 1 --channel ch --wait");
+    one.run("connect next --secret app");
+    let apply = |users: &str| {
+        let mut file: serde_json::Value =
+            serde_yaml::from_str(&one.output("get next -o yaml").1).unwrap();
+        file["spec"]["orgs"] =
+            serde_yaml::from_str(&format!("[{{name: org1, users: [{users}]}}]")).unwrap();
+        one.write_file("edited.yaml", &file.to_string());
+        one.output("apply -f edited.yaml")
+    };
+    let (_, _, messages) = one.output("run identity-revoke User3@org1 --chain next");
+    messages.assert_contains("`orgs: [{name: org1, users: [User1, User2]}]`");
+    assert_eq!(apply("User1, User2").0, Some(0));
+
+    one.run("run identity-revoke User1@org1 --chain next");
+    let (code, _, messages) = apply("User2");
+    assert_eq!(code, Some(1), "{messages}");
+    messages.assert_contains("cannot remove User1@org1: the connection Secret `app` names no user");
+    one.run("connect next --remove-secret app");
+    assert_eq!(apply("User2").0, Some(0));
+
+    one.run("stop next peer0.org1");
+    let (_, _, messages) = one.output("apply next --wait");
+    messages.assert_contains("chain next is not ready: too few nodes run for endorsement");
+}

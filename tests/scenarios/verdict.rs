@@ -76,3 +76,32 @@ fn expired_certificates_fail_a_plain_status_and_are_one_finding() {
     assert_eq!(codes, ["certificate-expiry"], "{diagnosis:#}");
     assert_eq!(diagnosis["commits"]["state"], "no");
 }
+
+#[test]
+fn a_wait_does_not_list_a_stopped_node_as_ready() {
+    let mut world = World::new(Chain::find("cita"));
+    world.expect("stop node1", &[0]);
+    let output = world.expect("apply --wait", &[0]);
+    let ready: String = output
+        .lines()
+        .filter(|line| line.ends_with(": ready"))
+        .collect();
+    assert!(
+        ready.contains("node0") && !ready.contains("node1"),
+        "{output}"
+    );
+    world.expect("stop --all", &[0]);
+    let output = world.expect("apply --wait", &[0]);
+    output.assert_contains("is not ready: all nodes are stopped");
+    assert!(!output.contains("is ready"), "{output}");
+}
+
+#[test]
+fn the_hint_for_a_fault_tolerance_of_zero_adds_the_missing_voters() {
+    let user = RUNTIME.block_on(Operator::new(&PLANE, "tolerance"));
+    user.run("create pair --release 6.7 --consensus consensus_raft --nodes 2 --wait");
+    let diagnosis = user.output("doctor pair");
+    let diagnosis = diagnosis.1 + &diagnosis.2;
+    diagnosis.assert_contains("the fault tolerance is 0");
+    diagnosis.assert_contains("kubectl chain scale pair --nodes 3 --wait");
+}

@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_cluster::labels::{label, meta};
 use chain_cluster::scheduling;
 use chain_cluster::status::{ChainStatus, FaultTolerance};
-use chain_model::finding::{Finding, Severity};
+use chain_model::finding::{Code, Finding, Remedy, Severity};
+use chain_model::state::head::name_of_id;
 use chain_model::state::labels::ZONE;
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
 use chain_render::quorum::Needs;
@@ -130,17 +131,39 @@ pub(crate) async fn check(
         stopped.remove(id);
     }
     findings.extend(advice::stopped_nodes(&layout, &needs, &stopped, name, home));
+    // Warn about too few voters only if no node is stopped or down, because the findings above already describe that risk.
+    if findings.is_empty() {
+        let mut records = chain.head.subjects.values();
+        let has_shrunk = records.any(|record| record.retired && record.pod && !record.is_addon());
+        findings.extend(advice::too_few_voters(&needs, has_shrunk, |quorum| {
+            advice::add_voters(chain, quorum)
+        }));
+    }
     if advice::has_critical_domain(&layout, &needs) {
         layout.add_constraints(nodes, &needs).await?;
         findings.extend(advice::placement(&layout, &needs, name, home, false));
     }
-    // Warn about too few voters only if there is no other finding, because each finding above already describes the risk.
-    if findings.is_empty() {
-        let mut records = chain.head.subjects.values();
-        let has_shrunk = records.any(|record| record.retired && record.pod && !record.is_addon());
-        findings.extend(advice::too_few_voters(&needs, has_shrunk));
-    }
     Ok(findings)
+}
+
+/// Returns a warning if the chain cannot commit without its stopped nodes. A wait skips those nodes, so it succeeds on such a chain.
+pub(crate) async fn halt_by_stopped_nodes(chain: &ChainContext) -> Option<Finding> {
+    let stopped = chain.stopped().ok().filter(|ids| !ids.is_empty())?;
+    let (reason, nodes) = if chain.nodes().all(|node| stopped.contains(&node.id)) {
+        ("all nodes are stopped".to_owned(), Vec::new())
+    } else {
+        let view = Layout::default().view(chain, false).await.ok()?;
+        // The stored list of voters is not reliable if other parties can change it.
+        let mut needs = view.needs.all().filter(|_| !view.is_shared);
+        let lost = needs.find(|need| !need.holds(&|id| stopped.contains(id)))?;
+        let nodes = stopped.iter().filter(|id| lost.involves(id));
+        let nodes = nodes.map(|id| name_of_id(id).to_owned()).collect();
+        (format!("too few nodes run for {}", lost.name()), nodes)
+    };
+    let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
+    let finding =
+        Code::FaultTolerance.warning(format!("chain {name} is not ready: {reason}"), None);
+    Some(finding.resolved_by(Remedy::Start { nodes }, name, home))
 }
 
 fn host_name(cluster: &str, name: &str) -> String {

@@ -83,7 +83,10 @@ impl<'a> Rollout<'a> {
             }
             let attempts = &self.plan.request.attempts;
             if attempts.is_follow_up || !attempts.needs_follow_up {
-                self.progress.emit(ChangeEvent::Ready(&current.head.chain));
+                match Box::pin(crate::placement::halt_by_stopped_nodes(&current)).await {
+                    Some(halt) => self.progress.emit(ChangeEvent::PreflightWarning(&halt)),
+                    None => self.progress.emit(ChangeEvent::Ready(&current.head.chain)),
+                }
             }
         }
         Ok(())

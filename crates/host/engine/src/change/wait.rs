@@ -145,12 +145,20 @@ impl Plan {
         let inventory = self.prepared.revision.inventory.iter();
         let expected =
             inventory.filter(|id| id.group == "apps" && !draining.contains(*id) && is_wanted(id));
-        let names: Vec<String> = expected.clone().map(|id| name_of(subjects, id)).collect();
+        // The workload of a stopped node counts as ready, because it has no replicas. Do not show such a node as ready.
+        let stopped: BTreeSet<ObjectId> = subjects
+            .iter()
+            .filter(|subject| self.prepared.changes.stopped.contains(&subject.id))
+            .filter_map(workload)
+            .collect();
+        let shown = expected.clone().filter(|id| !stopped.contains(*id));
+        let names: Vec<String> = shown.map(|id| name_of(subjects, id)).collect();
         progress.emit(ChangeEvent::WaitStarted(&names));
         let guard = WaitGuard(progress);
         let report = |steps: &[watch::Progress]| {
             let states: Vec<_> = steps
                 .iter()
+                .filter(|step| !stopped.contains(&step.id))
                 .map(|step| {
                     (
                         name_of(subjects, &step.id),

@@ -7,10 +7,13 @@ use chain_cluster::reasons::list;
 use chain_cluster::status::repair_command;
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 use chain_model::state::head::name_of_id;
-use chain_process::suggestion::Suggestion;
+use chain_plugin_sdk::quorum::{Group, Rule};
+use chain_process::suggestion::{Suggestion, suggest};
+use chain_process::text::compose;
 use chain_render::quorum::{Need, Needs};
 
 use super::layout::{Freedom, Layout, Level};
+use crate::stored::ChainContext;
 
 /// Returns the names of the working nodes that are single points of failure. If any one of these nodes fails, the requirement `need` (such
 /// as a quorum) is no longer met.
@@ -73,7 +76,11 @@ pub fn stopped_nodes(
 
 /// Warns about a quorum that cannot tolerate any failure, even though all its voters run. A chain with a single voter is reported only if
 /// it once had more (`has_shrunk`). A chain that was created with one voter is meant for development.
-pub fn too_few_voters(needs: &Needs, has_shrunk: bool) -> Option<Finding> {
+pub fn too_few_voters(
+    needs: &Needs,
+    has_shrunk: bool,
+    hint: impl FnOnce(&Group) -> String,
+) -> Option<Finding> {
     let quorums = needs.quorums.iter().filter(|quorum| {
         let need = Need::Quorum(quorum);
         let is_essential = |voter: &String| !need.holds(&|id| id == voter);
@@ -81,14 +88,70 @@ pub fn too_few_voters(needs: &Needs, has_shrunk: bool) -> Option<Finding> {
             && need.holds(&|_| false)
             && quorum.voters.iter().any(is_essential)
     });
-    let quorums: Vec<Need<'_>> = quorums.map(Need::Quorum).collect();
-    quorums.first()?;
+    let quorums: Vec<&Group> = quorums.collect();
+    let hint = hint(quorums.first()?);
+    let quorums: Vec<Need<'_>> = quorums.into_iter().map(Need::Quorum).collect();
     let message = format!(
         "the fault tolerance is 0: one failure would break {}",
         names(&quorums)
     );
-    let hint = "add voters, for example with the command `scale`; 3 voters tolerate one crash, and 4 tolerate one Byzantine fault";
-    Some(Code::FaultTolerance.warning(message, hint.to_owned()))
+    Some(Code::FaultTolerance.warning(message, hint))
+}
+
+/// Returns how many more voters `quorum` needs to tolerate one failure. Returns `None` if the number of voters does not decide that.
+pub fn missing_voters(quorum: &Group) -> Option<u128> {
+    // A plugin may compute a fixed number from the current voters, so assume the strictest rule.
+    let rule = match quorum.needed {
+        Rule::Number(_) => Rule::MoreThanTwoThirds,
+        rule => rule,
+    };
+    let total = quorum.total();
+    let enough = (1..=4).find(|count| rule.of(*count) < *count)?;
+    (enough > total && !quorum.is_weighted()).then(|| enough - total)
+}
+
+/// Returns the hint for a quorum that tolerates no failure.
+pub fn add_voters(chain: &ChainContext, quorum: &Group) -> String {
+    let (name, home, called) = (&chain.head.chain, &chain.resolved.namespace, &quorum.called);
+    let missing = missing_voters(quorum);
+    let goal = match missing {
+        Some(count) => format!("you need {} {called}", quorum.total() + count),
+        None => format!("you need more {called}, or more even weights"),
+    };
+    let operations = suggest!("run", "--chain", name).in_namespace(home);
+    let voting = compose!("find the operation that adds {called} with: {operations}");
+    match missing.and_then(|count| scale_command(chain, quorum, count)) {
+        Some(scale) if quorum.follows => compose!("{goal}; run: {scale}"),
+        Some(scale) => compose!("{goal}; run `{scale}`; if the new nodes do not vote, {voting}"),
+        None => compose!("{goal}; {voting}"),
+    }
+}
+
+/// Returns the command that adds the nodes for `missing` more voters. Returns `None` if the chain has enough nodes that do not vote yet,
+/// or if no single count flag covers all voters.
+fn scale_command(chain: &ChainContext, quorum: &Group, missing: u128) -> Option<Suggestion> {
+    let voter = chain
+        .nodes()
+        .find(|node| quorum.voters.contains(&node.id))?;
+    let mut kinds = chain.resolved.stack.plugin.descriptor.kinds.iter();
+    let flag = match kinds.find(|kind| kind.name == voter.kind && !kind.flag.is_empty()) {
+        Some(kind) => kind.flag.as_str(),
+        // The host itself defines this kind and its flag.
+        None if voter.kind == "node" => "nodes",
+        None => return None,
+    };
+    let nodes: Vec<_> = chain
+        .nodes()
+        .filter(|node| node.kind == voter.kind)
+        .collect();
+    let is_own = |id: &String| nodes.iter().any(|node| node.id == *id);
+    let is_one_group = nodes.iter().all(|node| node.parent == voter.parent);
+    let count = quorum.voters.len() as u128 + missing;
+    (is_one_group && quorum.voters.iter().all(is_own) && count > nodes.len() as u128).then(|| {
+        let (flag, count) = (format!("--{flag}"), count.to_string());
+        suggest!("scale", chain.head.chain, flag, count, "--wait")
+            .in_namespace(&chain.resolved.namespace)
+    })
 }
 
 /// Returns the requirements for committing, such as quorums, that the loss of one failure domain would break. `level` selects the kind of

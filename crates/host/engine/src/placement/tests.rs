@@ -149,7 +149,30 @@ fn a_quorum_without_a_spare_voter_is_reported() {
         (2, false, true),
         (3, true, false),
     ] {
-        let finding = advice::too_few_voters(&majority(voters), has_shrunk);
+        let finding = advice::too_few_voters(&majority(voters), has_shrunk, |_| String::new());
         assert_eq!(finding.is_some(), is_reported, "{voters}: {finding:?}");
+    }
+}
+
+#[test]
+fn the_missing_voters_follow_from_the_rule() {
+    for (quorum, missing) in [
+        (json!({"voters": ["a"]}), Some(2)),
+        (json!({"voters": ["a", "b"], "needed": 2}), Some(2)),
+        (
+            json!({"voters": ["a", "b"], "needed": "two-thirds"}),
+            Some(1),
+        ),
+        (
+            json!({"voters": ["a"], "needed": "more-than-two-thirds"}),
+            Some(3),
+        ),
+        (
+            json!({"voters": ["a", "b", "c"], "weights": {"a": 5}}),
+            None,
+        ),
+    ] {
+        let group = serde_json::from_value(quorum.clone()).unwrap();
+        assert_eq!(advice::missing_voters(&group), missing, "{quorum}");
     }
 }
