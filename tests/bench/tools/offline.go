@@ -40,7 +40,7 @@ func growth(b bench) []figure {
 	return []figure{
 		b.time("CITA-Cloud, 100 nodes", 7, render("--nodes 100")),
 		thousand,
-		{work: "CITA-Cloud, 1,000 nodes: memory", value: took.megabytes, unit: "MB"},
+		{work: "CITA-Cloud, 1,000 nodes: memory", value: took.megabytes, unit: "MB", limit: 278},
 		b.time("CITA-Cloud 6.7, 1,000 nodes", 3, render("--release 6.7 --nodes 1000")),
 	}
 }
