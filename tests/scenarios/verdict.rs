@@ -105,3 +105,11 @@ fn the_hint_for_a_fault_tolerance_of_zero_adds_the_missing_voters() {
     diagnosis.assert_contains("the fault tolerance is 0");
     diagnosis.assert_contains("kubectl chain scale pair --nodes 3 --wait");
 }
+
+#[test]
+fn the_scenarios_check_that_a_halt_is_explained() {
+    let mut world = World::new(Chain::find("besu"));
+    world.expect("stop node1 node2 --allow-quorum-loss", &[0]);
+    world.step("apply --expose-type NodePort").unwrap();
+    assert_eq!(world.counts.get("explained a halt"), Some(&1));
+}

@@ -167,6 +167,7 @@ impl World {
         self.log += &format!("== {step}\n");
         let (kind, rest) = step.split_once(' ').unwrap_or((step, ""));
         let (point, line) = rest.split_once(' ').unwrap_or((rest, ""));
+        let (before, was_halted) = (self.now.clone(), self.is_halted());
         let outcomes = match kind {
             "heal" => return self.heal(),
             "teammate" => {
@@ -203,6 +204,9 @@ impl World {
             _ => vec![self.run(step)],
         };
         self.check(&outcomes)?;
+        if let [outcome] = &outcomes[..] {
+            self.check_halt(outcome, &before, was_halted)?;
+        }
         if !self.defects().is_empty() {
             self.diagnose()?;
         }

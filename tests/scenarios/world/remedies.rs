@@ -7,7 +7,7 @@ use crate::scenarios::command::{Command, Scope};
 use crate::scenarios::invariants::{Checked, require};
 use crate::scenarios::plane_folder;
 use crate::scenarios::process::Outcome;
-use crate::scenarios::snapshot::label;
+use crate::scenarios::snapshot::{Snapshot, is_ready, label};
 
 pub(super) const MAX_REMEDIES: usize = 5;
 
@@ -21,6 +21,47 @@ impl World {
             "doctor is clean, but: {defects:?}"
         );
         Ok(doctor)
+    }
+
+    /// Returns whether the network has no quorum, although some pods are ready.
+    pub(super) fn is_halted(&self) -> bool {
+        !self.network().lock().unwrap().has_quorum() && self.now.pods.values().any(is_ready)
+    }
+
+    /// Checks that a new revision of a halted chain prints the cause of the halt, and that no command reports a halt of a healthy chain.
+    pub(super) fn check_halt(
+        &mut self,
+        outcome: &Outcome,
+        before: &Snapshot,
+        was_halted: bool,
+    ) -> Checked {
+        let (command, warning) = (
+            &outcome.command,
+            format!("warning: chain {} cannot commit transactions", self.name),
+        );
+        if outcome.output.contains(&warning) {
+            self.count("explained a halt");
+            require!(
+                "halt",
+                was_halted || !self.defects().is_empty(),
+                "`{}` reports a halt of a healthy chain",
+                command.0
+            );
+            return Ok(());
+        }
+        let has_changed =
+            outcome.code.is_some() && before.head["revision"] != self.now.head["revision"];
+        require!(
+            "halt",
+            !(was_halted
+                && self.is_halted()
+                && has_changed
+                && ["apply", "set"].contains(&command.verb()))
+                || command.has("--allow-quorum-loss"),
+            "`{}` changed a halted chain without naming the cause",
+            command.0
+        );
+        Ok(())
     }
 
     /// Repeatedly runs `doctor` and the first fix that it suggests, until `doctor` reports no problem. No fix may return the chain to an
