@@ -25,14 +25,20 @@ impl Plan {
         let (Some((entry, _)), Some(before)) = (entry, &self.stored_chain) else {
             return Ok(());
         };
+        let subjects = self.prepared.outcome.subjects.iter();
+        let kept: BTreeSet<&String> = subjects.map(|subject| &subject.id).collect();
+        let stored = before.topology.subjects.iter();
+        let removed: Vec<_> = stored
+            .filter(|subject| !kept.contains(&subject.id))
+            .collect();
+        if removed.is_empty() {
+            return Ok(());
+        }
         let Some(default) = settings(before, None).await else {
             return Ok(());
         };
-        let subjects = self.prepared.outcome.subjects.iter();
-        let kept: BTreeSet<&String> = subjects.map(|subject| &subject.id).collect();
-        for user in &before.topology.subjects {
-            if !kept.contains(&user.id)
-                && default.users.contains(&user.name)
+        for user in removed {
+            if default.users.contains(&user.name)
                 && settings(before, Some(&user.name)).await.as_ref() == Some(&default)
             {
                 return Err(ChangeError::DefaultUserRemoved {
