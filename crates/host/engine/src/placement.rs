@@ -28,7 +28,7 @@ use crate::network_view::{Liveness, NetworkView};
 use crate::operate::OperationEvent;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::status::Selection;
-use crate::status::network::stopped_quorum_faults;
+use crate::status::network::{is_stopped, stopped_quorum_faults};
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
 use crate::transaction::exclusive;
@@ -149,10 +149,11 @@ pub(crate) async fn check(
 /// Returns a warning if the chain cannot commit without its stopped nodes. A wait skips those nodes, so it succeeds on such a chain.
 pub(crate) async fn halt_by_stopped_nodes(chain: &ChainContext) -> Option<Finding> {
     let stopped = chain.stopped().ok().filter(|ids| !ids.is_empty())?;
-    let (reason, nodes) = if chain.nodes().all(|node| stopped.contains(&node.id)) {
+    let (reason, nodes) = if is_stopped(chain) {
         ("all nodes are stopped".to_owned(), Vec::new())
     } else {
-        let view = Layout::default().view(chain, false).await.ok()?;
+        let hooks = NetworkHooks::new(chain).ok()?;
+        let view = Box::pin(hooks.view(&[])).await.ok()?;
         // The stored list of voters is not reliable if other parties can change it.
         let mut needs = view.needs.all().filter(|_| !view.is_shared);
         let lost = needs.find(|need| !need.holds(&|id| stopped.contains(id)))?;

@@ -33,7 +33,7 @@ pub(super) async fn check(
 }
 
 /// Returns whether the chain has nodes, and all of them are stopped.
-pub(super) fn is_stopped(stored: &ChainContext) -> bool {
+pub(crate) fn is_stopped(stored: &ChainContext) -> bool {
     stored.running().is_ok_and(|running| running.is_empty()) && stored.nodes().next().is_some()
 }
 
