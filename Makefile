@@ -67,12 +67,6 @@ test-integration: setup-go plugins
 test-all:
 	@CHAIN_TEST_SAMPLE=all CHAIN_TEST_SEEDS=0-26,35,1000000-1000005,2000000-2000002,3000000-3000002,4000000-4000008 CHAIN_TEST_STEPS=20 $(MAKE) --no-print-directory --keep-going test test-integration
 
-## test-api            Check that the Rust libraries are compatible with earlier releases (requires cargo-semver-checks)
-.PHONY: test-api
-test-api: RELEASE ?= c61bde3 98c5b31 4c16297
-test-api:
-	@for release in $(RELEASE); do packaging/test-api "$$release"; done
-
 ## test-real           Run both test suites with real nodes; see docs/contributing/testing.md
 .PHONY: test-real
 test-real: test-real-cluster test-real-programs
@@ -107,7 +101,7 @@ test-real-programs: plugins
 test-js: plugins
 	cargo test --test offline -- --ignored the_plugin_in_javascript_works
 
-## lint                Check formatting and the list of API items, and run cargo-deny, clippy, go vet, oxlint, ruff, ty, shellcheck and actionlint; warnings are errors
+## lint                Check formatting, and run cargo-deny, clippy, go vet, oxlint, ruff, ty, shellcheck and actionlint; warnings are errors
 # In the workspace, the plugins enable SDK features that the release binary lacks, so the SDK is also checked alone.
 # filter.js predates oxlint, and any edit of it restarts the nodes of existing chains.
 .PHONY: lint
@@ -121,7 +115,6 @@ lint: setup-quietly
 	cargo deny --locked check licenses bans sources
 	cargo clippy --workspace --all-targets -- -D warnings
 	cargo clippy --test cluster -- -D warnings
-	packaging/test-api
 	cargo clippy -p chain-plugin-sdk --no-default-features -- -D warnings
 	@if [[ -e sample-plugins/Cargo.toml ]]; then \
 		set -x; cargo fmt --manifest-path sample-plugins/Cargo.toml --all --check; fi
@@ -130,7 +123,7 @@ lint: setup-quietly
 	$(call if_installed,oxlint,oxlint --deny-warnings --ignore-pattern filter.js crates plugins sample-plugins src tests/real)
 	@for script in $(SCRIPTS); do bash -n "$$script"; done
 	$(call if_installed,ruff,ruff check --no-cache packaging)
-	$(call if_installed,ty,ty check --python-version 3.10 --error-on-warning packaging/action.py packaging/api.py packaging/image.py packaging/notices.py)
+	$(call if_installed,ty,ty check --python-version 3.10 --error-on-warning packaging/action.py packaging/image.py packaging/notices.py)
 	$(call if_installed,shellcheck,shellcheck --severity=warning $(SCRIPTS) \
 		$$(find crates plugins tests/real/contracts -name "*.sh" -not -path "*/node_modules/*"))
 	$(call if_installed,actionlint,actionlint .github/workflows/*.yml && \

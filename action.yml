@@ -19,7 +19,7 @@ inputs:
     description: How long to wait for the chain
     default: 10m
   version:
-    description: The release to install, such as v0.5.0. The default is the version of the action.
+    description: The release to install, such as v0.6.0. The default is the version of the action.
   releases-url:
     description: A mirror that has the files of each release below VERSION/
 

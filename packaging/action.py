@@ -66,7 +66,7 @@ def release_version() -> str:
         manifest = (Path(__file__).parent.parent / "Cargo.toml").read_text(encoding="utf-8")
         version = re.findall(r'^version = "(.*)"$', manifest, re.MULTILINE)[0]
     if not re.fullmatch(r"v?\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?", version):
-        raise ActionError(f"invalid version {version!r}: expected a version such as v0.5.0")
+        raise ActionError(f"invalid version {version!r}: expected a version such as v0.6.0")
     return "v" + version.removeprefix("v")
 
 

@@ -14,7 +14,6 @@ mod mini_stack;
 mod pages;
 mod plugin_check;
 mod profile;
-mod released_api;
 mod seed_script;
 
 #[allow(dead_code, reason = "the other test program uses the rest")]

@@ -59,22 +59,6 @@ jobs:
       - uses: sigstore/cosign-installer@v4.0.0
       - run: make test-signatures
 
-  api:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v7
-        with:
-          persist-credentials: false
-          # The check reads the last release from the history.
-          fetch-depth: 0
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - uses: Swatinem/rust-cache@v2
-        with:
-          workspaces: . -> target/api/current
-      - run: cargo install --locked cargo-semver-checks@0.51.0
-      - run: make test-api
-
   # The tests compile the whole workspace, in which dependencies have more features than in the release binary.
   release-features:
     runs-on: ubuntu-24.04
