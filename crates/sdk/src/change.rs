@@ -2,7 +2,7 @@
 //!
 //! The host calls `before-change` before it writes anything, if a service's options differ from those of the last revision.
 //! The plugin can query the running chain to validate the new options. Its report is shown in the plan. If the hook
-//! fails, the host changes nothing.
+//! fails, the host changes nothing. For `--output-dir`, the host calls only the hooks that are marked `offline`.
 
 use std::collections::BTreeMap;
 
@@ -19,6 +19,9 @@ pub struct Arguments {
     pub ready: Vec<String>,
     /// Whether the user accepts that the change may halt the chain.
     pub allow_quorum_loss: bool,
+    /// Whether the change goes to an output folder, so that every step would fail.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub offline: bool,
 }
 
 /// The arguments of the hook `choose-options`. The host calls this hook while it plans a change to a service's options. If the rollout of
@@ -33,6 +36,9 @@ pub struct ChooseArguments {
     pub applied: Value,
     /// Whether the user accepts that the change may halt the chain.
     pub allow_quorum_loss: bool,
+    /// Whether the change goes to an output folder, so that every step would fail.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub offline: bool,
 }
 
 /// More arguments of the hook `choose-options`, for a plugin that must coordinate the restarts of its nodes.

@@ -39,6 +39,9 @@ pub mod status;
 pub mod test_transaction;
 pub mod transactions;
 
+/// The code of a warning by which an operation reports that it has done only a part of its job. `run` then exits with 1.
+pub const UNFINISHED: &str = "unfinished";
+
 #[cfg(feature = "guest")]
 pub mod async_operation;
 #[cfg(feature = "guest")]

@@ -48,6 +48,22 @@ pub struct DiscardData {
     pub volumes: BTreeMap<String, Vec<String>>,
 }
 
+/// The name of the step that cuts off the end of a file, such as an incomplete record of a log.
+pub const DISCARD_TAIL: &str = "discard-tail";
+
+/// The argument of a [`DISCARD_TAIL`] step. The host stops the node, and moves the end of the file into the folder `.discarded` on the same
+/// volume. The node stays stopped.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DiscardTail {
+    /// The name of the volume.
+    pub volume: String,
+    /// The relative path of the file.
+    pub path: String,
+    /// The number of bytes that stay.
+    pub keep: u64,
+}
+
 /// Returns the step action (`Act`) that stops the node under repair.
 #[cfg(feature = "guest")]
 #[must_use]

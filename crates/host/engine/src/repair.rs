@@ -143,17 +143,6 @@ impl Engine {
     }
 }
 
-/// Repairs nodes.
-#[deprecated(note = "use `Engine::repair`")]
-pub async fn repair(
-    engine: &Engine,
-    chain: &ChainContext,
-    request: &Request<'_>,
-    progress: &Progress,
-) -> Result<Vec<String>> {
-    engine.repair(chain, request, progress).await
-}
-
 async fn repair_each(
     engine: &Engine,
     chain: &ChainContext,

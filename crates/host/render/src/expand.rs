@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use chain_plugin_sdk::folder;
-use chain_plugin_sdk::repair::{DISCARD_DATA, START_NODE, STOP_NODE};
+use chain_plugin_sdk::repair::{DISCARD_DATA, DISCARD_TAIL, START_NODE, STOP_NODE};
 use chain_plugin_sdk::spec::{ExpandSpec, ForeignSpec, NodeSpec, ServiceSpec};
 use chain_process::text::{HINT, compose};
 use serde_json::{Value, json};
@@ -186,6 +186,7 @@ pub fn topology(resolved: &Resolved, subjects: Vec<Subject>) -> Topology {
             STOP_NODE,
             START_NODE,
             DISCARD_DATA,
+            DISCARD_TAIL,
             folder::HOST_FEATURE,
             "spread-groups",
             "checkpoints",

@@ -194,6 +194,7 @@ fn service(service: &ResolvedService) -> Service {
             .map(|volume| VolumeDecl {
                 name: volume.name.clone(),
                 size: (!volume.size.is_empty()).then(|| volume.size.clone()),
+                needed: 0.0,
                 medium: match volume.medium.as_str() {
                     "memory" => VolumeMedium::Memory,
                     "scratch" => VolumeMedium::Scratch,

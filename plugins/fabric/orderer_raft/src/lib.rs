@@ -120,22 +120,8 @@ fn orderer_count_warning(orderers: usize) -> Option<Diagnostic> {
     Some(warning("orderers", "", why).hint(hint))
 }
 
-/// The number of channels that fit on the default 2Gi log volume. Each channel preallocates two 64 MB files, and adds snapshots later.
-const CHANNELS_IN_DEFAULT_VOLUME: usize = 10;
-
-/// Warns if the channels may fill the log volume. An orderer stops without warning when its disk is full.
-fn log_volume_warning(channels: usize) -> Option<Diagnostic> {
-    (channels > CHANNELS_IN_DEFAULT_VOLUME).then(|| {
-        let why = format!(
-            "{channels} channels immediately use {} MB of each orderer's `{}` volume, and more over time; the volume is \
-             2Gi unless `storage` sets another size",
-            channels * 128,
-            LOG.volume
-        );
-        let hint = "to set the size of both orderer volumes, use `storage: {byKind: {orderer: {size: 10Gi}}}`";
-        warning("storage", "", why).hint(hint)
-    })
-}
+/// The space that a busy channel needs on the log volume: three log segments and one spare of 64 MB each, and five snapshots of one block.
+const SPACE_PER_CHANNEL: &str = "300M";
 
 /// The plugin that runs Raft orderers.
 #[derive(Debug)]
@@ -151,7 +137,15 @@ impl Plugin for Raft {
             &SERIES,
             options::for_new_channels::<Options>(),
         );
-        all.volumes.push(disk(LOG.volume, "2Gi", kind::ORDERER));
+        all.volumes.push(disk(LOG.volume, "10Gi", kind::ORDERER));
+        if let Some(schema) = all.options.as_object_mut() {
+            let rule =
+                json!({"kind": kind::CHANNEL, "each": SPACE_PER_CHANNEL, "previousSize": "2Gi"});
+            schema.insert(
+                "x-chain-growing-volumes".to_owned(),
+                json!({LOG.volume: rule}),
+            );
+        }
         all
     }
 
@@ -164,14 +158,8 @@ impl Plugin for Raft {
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         let options: Options = at.options()?;
         options.check()?;
-        let channels = self.network.of_kind(kind::CHANNEL);
-        let channels = channels.filter(|channel| !channel.foreign).count();
-        let orderers = orderer_count_warning(pod::count(&self.network));
         Ok(Provisioned {
-            notes: orderers
-                .into_iter()
-                .chain(log_volume_warning(channels))
-                .collect(),
+            notes: Vec::from_iter(orderer_count_warning(pod::count(&self.network))),
             ..facts::provisioned(&options.ordering())
         })
     }

@@ -258,13 +258,3 @@ fn a_number_that_gives_nothing_is_remarked_upon() {
     assert!(said(4)[0].contains("tolerate the loss of 1, the same as 3"));
     assert!(said(3).is_empty() && said(5).is_empty());
 }
-
-#[test]
-fn more_channels_than_the_volume_of_the_log_holds_are_remarked_upon() {
-    assert_eq!(log_volume_warning(10), None);
-    let note = log_volume_warning(20).unwrap();
-    for part in ["20 channels", "2560 MB", "`raft`", "2Gi"] {
-        assert!(note.message.contains(part), "{part}: {note:?}");
-    }
-    assert!(note.hint.unwrap().contains("byKind"));
-}

@@ -46,6 +46,15 @@ while [ $# -gt 1 ]; do
 	shift
 done"#;
 
+/// A shell script that moves everything after the first `$2` bytes of the file `$1` into the folder `.discarded` of the volume `$3`.
+const DISCARD_TAIL: &str = r#"set -e
+cd "$3"
+[ "$(wc -c <"./$1")" -gt "$2" ] || exit 0
+mkdir -p "$(dirname ".discarded/$1")"
+tail -c "+$(($2 + 1))" "./$1" >".discarded/$1.tail"
+dd if=/dev/null of="./$1" bs=1 seek="$2"
+sync"#;
+
 /// A PVC that is mounted in a temporary pod, so that scripts can run on its files.
 pub(super) struct Volume<'a> {
     pub client: &'a kube::Client,
@@ -89,6 +98,15 @@ impl Volume<'_> {
             "PVC {} has no room for a second ledger",
             self.claim
         ))
+    }
+
+    /// Moves everything after the first `keep` bytes of each file into the folder `.discarded`.
+    pub(super) async fn discard_tail(&self, paths: &[String], keep: u64) -> Result<()> {
+        for path in paths {
+            self.run(DISCARD_TAIL, &[path.clone(), keep.to_string()])
+                .await?;
+        }
+        Ok(())
     }
 
     async fn run(&self, script: &str, paths: &[String]) -> Result<Vec<u8>> {
@@ -163,6 +181,32 @@ mod tests {
         left.sort();
         assert_eq!(left, [".discarded", "lost+found"]);
         assert!(path(".discarded/.hidden").exists() && path(".discarded/geth/nodekey").exists());
+    }
+
+    #[test]
+    fn a_discarded_tail_is_kept_and_a_second_run_changes_nothing() {
+        let volume = tempfile::tempdir().unwrap();
+        std::fs::create_dir(volume.path().join("wal")).unwrap();
+        std::fs::write(volume.path().join("wal/0"), "whole torn").unwrap();
+        let words = command(
+            DISCARD_TAIL,
+            &["wal/0".to_owned(), "6".to_owned()],
+            volume.path().to_str().unwrap(),
+        );
+        for _ in 0..2 {
+            assert!(
+                pod_shell::command(&words)
+                    .output()
+                    .unwrap()
+                    .status
+                    .success()
+            );
+            let read = |name: &str| std::fs::read_to_string(volume.path().join(name)).unwrap();
+            assert_eq!(
+                [read("wal/0"), read(".discarded/wal/0.tail")],
+                ["whole ", "torn"]
+            );
+        }
     }
 
     #[test]

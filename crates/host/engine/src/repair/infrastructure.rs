@@ -13,6 +13,7 @@ use chain_cluster::volume_usage::is_expanding;
 use chain_model::reasons::list;
 use chain_model::state::labels::WORKLOAD;
 use chain_plugin_sdk::repair::Plan;
+use chain_verdict::{Change, Need, Outcome};
 use serde_json::Value;
 
 use super::{NodeRepair, RepairError, Request};
@@ -20,6 +21,7 @@ use crate::backup::volumes;
 use crate::change::{Options, with_descendants};
 use crate::guard::{Holders, Step};
 use crate::operate::OperationError;
+use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
 use crate::{Engine, Error, ErrorContext as _, Progress, Result};
@@ -236,9 +238,20 @@ impl NodeRepair<'_> {
             return Ok(());
         }
         let (chain, id, timeout) = (&self.chain, &self.node.id, self.request.timeout);
+        // Like a restart, the expansion may interrupt a chain that can never spare this node, such as its only orderer.
+        let ready = chain.ready_nodes().await?;
+        let view = Box::pin(NetworkHooks::new(chain)?.view(&Vec::from_iter(ready.clone()))).await?;
+        let view = view.with_pods(|id| ready.contains(id));
+        let shortages = view.judge(&Change::restart([id.clone()].into())).shortages;
+        let is_unavoidable = shortages
+            .iter()
+            .all(|shortage| shortage.outcome == Outcome::Pauses)
+            && shortages
+                .iter()
+                .any(|shortage| matches!(shortage.need, Need::Quorum(_)));
         let options = Options {
             timeout,
-            allow_quorum_loss: self.request.allow_quorum_loss || !node.is_ready(),
+            allow_quorum_loss: self.request.allow_quorum_loss || !node.is_ready() || is_unavoidable,
             ..Options::default()
         };
         let (connection, workload) = volumes::workload(chain, self.node).await?;

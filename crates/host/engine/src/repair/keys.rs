@@ -34,7 +34,7 @@ const BINARY: &str = "application/octet-stream";
 
 /// A key Secret cannot be recreated.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot recreate secret/{}: {reason}{HINT}if you have a backup, extract it with `age -d -i KEY_FILE BACKUP_FILE | tar x`, then run: {}{HINT}{remedy}", .lost.name, .lost.restore)]
+#[error("cannot recreate secret/{}: {reason}{HINT}if you have a backup, run: {}{HINT}{remedy}", .lost.name, suggest!("restore", "FILE", "-i", "KEY_FILE"))]
 #[doc(hidden)]
 pub struct Unrecoverable {
     lost: Box<LostVault>,
@@ -358,7 +358,7 @@ impl NodeRepair<'_> {
                     }];
                     if !self.request.dry_run {
                         transaction::current()?
-                            .add_vaults(&chain.store, &new)
+                            .add_vaults(&chain.store.clone().with_births(&chain.head), &new)
                             .await?;
                     }
                     continue;

@@ -58,7 +58,12 @@ impl Amend for NodeSteps<'_> {
                 Amendment::Node { step, .. } => match step {
                     NodeStep::Start => steps.start().await,
                     NodeStep::Stop => steps.stop().await,
-                    NodeStep::Discard(data) => steps.discard(&data.volumes).await,
+                    NodeStep::Discard(data) => steps.discard(&data.volumes, None).await,
+                    NodeStep::DiscardTail(tail) => {
+                        steps
+                            .discard(&[(tail.volume, vec![tail.path])].into(), Some(tail.keep))
+                            .await
+                    }
                 },
                 amendment => steps.apply(&amendment).await,
             }
@@ -211,13 +216,18 @@ impl NodeSteps<'_> {
     ///
     /// This program does not know which paths contain blocks. So if no other node has the ledger, the user must confirm every discard. In
     /// that case, discarding a whole volume also counts as destroying the last copy of the ledger.
-    async fn guard_discard(self, volumes: &BTreeMap<String, Vec<String>>) -> Result<()> {
+    async fn guard_discard(
+        self,
+        volumes: &BTreeMap<String, Vec<String>>,
+        keep: Option<u64>,
+    ) -> Result<()> {
         let copies = Holders::observe(self.chain)
             .await?
             .without(&[self.node.id.clone()].into());
         let effects = volumes.iter().map(|(volume, paths)| {
             let paths = if paths.iter().any(|path| path == ".") { "everything".to_owned() } else { paths.join(", ") };
-            format!("moves {paths} on volume {volume} to .discarded, in place of what an earlier repair put there")
+            let part = keep.map(|keep| format!("everything after byte {keep} of ")).unwrap_or_default();
+            format!("moves {part}{paths} on volume {volume} to .discarded, in place of what an earlier repair put there")
         });
         let mut step = Step::one_way(
             format!("the repair of {}", self.node.name),
@@ -235,12 +245,17 @@ impl NodeSteps<'_> {
         super::guard(self.engine, self.request, step, self.progress).await
     }
 
-    async fn discard(self, volumes: &BTreeMap<String, Vec<String>>) -> Result<()> {
+    /// Discards paths by volume. With `keep`, the first bytes of each file stay.
+    async fn discard(
+        self,
+        volumes: &BTreeMap<String, Vec<String>>,
+        keep: Option<u64>,
+    ) -> Result<()> {
         let (chain, name) = (self.chain, &self.node.name);
         for path in volumes.values().flatten().filter(|path| *path != ".") {
             check_relative_path(path).map_err(RepairError::InvalidPath)?;
         }
-        let nodes = volumes::find(chain, &Progress::default()).await?;
+        let (nodes, _) = volumes::find(chain).await?;
         let own = nodes.iter().find(|own| own.id == self.node.id);
         let mut claims = Vec::new();
         for (volume, paths) in volumes {
@@ -261,7 +276,7 @@ impl NodeSteps<'_> {
         let pod = own.pod(&chain.head.uid, &claims, self.request.image);
         let is_running = !chain.stopped()?.contains(&self.node.id);
         volume_pod::check(&own.connection, pod, is_running).await?;
-        Box::pin(self.guard_discard(volumes)).await?;
+        Box::pin(self.guard_discard(volumes, keep)).await?;
         self.stop().await?;
         let move_data = async |pod: &ExecRequest| {
             for ((claim, _), paths) in claims.iter().zip(volumes.values()) {
@@ -271,9 +286,14 @@ impl NodeSteps<'_> {
                     node: name,
                     claim,
                 };
-                volume
-                    .discard(paths, chain, self.engine.intent.allow_data_loss)
-                    .await?;
+                match keep {
+                    Some(keep) => volume.discard_tail(paths, keep).await?,
+                    None => {
+                        volume
+                            .discard(paths, chain, self.engine.intent.allow_data_loss)
+                            .await?;
+                    }
+                }
             }
             Ok(())
         };

@@ -123,11 +123,13 @@ pub fn layout(nodes: u32) -> ChainLayout {
     let data = VolumeDecl {
         name: "data".to_owned(),
         size: Some("5Gi".to_owned()),
+        needed: 0.0,
         medium: VolumeMedium::Disk,
     };
     let tmp = VolumeDecl {
         name: "tmp".to_owned(),
         size: None,
+        needed: 0.0,
         medium: VolumeMedium::Scratch,
     };
     ChainLayout {

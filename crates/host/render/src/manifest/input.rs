@@ -73,12 +73,14 @@ pub enum VolumeMedium {
 }
 
 /// A volume that a descriptor declares. Every plugin in the pod may bind it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct VolumeDecl {
     /// The name by which bindings refer to the volume.
     pub name: String,
     /// The default size, such as `10Gi`. If the volume is declared several times, the first declaration wins.
     pub size: Option<String>,
+    /// The bytes that a disk volume must hold, even if the user has set a smaller size.
+    pub needed: f64,
     /// The storage medium.
     pub medium: VolumeMedium,
 }

@@ -89,6 +89,7 @@ pub fn claims(
                 .as_deref()
                 .or(volume.size.as_deref())
                 .unwrap_or(DEFAULT_SIZE);
+            let size = crate::growing_volumes::at_least(size, volume.needed);
             let modes: Vec<&str> = if storage.access_modes.is_empty() {
                 vec!["ReadWriteOnce"]
             } else {

@@ -6,9 +6,10 @@
 mod node;
 mod orderer;
 mod peer;
+mod torn_log;
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
-use chain_plugin_sdk::repair::{self, Plan};
+use chain_plugin_sdk::repair::{self, DiscardTail, Plan};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use fabric_service::Network;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
@@ -55,6 +56,8 @@ struct Target<'a> {
 enum Repair {
     /// The node does not answer, and nothing is known about its data.
     Start,
+    /// The orderer cannot read the end of its Raft log.
+    TornLog(DiscardTail),
     Peer(PeerRepair),
     Orderer(OrdererRepair),
 }
@@ -66,6 +69,13 @@ impl Repair {
                 actions: vec![format!("start {} and check its channels", node.name)],
                 losses: Vec::new(),
             },
+            Self::TornLog(tail) => Plan {
+                actions: vec![format!(
+                    "remove the incomplete last record from {}, and start {}",
+                    tail.path, node.name
+                )],
+                losses: Vec::new(),
+            },
             Self::Peer(repair) => repair.plan.clone(),
             Self::Orderer(repair) => repair.plan.clone(),
         }
@@ -74,7 +84,7 @@ impl Repair {
     /// Whether the repair discards blocks. The user must confirm the plan in that case.
     fn needs_confirmation(&self) -> bool {
         match self {
-            Self::Start => false,
+            Self::Start | Self::TornLog(_) => false,
             Self::Peer(repair) => repair.discards_blocks(),
             Self::Orderer(repair) => !repair.plan.losses.is_empty(),
         }
@@ -128,6 +138,10 @@ async fn run(
     }
     match repair {
         Repair::Start => Ok(report("", &json!({}))),
+        Repair::TornLog(tail) => {
+            torn_log::repair(&context, &node, tail).await?;
+            Ok(report("", &json!({"repaired": node.name})))
+        }
         Repair::Peer(repair) => Box::pin(repair.run(context, &node)).await,
         Repair::Orderer(repair) => Box::pin(repair.run(context, &roster, &node)).await,
     }
@@ -139,6 +153,11 @@ async fn diagnose(
     arguments: &Arguments,
 ) -> Result<Repair, Diagnostics> {
     let (lost_nodes, arguments) = (&arguments.lost_nodes, &arguments.common);
+    if !arguments.ready.contains(&node.id)
+        && let Some(tail) = torn_log::find(context, node).await
+    {
+        return Ok(Repair::TornLog(tail));
+    }
     let is_asked = |id: &str| id == node.id || arguments.ready.iter().any(|ready| ready == id);
     let survey = survey(context, is_asked).await;
     let Some((_, probe)) = survey.nodes.get(node.id.as_str()) else {

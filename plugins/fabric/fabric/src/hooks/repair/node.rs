@@ -14,7 +14,7 @@ use crate::client::hint;
 use crate::client::probe::Availability;
 
 /// Timeout of the steps that stop a node, move its data or start it, in milliseconds.
-const STEP_TIMEOUT_MS: u32 = 600_000;
+pub const STEP_TIMEOUT_MS: u32 = 600_000;
 /// How long a node may take to answer after its start, in milliseconds.
 const START_TIMEOUT_MS: u64 = 300_000;
 /// How long a node may go without receiving a block, in milliseconds.
@@ -68,6 +68,7 @@ pub async fn wait_until_serving(
         match context.probe(org, node).await.availability {
             Availability::Serving => return Ok(()),
             _ if context.has_crashed(node).await => return Ok(()),
+            _ if super::torn_log::find(context, node).await.is_some() => return Ok(()),
             // A peer rebuilds its databases before it listens, which can take hours.
             Availability::Starting(_) if node.is_peer() => retry.reset_timeout(START_TIMEOUT_MS),
             _ => {}
