@@ -17,11 +17,14 @@ use self::output::Output;
 use super::Context;
 use crate::cli::arguments::{arguments, positional};
 use crate::cli::format::{Format, Formats};
+use crate::cli::signal;
 use crate::cli::spec_flags::stack_name;
 use crate::ui::terminal::Stdio;
 use crate::ui::{Printer, Table, program, sanitize};
 use chain_cluster::Connection;
+use chain_engine::Interrupt;
 use chain_engine::node_arguments;
+use chain_engine::operate::undo::is_undoable;
 use chain_engine::operate::{Request, ServiceOperation, operations};
 use chain_engine::stored::ChainContext;
 use chain_process::suggestion::{Suggestion, suggest};
@@ -146,6 +149,15 @@ impl Run {
             files: input_files(&self.files)?,
             args: arguments(&operation.args, words)?,
             terminal: Some(&terminal),
+            interrupt: if is_undoable(operation) {
+                signal::listen(
+                    printer,
+                    "undoing the operation before exiting",
+                    "the operation can still take effect; `doctor --fix` or the next change undoes it",
+                )
+            } else {
+                Interrupt::default()
+            },
         };
         let running = context.engine.operate(&chain, request, &context.progress);
         output.report(operation, subject, Box::pin(running).await?)

@@ -84,7 +84,7 @@ pub(crate) async fn delete_temporary(
 }
 
 impl Engine {
-    /// Cleans up after an interrupted command: deletes its temporary objects, and starts the nodes that it has paused. Skips the nodes
+    /// Cleans up after an interrupted command: deletes its temporary objects, starts the nodes that it has paused, and undoes its operation. Skips the nodes
     /// listed in `except`, which the caller handles. A cleanup never stops a node, so it needs no quorum check.
     pub(crate) async fn clean_up(
         &self,
@@ -113,6 +113,9 @@ impl Engine {
         }
         self.clean_up_earlier_backup(chain, except, timeout, progress)
             .await?;
+        for entry in &journal.undo {
+            Box::pin(self.undo(chain, entry, progress)).await?;
+        }
         Ok(removed?)
     }
 
@@ -138,6 +141,7 @@ impl Engine {
                 let options = Options {
                     timeout,
                     wait: true,
+                    skip_probe: true,
                     command: Some("backup".to_owned()),
                     ..Options::default()
                 };

@@ -8,6 +8,7 @@ pub mod network_hooks;
 pub mod observed_chain;
 mod run;
 pub mod test_transaction;
+pub mod undo;
 
 use chain_plugin_sdk::descriptor::Operation;
 use chain_process::text::HINT;
@@ -78,6 +79,9 @@ pub enum OperationError {
     },
     #[error("chain `{chain}` is not healthy: {}", health::describe(problems))]
     Unhealthy { chain: String, problems: Vec<Fault> },
+    #[error("chain `{chain}` is not ready, because no node responds: {cause}{HINT}to see why, run: {}{HINT}to wait only for the pods, run: {}",
+        suggest!("doctor", chain), suggest!("wait", chain, "--for=condition=NodesReady"))]
+    NoResponse { chain: String, cause: String },
     #[error("no plugin of chain `{0}` has the hook `test`{HINT}to check the chain without a transaction, run: {doctor}",
         doctor = suggest!("doctor", .0))]
     NoTestHook(String),

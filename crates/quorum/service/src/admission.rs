@@ -80,11 +80,17 @@ pub fn check(
         let ready = probe.own_ids();
         let ready = ready.filter(|id| asked.ready.iter().any(|ready| ready == id));
         let states = probe.states(&runner, ready).await;
+        if states.is_empty() && probe.is_shared() {
+            let message =
+                format!("cannot check that `{OPTION}` locks out no voter: no node responds");
+            let hint = "start the chain first, or use --allow-quorum-loss to skip this check";
+            return Err(refuse_with(OPTION, "/permissioned", message, hint));
+        }
         let view = NetworkView::observe(&runner, &probe, &states).await;
         let voters = view.voters().map(|voter| voter.id.as_str());
         let unlisted: Vec<&str> = voters
             .filter(|id| probe.nodes.subject(id).is_err() && !listed.contains(*id))
-            .filter(|id| view.is_connected(id))
+            .filter(|id| view.may_be_connected(id))
             .collect();
         if unlisted.is_empty() {
             return Ok(Report::from_text(""));

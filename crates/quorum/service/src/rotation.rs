@@ -133,11 +133,15 @@ impl PeerList {
                 stdin: Vec::new(),
                 tty: false,
             };
+            // A missing or crashed container is down. Any other failure leaves the node's list unknown.
             while runner
                 .act(step(id, "", 0, Act::Exec(search.clone())))
                 .await
                 .answer
-                .is_ok_and(|found| found.code == outdated_code)
+                .map_or_else(
+                    |failure| !["not-found", "refused"].contains(&failure.kind.as_str()),
+                    |found| found.code == outdated_code,
+                )
             {
                 if !retry.wait(id, "").await {
                     let name = probe.nodes.name(id);

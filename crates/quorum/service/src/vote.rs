@@ -10,10 +10,11 @@
 
 mod ballots;
 mod waits;
+mod withdrawal;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::quorum::{Liveness, Wait};
-use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Report, Request, Topology, warning};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use chain_verdict::Change;
 use quorum_formats::address::Address;
 use serde::Deserialize;
@@ -85,7 +86,18 @@ pub fn start(
     host: &dyn Host,
     join: bool,
 ) -> Result<AsyncOperation, Diagnostics> {
-    let vote = Vote::new(topology, request, host, join)?;
+    let vote = Vote::new(topology, request, host, join);
+    let args: Value = serde_json::from_str(&request.args).unwrap_or_default();
+    if args.get("undo") == Some(&Value::Bool(true)) {
+        // An operation that could not start has cast no vote.
+        let Ok(vote) = vote else {
+            return Ok(AsyncOperation::ready(Report::from_text("")));
+        };
+        return Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+            vote.withdraw(&runner).await
+        }));
+    }
+    let vote = vote?;
     Ok(AsyncOperation::new(request.now_ms, |runner| {
         vote.run(runner)
     }))
@@ -136,6 +148,15 @@ impl Vote {
     }
 
     pub(crate) async fn run(mut self, runner: StepRunner) -> Result<Report, Diagnostics> {
+        let mut result = self.vote(runner.clone()).await;
+        // The host undoes only the operations that a user runs.
+        if let Some(faults) = result.as_mut().err().filter(|_| self.is_rotation) {
+            faults.extend(self.withdraw(&runner).await.err().into_iter().flatten());
+        }
+        result
+    }
+
+    async fn vote(&mut self, runner: StepRunner) -> Result<Report, Diagnostics> {
         if self.probe.own_ids().next().is_none() {
             return Err(self.no_voters(&[]));
         }
@@ -153,7 +174,7 @@ impl Vote {
             if let Some(decided) = states.iter().find(is_decided)
                 && states.iter().filter(is_decided).count() > states.len() / 2
             {
-                return self.finish(&client, &decided.validators).await;
+                return self.finish(&runner, &decided.validators).await;
             }
             let view = NetworkView::observe(&runner, &self.probe, &states).await;
             self.check_encoding(&view)?;
@@ -297,20 +318,8 @@ impl Vote {
     }
 
     /// Discards the pending votes after the vote is decided, and stores the new validators.
-    async fn finish(&self, client: &Client, members: &[String]) -> Result<Report, Diagnostics> {
-        let (says, params) = ("discarding pending votes", json!([self.target.to_string()]));
-        let mut pending: Vec<String> = self.probe.own_ids().map(str::to_owned).collect();
-        for _ in 0..MAX_DISCARD_ATTEMPTS {
-            let answers = client
-                .call_all(&pending, says, &self.methods.discard, &params)
-                .await;
-            pending = pending
-                .into_iter()
-                .zip(answers)
-                .filter_map(|(id, answer)| answer.is_err().then_some(id))
-                .collect();
-        }
-        let mut notes = Vec::from_iter(self.fork_warning(members));
+    async fn finish(&self, runner: &StepRunner, members: &[String]) -> Result<Report, Diagnostics> {
+        let (pending, mut notes) = (self.discard(runner).await, Vec::new());
         if !pending.is_empty() {
             let message = format!(
                 "cannot confirm that the pending vote was discarded on {}; it could count in a later vote",
@@ -328,28 +337,10 @@ impl Vote {
         stored
             .open_votes
             .retain(|target, vote| members.contains(target) != vote.join);
-        stored.store(&client.runner).await?;
+        stored.store(runner).await?;
         let text = format!("{} is {}", self.target, self.target_state());
         let table = json!({"validator": self.target.to_string(), "in": self.join});
         Ok(report(text, &table, notes))
-    }
-
-    /// Returns a warning if the other parties have enough validators to commit blocks without this party. In a fork, this party's nodes
-    /// could then lose their blocks. A GoQuorum node refuses a longer branch only if the chain already had other parties when that node
-    /// started.
-    fn fork_warning(&self, members: &[String]) -> Option<Diagnostic> {
-        let nodes = members
-            .iter()
-            .filter_map(|address| self.probe.node_of(address));
-        let foreign = nodes.filter(|node| node.foreign).count();
-        let is_at_risk = !self.is_rotation
-            && self.methods.propose.starts_with("istanbul_")
-            && self.probe.consensus.has_quorum(members.len(), foreign);
-        is_at_risk.then(|| {
-            let message = "the other parties can commit without you; a node that has run since before the first party joined would lose its blocks in a fork";
-            let hint = format!("if you have such nodes, run: {}", self.probe.nodes.command("restart --all"));
-            warning("fork", "", message).hint(hint)
-        })
     }
 
     fn target_state(&self) -> &'static str {
@@ -378,6 +369,10 @@ impl Vote {
             &mut change.leaving
         };
         changed.insert(self.target_id());
+        // A validator that has only missed a request must not make the quorum look lost, because every vote would then seem harmless.
+        if view.has_lost_quorum() {
+            change.returning = view.silent_voters();
+        }
         let refusal = view.refusal(&change, |shortage| {
             let absent = shortage.absent.iter();
             let down: Vec<String> = absent.clone().map(|id| self.probe.nodes.describe(id)).collect();

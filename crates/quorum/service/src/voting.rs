@@ -78,7 +78,7 @@ pub fn operations() -> Vec<Operation> {
         name: name.to_owned(),
         summary: summary.to_owned(),
         args: json!({
-            "type": "object", "additionalProperties": false, "required": ["validator"],
+            "type": "object", "additionalProperties": false, "required": ["validator"], "x-chain-undo": true,
             "properties": {
                 "validator": {
                     "type": "string", "description": "node name, or the address or enode URL of another party's validator",

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use chain_plugin_sdk::repair::{DISCARD_DATA, DiscardData, START_NODE, STOP_NODE};
+use chain_plugin_sdk::repair::{
+    DISCARD_DATA, DISCARD_TAIL, DiscardData, DiscardTail, START_NODE, STOP_NODE,
+};
 use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
@@ -49,6 +51,8 @@ pub enum NodeStep {
     Start,
     /// Stop the node and discard the given data.
     Discard(DiscardData),
+    /// Stop the node and discard the end of a file.
+    DiscardTail(DiscardTail),
 }
 
 /// Applies the changes to the chain that a plugin operation requests.
@@ -289,13 +293,14 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
     }
 
     async fn other(&self, on: &Subject, kind: &str, argument: Value) -> Result<Response, Failure> {
+        let invalid = |error: serde_json::Error| failure("invalid", error.to_string());
         let step = match kind {
             STOP_NODE => NodeStep::Stop,
             START_NODE => NodeStep::Start,
-            DISCARD_DATA => NodeStep::Discard(
-                serde_json::from_value(argument)
-                    .map_err(|error| failure("invalid", error.to_string()))?,
-            ),
+            DISCARD_DATA => NodeStep::Discard(serde_json::from_value(argument).map_err(invalid)?),
+            DISCARD_TAIL => {
+                NodeStep::DiscardTail(serde_json::from_value(argument).map_err(invalid)?)
+            }
             _ => return Err(unknown_act(kind)),
         };
         let subject = on.id.clone();

@@ -17,7 +17,7 @@ use crate::run_inputs::draw;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 use crate::transaction::{self, exclusive};
-use crate::{Engine, Progress, Result, change};
+use crate::{Engine, Interrupt, Progress, Result, change};
 use chain_cluster::attach::Terminal;
 use chain_model::spec::LoadedSpec;
 use chain_model::state::Store as _;
@@ -44,9 +44,23 @@ pub struct Request<'a> {
     pub files: Vec<Blob>,
     /// The terminal for interactive steps. Without one, such steps fail.
     pub terminal: Option<&'a dyn Terminal>,
+    /// Ends an operation that [is undoable](super::undo::is_undoable).
+    pub interrupt: Interrupt,
 }
 
 impl<'a> Request<'a> {
+    /// Creates a request without files or a terminal.
+    pub fn new(operation: ServiceOperation<'a>, subject: &'a str, args: Value) -> Self {
+        Self {
+            operation,
+            subject,
+            args,
+            files: Vec::new(),
+            terminal: None,
+            interrupt: Interrupt::default(),
+        }
+    }
+
     fn into_call(
         self,
         services: &'a [ResolvedService],
@@ -120,20 +134,19 @@ impl Engine {
             });
             let operation =
                 latest.ok_or_else(|| CommitError::Conflict(chain.head.chain.clone()))?;
-            Box::pin(self.run_operation(
-                &chain,
-                Request {
-                    operation,
-                    ..request
-                },
-                progress,
-            ))
-            .await
+            let request = Request {
+                operation,
+                ..request
+            };
+            if super::undo::is_undoable(operation.1) {
+                return Box::pin(self.run_or_undo(&chain, request, progress)).await;
+            }
+            Box::pin(self.run_operation(&chain, request, progress)).await
         })
         .await
     }
 
-    async fn run_operation(
+    pub(super) async fn run_operation(
         &self,
         chain: &ChainContext,
         request: Request<'_>,

@@ -25,6 +25,30 @@ pub enum Restore {
     Starting(String),
 }
 
+/// What a restore does with the nodes of a chain that has partly survived.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PartialRestore {
+    /// The nodes that have lost all their volumes.
+    pub lost: BTreeSet<String>,
+    /// The nodes that are stopped when the restore ends.
+    pub stopped: BTreeSet<String>,
+}
+
+/// An operation that must be called again with the argument `undo` if it does not finish.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Undo {
+    /// The role, or `ROLE/INSTANCE`, of the plugin.
+    pub service: String,
+    /// The name of the operation.
+    pub operation: String,
+    /// The ID of its subject.
+    pub subject: String,
+    /// Its arguments.
+    pub args: Map<String, Value>,
+}
+
 /// The unfinished work on a chain: key rotations, restores and temporary objects. Also lists the IDs of nodes that are down although the
 /// spec says that they should run.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -49,6 +73,15 @@ pub struct Journal {
     /// `restore` command may start them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unconfirmed: BTreeSet<String>,
+    /// The nodes to whose volumes an unfinished restore has not written. Any data on these volumes is not from the backup.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub untouched: BTreeSet<String>,
+    /// Set if an unfinished restore found a part of the chain, and brings back only the rest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partial: Option<PartialRestore>,
+    /// The operations that have started, and have neither succeeded nor been undone.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub undo: Vec<Undo>,
     /// The unfinished rotations, by the IDs of their subjects.
     #[serde(skip)]
     pub rotations: BTreeMap<String, Rotation>,
@@ -88,6 +121,7 @@ impl Journal {
         self.paused.clear();
         self.awaiting_rollout.clear();
         self.temporary.clear();
+        self.undo.clear();
     }
 
     /// Returns whether a restore is unfinished.
@@ -106,9 +140,16 @@ impl Journal {
         }
     }
 
-    /// Returns whether there are paused nodes to start or temporary objects to delete. Any command may do this cleanup.
+    /// Forgets the unfinished restore.
+    pub fn end_restore(&mut self) {
+        (self.restore, self.partial) = (None, None);
+        self.unconfirmed.clear();
+        self.untouched.clear();
+    }
+
+    /// Returns whether there are paused nodes to start, temporary objects to delete or operations to undo. Any command may do this cleanup.
     pub fn needs_cleanup(&self) -> bool {
-        !self.paused.is_empty() || !self.temporary.is_empty()
+        !self.paused.is_empty() || !self.temporary.is_empty() || !self.undo.is_empty()
     }
 }
 
@@ -133,6 +174,8 @@ impl Head {
         // without clearing them.
         if journal.restore.is_none() {
             journal.unconfirmed.clear();
+            journal.untouched.clear();
+            journal.partial = None;
         }
         journal
     }
@@ -142,7 +185,12 @@ impl Head {
     pub fn edit_journal(&mut self, edit: impl FnOnce(&mut Journal)) {
         let mut journal = self.journal();
         let entries = |journal: &Journal| {
-            journal.nodes().count() + journal.temporary.len() + journal.unknown.len()
+            let of_restore = journal.untouched.len() + usize::from(journal.partial.is_some());
+            journal.nodes().count()
+                + journal.temporary.len()
+                + journal.undo.len()
+                + journal.unknown.len()
+                + of_restore
         };
         let before = entries(&journal);
         let rotated: Vec<String> = journal.rotations.keys().cloned().collect();
@@ -160,8 +208,8 @@ impl Head {
         };
         self.mark_restored(filling);
         self.mark_starting(starting);
-        // Prevent older versions of this program from changing the chain, because version 0.2.0 would start the unconfirmed nodes.
-        if !journal.unconfirmed.is_empty() {
+        // Lock out older versions of this program, which would start the unconfirmed nodes or overwrite surviving volumes.
+        if !journal.unconfirmed.is_empty() || !journal.untouched.is_empty() {
             self.require_this_host();
         }
         if let Some(lock) = self.lock.as_ref().filter(|_| entries(&journal) > before) {
