@@ -6,7 +6,9 @@ mod checkpoints;
 mod consistency;
 mod encryption;
 mod formats;
+mod incomplete;
 pub mod nodes;
+mod outputs;
 mod parties;
 mod resuming;
 mod schedules;
@@ -28,9 +30,11 @@ use crate::support::operator;
 use crate::support::pages;
 use crate::support::plane;
 
-/// The example key from the age specification.
-const PRIVATE: &str = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
-pub const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+/// The example key from the age specification, which opens the backups in `tests/fixtures`.
+const PUBLISHED: &str =
+    "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
+const PRIVATE: &str = "AGE-SECRET-KEY-1KLHQNM0Q3NAF3F7UQH36WCQHWY7D070A5HJ3NXJ5HVK9N5N4URESTAKSRJ";
+pub const PUBLIC: &str = "age14psj54ak3fq42hfvatn6hmzv7tch54snhfm0f78swgsxkfflfg8swl55qv";
 
 /// Returns the folder that holds the volumes of a test control plane. Each volume is a subfolder `NAMESPACE/PVC_NAME`.
 fn volumes(plane: &ControlPlane) -> PathBuf {
@@ -77,8 +81,20 @@ async fn write_data(store: &std::path::Path, of: &Operator) {
 }
 
 pub fn write_keys(of: &Operator) {
-    of.write_file("key.txt", &format!("# a comment\n{PRIVATE}\n"));
+    of.write_file("key.txt", &format!("# a comment\n{PRIVATE}\n{PUBLISHED}\n"));
     of.write_file("backup.pub", &format!("{PUBLIC}\n"));
+}
+
+/// Returns the path of the only incomplete backup in the user's folder.
+pub fn incomplete_backup(of: &Operator) -> PathBuf {
+    let paths = std::fs::read_dir(of.home.path())
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    let found: Vec<PathBuf> = paths
+        .filter(|path| path.to_string_lossy().contains(".incomplete-"))
+        .collect();
+    let [path] = found.try_into().unwrap();
+    path
 }
 
 /// Returns the digest of each key Secret, by name.

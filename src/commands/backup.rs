@@ -14,7 +14,7 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use super::Context;
 use crate::cli::passphrase::{self, KeyPrompts};
-use crate::cli::signal;
+use crate::cli::{output_file, signal};
 use crate::ui::Printer;
 use crate::ui::events::backup::size;
 
@@ -27,6 +27,9 @@ use crate::ui::events::backup::size;
 /// If the storage supports snapshots, nodes with one volume keep running. Other
 /// nodes restart in turn, without breaking quorum, and are copied from a
 /// checkpoint while they run. A node without checkpoints stops for its copy.
+///
+/// If a key Secret or a volume cannot be saved, the command saves everything else
+/// as NAME.incomplete-TIME.age, and exits with 1.
 ///
 /// The file uses the age format. It is encrypted with a passphrase, or with
 /// public keys from age-keygen, ssh-keygen or an age plugin.
@@ -47,7 +50,7 @@ pub struct Backup {
     /// Name of the chain
     #[arg(value_name = "NAME", required = true)]
     pub name: Option<String>,
-    /// File or `s3://BUCKET/KEY` to write; an existing file is replaced once the backup is complete
+    /// File or `s3://BUCKET/KEY` to write, or - for standard output; only a complete backup replaces an existing file
     #[arg(short, long, value_name = "FILE", required = true)]
     pub output: Option<PathBuf>,
     /// Encrypt with this age or SSH public key; may be repeated
@@ -119,6 +122,10 @@ impl Backup {
             return command.run(&context.printer);
         }
         context.engine.catalog.add_files(&self.plugins)?;
+        let output = self.output.clone().context("--output is required")?;
+        // Open a pipe first, so that its reader also ends if the command fails early.
+        let stream = context.output_stream(&output, !self.armor)?;
+        backup::s3_url(&output).with_context(|| format!("cannot write {}", output.display()))?;
         let recipients = self.recipients(&context.printer)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = context
@@ -128,7 +135,7 @@ impl Backup {
         backup::check(&chain)?;
         let request = Request {
             lock: self.lock(recipients)?,
-            output: self.output.context("--output is required")?,
+            output,
             armor: self.armor,
             volumes: match self.volumes {
                 _ if self.consistent => VolumeMethod::Consistent,
@@ -137,24 +144,23 @@ impl Backup {
                 Volumes::Stop => VolumeMethod::Stop,
                 Volumes::None => VolumeMethod::None,
             },
+            copies: match self.minimal {
+                None => Copies::Configured,
+                Some(true) => Copies::Minimal,
+                Some(false) => Copies::All,
+            },
             snapshot_class: None,
             image: self.image,
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
         };
-        let copies = match self.minimal {
-            None => Copies::Configured,
-            Some(true) => Copies::Minimal,
-            Some(false) => Copies::All,
-        };
         let interrupt = listen_for_interrupt(&context.printer);
-        let saving =
-            context
-                .engine
-                .backup_with(&chain, &request, copies, &interrupt, &context.progress);
+        let saving = context
+            .engine
+            .backup(&chain, &request, stream, &interrupt, &context.progress);
         let (size, file) = (
             size(Box::pin(saving).await?.bytes),
-            request.output.display(),
+            output_file::name(&request.output),
         );
         let line = format!("chain/{name} saved in {file} ({size})");
         context.printer.line(&line)?;

@@ -18,7 +18,7 @@ use super::history::{self, HistoryOutput};
 use super::version::{self, VersionOutput};
 use super::{Context, doctor, status};
 use crate::cli::format::Format;
-use crate::cli::number;
+use crate::cli::{number, output_file};
 use crate::ui::{self, Printer};
 use chain_cluster::{ClusterStore, Connection, list_other_namespaces};
 use chain_engine::backup::target_file::TargetFile;
@@ -47,7 +47,7 @@ pub struct Report {
     /// Name of the chain, if the namespace has more than one
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
-    /// The archive to write
+    /// The archive to write, or - for standard output
     #[arg(short, long, value_name = "FILE")]
     pub output: PathBuf,
     /// Replace the file if it exists
@@ -69,7 +69,7 @@ impl Report {
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         context.engine.catalog.add_files(&self.plugins)?;
         self.check_output()?;
-        let file = TargetFile::create(&self.output)?;
+        let file = TargetFile::open(&self.output, context.output_stream(&self.output, true)?)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let finding = home_connection::find(&connection, self.chain.as_deref(), &context.progress);
         // Without a readable state ConfigMap, the chain's objects are still found by their label.
@@ -114,7 +114,7 @@ impl Report {
     }
 
     fn check_output(&self) -> anyhow::Result<()> {
-        if !self.force && self.output.symlink_metadata().is_ok() {
+        if !self.force && !output_file::is_streamed(&self.output) && self.output.exists() {
             bail!(compose!(
                 "{} already exists{HINT}choose another file, or pass --force to replace it",
                 self.output.display()
@@ -249,7 +249,7 @@ impl Report {
         }
         printer.line(&format!(
             "chain/{name} report saved in {}",
-            self.output.display()
+            output_file::name(&self.output)
         ))?;
         printer.note("review the archive before you share it: it has names, addresses and logs");
         Ok(true)

@@ -341,6 +341,8 @@ async fn a_minimal_backup_copies_the_member_and_restores_all_without_its_key() {
     assert_eq!(copy_order(&stderr), ["node1"]);
     home.run("delete q -y --purge");
     std::fs::remove_dir_all(&folder).unwrap();
+    wait_until_gone(&home.admin, "q-node0-0").await;
+    Node::serve(&pods.join("q-node0-0"), 9).await;
     home.run("restore q.age -i key.txt");
     let restored: Vec<_> = super::data(&store, &home).into_values().collect();
     assert_eq!(restored, ["blocks of q-node1-data"; 2]);
@@ -363,12 +365,14 @@ async fn a_node_with_a_truncated_copy_stays_stopped() {
     let pod = pods.join("q-node1-volumes");
     replace_tar(&pod, r#"command -p tar "$@" | head -c 515"#);
     home.run("backup q -o q.age -R backup.pub");
-    let (code, _, stderr) = home.output("backup verify q.age -i key.txt");
-    assert_eq!(code, Some(0), "{stderr}");
-    stderr.assert_contains("the copy of node/node1 is incomplete");
+    home.fails("backup verify q.age -i key.txt")
+        .assert_contains("the data of node1: its copy is truncated");
     home.run("delete q -y --purge");
-    let (code, _, stderr) = home.output("restore q.age -i key.txt");
-    assert_eq!(code, Some(0), "{stderr}");
+    for pod in ["q-node0-0", "q-node2-0", "q-node3-0"] {
+        wait_until_gone(&home.admin, pod).await;
+        Node::serve(&pods.join(pod), 9).await;
+    }
+    let stderr = home.fails("restore q.age -i key.txt");
     stderr.assert_contains("repair node1 --chain q");
     assert_eq!(running(&home).await, ["q-node0", "q-node2", "q-node3"]);
 }

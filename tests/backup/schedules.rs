@@ -85,7 +85,7 @@ async fn a_namespace_admin_manages_a_schedule_and_sees_its_failures() {
     findings.assert_contains("PersistentVolumeClaim backups is missing");
 
     user.run("stop demo --all");
-    user.run("status demo").assert_contains("Suspended");
+    user.output("status demo").1.assert_contains("Suspended");
     user.fails(&scheduled_run(&user, "late"))
         .assert_contains("is stopped");
     user.run("delete demo --purge -y");

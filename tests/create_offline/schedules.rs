@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 
-const RECIPIENT: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+const RECIPIENT: &str = "age14psj54ak3fq42hfvatn6hmzv7tch54snhfm0f78swgsxkfflfg8swl55qv";
 const RENDER: &str = "create -f chain.yaml --dry-run=client -o json";
 
 /// Writes a chain with the schedule `nightly`, after merging `changes` into its spec.
@@ -112,4 +112,18 @@ fn the_monitor_loads_the_alert_rules_of_its_client() {
     let objects = place.run("create --stack evm --monitor prometheus --dry-run=client -o yaml");
     objects.assert_contains("rule_files:");
     objects.assert_contains("max(delta(ethereum_blockchain_height[");
+}
+
+#[test]
+fn the_example_recipient_of_the_age_specification_is_refused() {
+    let place = Place::new();
+    let published = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+    write_chain(
+        &place,
+        &json!({"schedules": {"nightly": {"backup": {"recipients": [published]}}}}),
+    );
+    for line in [RENDER, &format!("backup demo -o demo.age -r {published}")] {
+        let refusal = place.refused(line, 1);
+        assert!(refusal.contains("anyone can decrypt"), "{refusal}");
+    }
 }

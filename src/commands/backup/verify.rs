@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use chain_engine::restore::{Verified, verify_with_expiry};
+use chain_engine::restore::{Verified, verify};
 use chain_process::text::{HINT, compose};
 use clap::Args;
 use jiff::Timestamp;
@@ -17,7 +17,8 @@ use chain_runtime::recorded::{describe, first_word, install_command};
 /// Check a backup without restoring it
 ///
 /// Decrypts and decompresses the whole backup, and checks that it has the chain's
-/// state, keys and plugins. The command needs no cluster and writes nothing.
+/// state, keys and plugins. An incomplete backup fails the check. The command needs
+/// no cluster and writes nothing.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Check a backup in S3
@@ -35,15 +36,13 @@ impl Verify {
     /// Checks the backup and prints what it contains.
     pub fn run(self, printer: &Printer) -> anyhow::Result<bool> {
         let unlock = self.unlock.read(&self.file, printer)?;
-        let (verified, truncated, expiries) = verify_with_expiry(&self.file, &unlock)?;
         let Verified {
             plugins,
             contents,
             volume_bytes,
-        } = verified;
-        for node in &truncated {
-            printer.warning(&format!("the copy of {} is incomplete, so a restore needs a repair of that node; take a new backup", first_word(node)));
-        }
+            gaps,
+            expiries,
+        } = verify(&self.file, &unlock)?;
         for expiry in &expiries {
             let hint = "`restore` renews expired certificates if the backup has the CA's key; an external CA must renew its own";
             printer.message(
@@ -71,9 +70,14 @@ impl Verify {
             };
             lines.push(format!("Plugin:   {title}, {place}"));
         }
+        let verdict = if gaps.is_empty() {
+            "valid"
+        } else {
+            "incomplete"
+        };
         let created = Timestamp::from_millisecond(contents.created_ms.try_into()?)?;
         for line in [
-            format!("{} is valid", self.file.display()),
+            format!("{} is {verdict}", self.file.display()),
             format!(
                 "Chain:    {} in namespace {}",
                 contents.chain, contents.origin.namespace
@@ -89,6 +93,11 @@ impl Verify {
         .chain(lines)
         {
             printer.line(&sanitize::one_line(&line))?;
+        }
+        if !gaps.is_empty() {
+            anyhow::bail!(compose!(
+                "the backup lacks:{gaps}{HINT}`restore` can still bring back everything else; keep your last complete backup"
+            ));
         }
         Ok(true)
     }

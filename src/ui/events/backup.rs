@@ -19,9 +19,6 @@ pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
             nodes.join(", ")
         )),
         BackupEvent::WaitingForTurn(other) => printer.note(&format!("waiting for {other} to finish")),
-        BackupEvent::UnmanagedClaim { node, claim } => printer.warning(&format!(
-            "PVC {claim} of {node} is not managed by the chain; back up its data separately"
-        )),
         BackupEvent::MayLoseData(risk) => printer.message(&Message::new(Level::Warning, risk).hint(Some(
             "to stop all nodes during the backup instead, pass --consistent, or set `consistent: true` in the schedule",
         ))),
@@ -34,9 +31,11 @@ pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
         BackupEvent::Skipped { node, source } => {
             printer.note(&format!("skipping {node}, which the copy of {source} restores"));
         }
-        BackupEvent::Truncated(node, chain) => printer.warning(&format!(
-            "the backup has an incomplete copy of {node}, so the node stays stopped; when the other nodes are running, run: {}",
-            suggest!("repair", node, "--chain", chain.chain).in_namespace(&chain.namespace)
+        BackupEvent::KeysRestored(name) => {
+            let _ = printer.line(&format!("secret/{name} created"));
+        }
+        BackupEvent::DataKept(node) => printer.note(&format!(
+            "{node}: keeping the data that is already on its volume; only --allow-data-loss replaces it with the backup"
         )),
         BackupEvent::NothingSkipped => printer.note("copying every node, because no copy is known to restore another node"),
         BackupEvent::Retrying(node, error) => {

@@ -175,6 +175,9 @@ impl Engine {
             |found: Result<Vec<Finding>>| found.unwrap_or_else(|error| vec![of_error(&error)]);
         let mut findings = or_error(Box::pin(resilience(stored, status, request.probe)).await);
         findings.extend(images::check(stored));
+        findings.extend(schedules::published_recipients(
+            &stored.resolved.spec.schedules,
+        ));
         findings.extend(rules::differences(&stored.resolved, &stored.public.parties));
         let outdated = Box::pin(crate::export::record::check(stored)).await;
         findings.extend(or_error(outdated));

@@ -86,6 +86,11 @@ pub(crate) fn check_recipients(spec: &ChainSpec) -> Result<(), ScheduleError> {
                     error: KeyError::MissingPlugin(_),
                     ..
                 }) if schedule.image.is_some() => {}
+                // Rendering refuses this key, unless it is already stored.
+                Err(ScheduleError::Recipient {
+                    error: KeyError::Published,
+                    ..
+                }) => {}
                 parsed => drop(parsed?),
             }
         }
@@ -171,12 +176,13 @@ impl Run {
                 (true, Some(_)) => VolumeMethod::Auto,
                 (true, None) => VolumeMethod::Stop,
             },
+            copies: backup::Copies::Configured,
             snapshot_class: task.snapshot_class.clone(),
             image: task.copy_image.clone(),
             timeout: NODE_TIMEOUT,
             allow_quorum_loss: task.allow_quorum_loss,
         };
-        let saving = engine.backup(&self.chain, &request, interrupt, progress);
+        let saving = engine.backup(&self.chain, &request, None, interrupt, progress);
         let bytes = Box::pin(saving).await?.bytes;
         let deleted = series.prune(&request.output, task.keep, progress);
         Ok(Saved {
@@ -197,13 +203,8 @@ impl Run {
         for operation in
             operations(&self.chain.services).filter(|(_, operation)| is_renewal(operation))
         {
-            let request = operate::Request {
-                operation,
-                subject: "chain",
-                args: json!({RENEW_ARGUMENT: task.days_before}),
-                files: Vec::new(),
-                terminal: None,
-            };
+            let args = json!({RENEW_ARGUMENT: task.days_before});
+            let request = operate::Request::new(operation, "chain", args);
             reports.push(Box::pin(engine.operate(&self.chain, request, progress)).await?);
         }
         if reports.is_empty() {

@@ -16,7 +16,7 @@ use crate::pods::tar_process::TarProcess;
 /// A script that writes a tar archive of a folder's content. It writes nothing if the folder is empty. The archive omits `lost+found`. It
 /// also omits the entry for the folder itself, because only the cluster may change that folder's owner and mode. The script deletes any
 /// checkpoint that an interrupted backup has left. With GNU tar, the archive also records the holes of sparse files.
-pub(crate) const SAVE: &str = r#"cd "$1" || exit
+pub(crate) const SAVE: &str = r#"mkdir -p "$1" && cd "$1" || exit
 shift
 rm -rf .chain-checkpoint ./*/.chain-checkpoint 2>/dev/null
 for it in * .[!.]* ..?*; do
@@ -27,7 +27,7 @@ case $(tar --version 2>/dev/null) in *"GNU tar"*) set -- --sparse --format=gnu "
 exec tar cf - "$@""#;
 
 /// Replaces a folder's content with the archive on stdin.
-const FILL: &str = r#"cd "$1" || exit
+const FILL: &str = r#"mkdir -p "$1" && cd "$1" || exit
 for it in * .[!.]* ..?*; do
 	[ "$it" = lost+found ] || rm -rf "./$it" || exit
 done
@@ -53,6 +53,38 @@ pub async fn remove_identity(
 ) -> Result<(), CopyError> {
     let arguments: Vec<&str> = paths.iter().map(String::as_str).chain([folder]).collect();
     run(client, request, DISOWN, &arguments).await.map(drop)
+}
+
+/// A script that prints the first line of a folder's marker file `.chain-seed`, which names its chain. A node's first volume may be unused,
+/// so the script also looks one level deeper. Without a marker, it prints the name of an entry, if there is any.
+const OWNER: &str = r#"[ -e "$1" ] || exit 0
+cd "$1" || exit
+for it in .chain-seed */.chain-seed; do [ ! -e "$it" ] || exec head -n 1 "$it"; done
+for it in * .[!.]* ..?*; do [ "$it" = lost+found ] || [ ! -e "$it" ] || exec echo "file $it"; done"#;
+
+/// What a folder on a volume contains.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Content {
+    /// The folder is empty or missing.
+    Empty,
+    /// The data of the chain with this UID.
+    Chain(String),
+    /// Other files.
+    Other,
+}
+
+/// Returns what a folder in a pod contains. Ignores `request.command`.
+pub async fn content(
+    client: &kube::Client,
+    request: &ExecRequest,
+    folder: &str,
+) -> Result<Content, CopyError> {
+    let output = run(client, request, OWNER, &[folder]).await?;
+    Ok(match output.trim().strip_prefix("chain ") {
+        Some(uid) => Content::Chain(uid.to_owned()),
+        None if output.is_empty() => Content::Empty,
+        None => Content::Other,
+    })
 }
 
 /// Returns the size of a folder in bytes, if `du` can measure it.
@@ -311,6 +343,25 @@ mod tests {
                 [false, false, true]
             );
         }
+    }
+
+    #[test]
+    fn the_owner_of_a_folder_is_found_by_its_marker() {
+        let folder = tempfile::tempdir().unwrap();
+        let owner = || {
+            let child = run(OWNER, folder.path(), "node", Stdio::null());
+            let output = child.wait_with_output().unwrap();
+            assert!(output.status.success());
+            String::from_utf8(output.stdout).unwrap()
+        };
+        assert_eq!(owner(), "");
+        std::fs::create_dir_all(folder.path().join("node/lost+found")).unwrap();
+        assert_eq!(owner(), "");
+        std::fs::create_dir(folder.path().join("node/raft")).unwrap();
+        assert_eq!(owner(), "file raft\n");
+        let marker = folder.path().join("node/raft/.chain-seed");
+        std::fs::write(marker, "chain u1\nsubject a\n").unwrap();
+        assert_eq!(owner(), "chain u1\n");
     }
 
     #[test]

@@ -139,7 +139,7 @@ mod tests {
     fn records_and_volumes_come_back() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.age");
-        let key = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+        let key = "age14psj54ak3fq42hfvatn6hmzv7tch54snhfm0f78swgsxkfflfg8swl55qv";
         let lock = Lock::Keys(parse_recipients(key, &age::NoCallbacks).unwrap());
         let target = TargetFile::create(&path).unwrap();
         let mut archive = ArchiveWriter::new(encrypt(target, &lock, false).unwrap());
@@ -153,7 +153,7 @@ mod tests {
         assert!(!path.exists(), "it is not whole yet");
         archive.finish().unwrap().commit().unwrap();
 
-        let private = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
+        let private = "AGE-SECRET-KEY-1KLHQNM0Q3NAF3F7UQH36WCQHWY7D070A5HJ3NXJ5HVK9N5N4URESTAKSRJ";
         let identities = parse_identities(private.as_bytes(), "key", &age::NoCallbacks);
         let unlock = Unlock::keys(identities.unwrap());
         let mut archive = ArchiveReader::open(&path, &unlock).unwrap();

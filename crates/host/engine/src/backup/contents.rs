@@ -2,8 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The latest format of the archive. In format 3, some nodes are restored from the copy of another node.
-pub const FORMAT: u32 = 3;
+use super::UnsavedVolume;
+
+/// The latest format of the archive. In format 4, the data of some nodes is a folder of a shared PVC.
+pub const FORMAT: u32 = 4;
+/// The format of a backup in which some nodes are restored from the copy of another node.
+pub const REPLICAS_FORMAT: u32 = 3;
 /// The format of a backup in which the parts of several nodes can be interleaved.
 pub const INTERLEAVED_FORMAT: u32 = 2;
 /// The format of a backup that stores its nodes sequentially, without interleaving. All releases can read this format.
@@ -35,6 +39,9 @@ pub struct Contents {
     pub origin: Origin,
     /// The volumes in the backup.
     pub volumes: Vec<SavedVolume>,
+    /// The volumes that the user requested, but that could not be copied.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsaved_volumes: Vec<UnsavedVolume>,
 }
 
 /// The cluster and namespace of a chain at the time of its backup. The chain may still run there.
@@ -64,6 +71,9 @@ pub struct SavedVolume {
     pub subject: String,
     /// The name of the PVC.
     pub claim: String,
+    /// The node's folder on a shared PVC, or "" for the whole PVC.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub path: String,
 }
 
 impl Origin {
@@ -86,7 +96,23 @@ impl SavedVolume {
             folder: format!("volumes/{place}/{claim}"),
             subject: subject.to_owned(),
             claim: claim.to_owned(),
+            path: String::new(),
         }
+    }
+
+    /// Limits the volume to a folder of its PVC.
+    #[must_use]
+    pub fn below(mut self, path: String) -> Self {
+        if !path.is_empty() {
+            self.folder = format!("{}/{path}", self.folder);
+        }
+        Self { path, ..self }
+    }
+
+    /// Returns the place of the data in the pod that copies it, which mounts each PVC under its name.
+    pub fn directory(&self) -> String {
+        let directory = format!("{}/{}", self.claim, self.path);
+        directory.trim_end_matches('/').to_owned()
     }
 }
 

@@ -15,20 +15,22 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use chain_cluster::Connection;
 use chain_cluster::request::tolerating_outages;
 use chain_model::state::Phase;
 use chain_model::state::head::name_of_id;
 use chain_process::log_target::STEP;
+use chain_process::suggestion::suggest;
 
 use self::copying::Copier;
 use self::nodes::{Method, Node};
 use self::order::CopyOrder;
 use self::pauses::Pauses;
 use super::age::encrypt;
-use super::contents::{FORMAT, HEIGHTS, INTERLEAVED_FORMAT, SEQUENTIAL_FORMAT};
+use super::contents::{FORMAT, HEIGHTS, INTERLEAVED_FORMAT, REPLICAS_FORMAT, SEQUENTIAL_FORMAT};
+use super::gaps::{Gaps, incomplete_path};
 use super::replicas::Sources;
 use super::storage::Target;
+use super::target_file::Stream;
 use super::{AgeError, ArchiveWriter, BackupError, BackupEvent, Contents, Lock, Records, replicas};
 use crate::change::report_pauses;
 use crate::operate::network_hooks::NetworkHooks;
@@ -49,6 +51,8 @@ pub struct Request {
     pub armor: bool,
     /// How volumes are copied.
     pub volumes: VolumeMethod,
+    /// Which nodes are copied.
+    pub copies: Copies,
     /// The `VolumeSnapshotClass` to use for all snapshots. By default, the class is looked up for each volume.
     pub snapshot_class: Option<String>,
     /// The container image for the temporary pods that copy volumes. It must contain `sh` and `tar`. Defaults to each node's own
@@ -84,7 +88,6 @@ pub enum VolumeMethod {
 
 /// Which nodes a backup copies. A consistent backup always copies all nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Copies {
     /// The chain's own settings (the options of its stack plugin) choose between `Minimal` and `All`.
     Configured,
@@ -101,7 +104,7 @@ pub struct Outcome {
     pub bytes: u64,
 }
 
-/// Fails if the chain was deleted or is being restored. [`create`] repeats this check. Call this function before you ask the user for a
+/// Fails if the chain was deleted or is being restored. [`Engine::backup`] repeats this check. Call this function before you ask the user for a
 /// passphrase.
 pub fn check(chain: &ChainContext) -> Result<()> {
     let head = &chain.head;
@@ -116,61 +119,39 @@ pub fn check(chain: &ChainContext) -> Result<()> {
 
 impl Engine {
     /// Backs up a chain. Nodes that are paused for the copy are started again, also after an error or an interruption.
+    ///
+    /// If a key or a requested volume cannot be saved, saves everything else under another name, and fails with
+    /// [`BackupError::Incomplete`]. `stream` receives the backup instead of `request.output`.
     pub async fn backup(
         &self,
         chain: &ChainContext,
         request: &Request,
-        interrupt: &Interrupt,
-        progress: &Progress,
-    ) -> Result<Outcome> {
-        self.backup_with(chain, request, Copies::Configured, interrupt, progress)
-            .await
-    }
-
-    /// Like [`Self::backup`], but the `copies` argument selects which nodes are copied.
-    pub async fn backup_with(
-        &self,
-        chain: &ChainContext,
-        request: &Request,
-        copies: Copies,
+        stream: Option<Stream>,
         interrupt: &Interrupt,
         progress: &Progress,
     ) -> Result<Outcome> {
         check(chain)?;
         exclusive(async {
             let chain = self.own(chain, "backup", progress).await?;
-            let writing = Box::pin(write(self, &chain, request, copies, interrupt, progress));
+            let writing = Box::pin(write(self, &chain, request, stream, interrupt, progress));
             tolerating_outages(request.timeout, writing).await
         })
         .await
     }
 }
 
-/// Backs up a chain.
-#[deprecated(note = "use `Engine::backup`")]
-pub async fn create(
-    engine: &mut Engine,
-    _connection: &Connection,
-    chain: ChainContext,
-    request: &Request,
-    interrupt: &Interrupt,
-    progress: &Progress,
-) -> Result<Outcome> {
-    engine.backup(&chain, request, interrupt, progress).await
-}
-
 async fn write(
     engine: &Engine,
     chain: &ChainContext,
     request: &Request,
-    selection: Copies,
+    mut stream: Option<Stream>,
     interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<Outcome> {
     check(chain)?;
     let (rules, risks) = NetworkHooks::new(chain)?.backup_rules_and_risks().await?;
-    let is_wanted =
-        selection == Copies::Minimal || (selection == Copies::Configured && rules.minimal);
+    let is_wanted = request.copies == Copies::Minimal
+        || (request.copies == Copies::Configured && rules.minimal);
     let is_minimal = is_wanted && !request.is_consistent() && request.volumes != VolumeMethod::None;
     let mut sources = Sources::default();
     if is_minimal {
@@ -184,9 +165,9 @@ async fn write(
     }
     let without_checkpoint = RefCell::default();
     crate::restore::external_keys::report_unsaved(chain, progress);
-    let chain = &Box::pin(without_lost_keys(chain, progress)).await?;
+    let chain = &Box::pin(without_lost_keys(chain)).await?;
     loop {
-        let mut nodes = nodes::find(chain, request, &rules.snapshot_order, progress).await?;
+        let (mut nodes, unsaved) = nodes::find(chain, request, &rules.snapshot_order).await?;
         let mut order = Box::pin(CopyOrder::new(
             chain,
             &nodes,
@@ -219,26 +200,32 @@ async fn write(
             copied: Cell::new(0),
             without_checkpoint: &without_checkpoint,
         };
-        if let Some(outcome) =
-            Box::pin(attempt(&pauses, &nodes, order, &mut sources, interrupt)).await?
+        let is_streamed = stream.is_some();
+        let output = (Gaps::new(&chain.head, unsaved), stream.take());
+        match Box::pin(attempt(
+            &pauses,
+            &nodes,
+            order,
+            output,
+            &mut sources,
+            interrupt,
+        ))
+        .await?
         {
-            return Ok(outcome);
+            Some(outcome) => return Ok(outcome),
+            None if is_streamed => return Err(BackupError::CannotRewind.into()),
+            None => {}
         }
     }
 }
 
-/// Finds the missing key Secrets, and warns about each of them. Returns the chain state to back up, with these Secrets marked as missing.
-async fn without_lost_keys(chain: &ChainContext, progress: &Progress) -> Result<ChainContext> {
+/// Returns the chain state to back up, in which exactly the missing key Secrets are marked.
+async fn without_lost_keys(chain: &ChainContext) -> Result<ChainContext> {
     let mut marked = chain.clone();
-    for lost in crate::stored::key_check::lost(chain).await? {
-        marked.head.mark_unsaved_keys(&lost.subject, &lost.name);
-        let message = format!(
-            "{lost}; the backup lacks these keys, and the volumes of the running nodes that use them"
-        );
-        let hint = chain_cluster::vaults::restore_hint(std::slice::from_ref(&lost));
-        let finding = chain_model::finding::Code::KeysMissing.warning(message, hint);
-        progress.emit(crate::change::ChangeEvent::PreflightWarning(&finding));
-    }
+    let lost = crate::stored::key_check::lost(chain).await?;
+    marked
+        .head
+        .set_unsaved_keys(lost.iter().map(|lost| (&lost.subject, &lost.name)));
     Ok(marked)
 }
 
@@ -249,6 +236,7 @@ async fn attempt(
     pauses: &Pauses<'_>,
     nodes: &[Node],
     order: CopyOrder<'_>,
+    (gaps, stream): (Gaps, Option<Stream>),
     sources: &mut Sources,
     interrupt: &Interrupt,
 ) -> Result<Option<Outcome>> {
@@ -265,7 +253,12 @@ async fn attempt(
     let expected_bytes = Box::pin(size::expected(nodes, request)).await?;
     // Create the output file or S3 upload. Dropping `target` aborts the upload. That drop happens last, after the paused nodes have
     // been started again.
-    let target = Target::create(&request.output, expected_bytes, interrupt)?;
+    let path = if gaps.is_empty() || stream.is_some() {
+        request.output.clone()
+    } else {
+        incomplete_path(&request.output, chain_cluster::clock::now())
+    };
+    let target = Target::create(&path, stream, expected_bytes, interrupt)?;
     let groups = order.groups(nodes);
     tracing::info!(target: STEP, "reading the state and keys");
     let mut head = chain.head.clone();
@@ -278,15 +271,12 @@ async fn attempt(
     head.edit_journal(Journal::keep_only_repairs);
     let mut records = Records::read(&chain.store, head).await?;
     records.add_builds(&chain.resolved)?;
-    let contents = contents(chain, nodes, &order, request).await?;
-    let not_written = format!("{}: the backup was not written", request.output.display());
+    let contents = contents(chain, nodes, &order, request, &gaps).await?;
+    let not_written = format!("{}: the backup was not written", path.display());
     let encryptor = match encrypt(target, &request.lock, request.armor) {
         Ok(encryptor) => encryptor,
         Err(AgeError::File(source)) => return Err(source).context(not_written),
-        Err(error) => {
-            let path = request.output.clone();
-            return Err(BackupError::Encrypt { path, error }.into());
-        }
+        Err(error) => return Err(BackupError::Encrypt { path, error }.into()),
     };
     let mut archive = ArchiveWriter::new(encryptor);
     let contents = serde_json::to_vec(&contents)?;
@@ -347,10 +337,21 @@ async fn attempt(
     let target = archive.finish().context(not_written)?;
     // Check that this command still holds the lock. If another command has taken the lock, a node may have run while it was being copied.
     fence().await?;
-    let bytes = target.commit(&request.output)?;
+    let bytes = target.commit(&path)?;
+    if !gaps.is_empty() {
+        let doctor = suggest!("doctor", chain.head.chain).in_namespace(&chain.resolved.namespace);
+        let doctor = Box::new(doctor);
+        return Err(BackupError::Incomplete {
+            path,
+            bytes,
+            gaps,
+            doctor,
+        }
+        .into());
+    }
     recovery.context(format!(
         "the backup {} is complete, but the chain did not recover afterward",
-        request.output.display()
+        path.display()
     ))?;
     Ok(Some(Outcome { bytes }))
 }
@@ -365,13 +366,16 @@ async fn contents(
     nodes: &[Node],
     order: &CopyOrder<'_>,
     request: &Request,
+    gaps: &Gaps,
 ) -> Result<Contents> {
     let entropy = draw()?;
     Ok(Contents {
-        // Use the oldest format that can describe this backup. The newest format is needed only if the backup skips nodes
-        // (replicas). Earlier releases must reject such a backup, because they would restore no data to the skipped nodes.
-        format: if !order.replicas.is_empty() {
+        // Use the oldest format that can describe this backup. An earlier release must reject a backup of which it would restore only
+        // a part.
+        format: if nodes.iter().any(|node| node.own.is_shared) || !gaps.volumes.is_empty() {
             FORMAT
+        } else if !order.replicas.is_empty() {
+            REPLICAS_FORMAT
         } else if stopped(nodes).count() > 1 || request.is_consistent() {
             INTERLEAVED_FORMAT
         } else {
@@ -388,5 +392,6 @@ async fn contents(
             .iter()
             .flat_map(|node| node.own.volumes.clone())
             .collect(),
+        unsaved_volumes: gaps.volumes.clone(),
     })
 }

@@ -6,7 +6,7 @@ use chain_model::state::ObjectId;
 use chain_process::suggestion::{Suggestion, suggest};
 use chain_process::text::HINT;
 
-use super::AgeError;
+use super::{AgeError, Gaps};
 use crate::operate::network_hooks::Lag;
 
 /// Why a backup is refused, or a volume cannot be copied.
@@ -69,6 +69,20 @@ pub enum BackupError {
         "the backup rules of a plugin have the invalid path {0:?}: expected a relative path inside the volume"
     )]
     InvalidPath(String),
+    #[error(
+        "the backup is incomplete, and was saved in {path} ({}); it lacks:{gaps}{HINT}keep your last complete backup{HINT}to see how to \
+        recover what is missing, run: {doctor}", super::size(*.bytes)
+    )]
+    Incomplete {
+        path: PathBuf,
+        bytes: u64,
+        gaps: Gaps,
+        doctor: Box<Suggestion>,
+    },
+    #[error(
+        "the backup must start again, but its output cannot be rewound{HINT}write to a file, or add --volumes stop --minimal=false"
+    )]
+    CannotRewind,
     #[error("chain `{0}` was deleted during the backup")]
     DeletedMeanwhile(String),
     #[error("{path} {error}")]

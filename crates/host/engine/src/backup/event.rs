@@ -15,8 +15,6 @@ pub enum BackupEvent<'a> {
     StartingLeftNodes(&'a [String]),
     /// A scheduled task is waiting for another pod or command to finish. Holds a description of that pod or command.
     WaitingForTurn(&'a str),
-    /// A node uses a PVC that the chain does not manage. Its data is not copied.
-    UnmanagedClaim { node: &'a str, claim: &'a str },
     /// A plugin warns that data may be lost because the nodes are copied at different times. Holds the plugin's message.
     MayLoseData(&'a str),
     /// The data of a PVC was copied into or out of the backup.
@@ -27,8 +25,10 @@ pub enum BackupEvent<'a> {
     },
     /// The temporary snapshot of a PVC could not be deleted.
     SnapshotLeft(&'a str, &'a ClusterError),
-    /// The copy of this node is truncated.
-    Truncated(&'a str, &'a Resolved),
+    /// A surviving chain has got the key Secret with this name back.
+    KeysRestored(&'a str),
+    /// The volume of this node already has its data, which the restore keeps.
+    DataKept(&'a str),
     /// A minimal backup does not copy `node`, because `node` can be restored from the copy of the node `source`.
     Skipped { node: &'a str, source: &'a str },
     /// A minimal backup has found no node that it can skip.

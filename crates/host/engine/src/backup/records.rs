@@ -13,7 +13,7 @@ use chain_cluster::{vault_from_manifest, vault_manifest};
 use chain_model::spec::OutsidePlugin;
 use chain_model::state::store::NewVault;
 use chain_model::state::store::digest_of;
-use chain_model::state::{Head, PublicData, Revision, Store, StoreError, Vault, VaultCreation};
+use chain_model::state::{Head, PublicData, Revision, Store, StoreError, Vault};
 use chain_runtime::recorded::{builds_of, stored_address};
 use chain_transaction::{CommitError, Transaction};
 
@@ -227,22 +227,32 @@ impl Records {
         Ok(head)
     }
 
-    /// Writes all records except the state record. Keeps the records that an interrupted restore has already written.
-    pub(crate) async fn restore<S: Store>(
+    /// Writes the revisions, with their public data and folders. Keeps the records that an interrupted restore has already written.
+    pub(crate) async fn restore_revisions<S: Store>(
         &self,
         transaction: &Transaction,
         store: &S,
-        head: &Head,
     ) -> crate::Result<()> {
         let folders: Vec<&[u8]> = self.folders.values().map(Vec::as_slice).collect();
         let (public, revisions): (Vec<_>, Vec<_>) = (
             self.public.values().collect(),
             self.revisions.iter().collect(),
         );
-        transaction
+        Ok(transaction
             .add_records(store, &folders, &public, &revisions)
-            .await?;
-        let vaults = self.vaults.iter().filter_map(|(name, vault)| {
+            .await?)
+    }
+
+    /// Creates the key Secrets with these names. Fails if one of them exists with other keys.
+    pub(crate) async fn restore_keys<S: Store>(
+        &self,
+        transaction: &Transaction,
+        store: &S,
+        head: &Head,
+        names: &BTreeSet<String>,
+    ) -> crate::Result<()> {
+        let vaults = names.iter().filter_map(|name| {
+            let vault = self.vaults.get(name)?;
             Some(NewVault {
                 location: head.subjects.get(&vault.subject)?.location(),
                 name: name.clone(),
@@ -258,40 +268,6 @@ impl Records {
             }
             result => Ok(result?),
         }
-    }
-
-    /// Writes all records except the state record to a store. Records from an earlier run are kept. Fails if a record with the same
-    /// name has different content.
-    #[deprecated(note = "use `Engine::restore`")]
-    #[allow(deprecated)]
-    pub async fn write<S: Store>(&self, store: &S, head: &Head) -> Result<(), RecordsError> {
-        for public in self.public.values() {
-            store.write_public(public).await?;
-        }
-        for archive in self.folders.values() {
-            store.write_folder(archive).await?;
-        }
-        for revision in &self.revisions {
-            store.write_revision(revision).await?;
-        }
-        let mut work = Vec::new();
-        for (name, vault) in &self.vaults {
-            let Some(record) = head.subjects.get(&vault.subject) else {
-                continue;
-            };
-            work.push(async move {
-                match store.create_vault(record.location(), name, vault).await? {
-                    VaultCreation::Exists(there) if there.digest() != vault.digest() => {
-                        Err(RecordsError::OtherKeys(name.clone()))
-                    }
-                    _ => Ok(()),
-                }
-            });
-        }
-        stream::iter(work)
-            .buffer_unordered(MAX_CONCURRENT)
-            .try_collect()
-            .await
     }
 }
 

@@ -4,12 +4,13 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::Path;
 
+use super::target_file::Stream;
 use super::{TargetFile, s3};
 use crate::{ErrorContext as _, Interrupt, Result};
 use chain_process::text::{HINT, compose};
 
 /// Returns the URL of an object, or `None` for a file. Fails for the URL of any other storage.
-fn s3_url(path: &Path) -> io::Result<Option<&str>> {
+pub fn s3_url(path: &Path) -> io::Result<Option<&str>> {
     let text = path.to_str().unwrap_or_default();
     match text.split_once("://") {
         Some(("s3", _)) => Ok(Some(text)),
@@ -60,7 +61,12 @@ impl Target {
     ///
     /// `expected_bytes` is an upper estimate, which determines the S3 part size. Once `interrupt` is triggered, a write or commit
     /// that is waiting for S3 fails immediately. Both arguments are ignored for a local file.
-    pub fn create(path: &Path, expected_bytes: u64, interrupt: &Interrupt) -> Result<Self> {
+    pub fn create(
+        path: &Path,
+        stream: Option<Stream>,
+        expected_bytes: u64,
+        interrupt: &Interrupt,
+    ) -> Result<Self> {
         Ok(match s3_url(path).context("cannot write the backup")? {
             Some(url) => {
                 let upload = s3::Location::object(url)
@@ -68,7 +74,7 @@ impl Target {
                 interrupt.check()?;
                 Self::S3(upload.context(format!("cannot write {url}"))?)
             }
-            None => Self::File(TargetFile::create(path)?),
+            None => Self::File(TargetFile::open(path, stream)?),
         })
     }
 
@@ -78,10 +84,7 @@ impl Target {
             Self::S3(upload) => upload
                 .commit()
                 .context(format!("cannot write {}", path.display())),
-            Self::File(file) => {
-                file.commit()?;
-                Ok(fs::metadata(path).map_or(0, |file| file.len()))
-            }
+            Self::File(file) => Ok(file.commit()?),
         }
     }
 
@@ -117,7 +120,9 @@ mod tests {
             "S3://b/a",
             "file:///a",
         ] {
-            let written = Target::create(Path::new(url), 0, &interrupt).err().unwrap();
+            let written = Target::create(Path::new(url), None, 0, &interrupt)
+                .err()
+                .unwrap();
             let read = open(Path::new(url), &interrupt).err().unwrap();
             for message in [crate::with_causes(&written), read.to_string()] {
                 assert!(message.contains("expected a file or s3://"), "{message}");

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::error::Error as StdError;
+use std::path::Path;
 use std::time::Duration;
 
 use chain_cluster::copy::CopyError;
-use chain_cluster::live::{LiveObjects, is_of_chain};
+use chain_cluster::live::{LiveObjects, is_of_chain, is_terminating};
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::predecessor::{Predecessor, Running};
 use chain_cluster::volume_pod::{self, VolumePod};
@@ -15,10 +16,10 @@ use chain_model::state::{Head, ObjectId, SubjectRecord};
 use chain_runtime::contract::Subject;
 use serde_json::Value;
 
-use super::{BackupError, BackupEvent, SavedVolume};
+use super::{BackupError, SavedVolume, UnsavedVolume, shared_folder};
 use crate::journal;
 use crate::stored::ChainContext;
-use crate::{Error, Interrupt, Progress, Result};
+use crate::{Error, Interrupt, Result};
 use chain_cluster::exec::ExecRequest;
 
 /// The exit code that a shell returns for a missing program.
@@ -42,6 +43,8 @@ pub struct NodeVolumes {
     pub workload: Value,
     /// The node's own volumes.
     pub volumes: Vec<SavedVolume>,
+    /// Whether the node's PVC is a shared PVC (`storage.claim`).
+    pub is_shared: bool,
 }
 
 impl NodeVolumes {
@@ -52,7 +55,7 @@ impl NodeVolumes {
         let volume = volumes.find(|entry| text(entry, &["name"]) == volume)?;
         let name = text(volume, &["persistentVolumeClaim", "claimName"]);
         let mut claims = self.volumes.iter().map(|saved| saved.claim.as_str());
-        claims.find(|claim| *claim == name)
+        claims.find(|claim| *claim == name && !self.is_shared)
     }
 
     /// Returns a (folder, PVC) pair for each PVC of the node. Each PVC is mounted in a folder that has the PVC's name.
@@ -203,10 +206,10 @@ pub async fn workload(chain: &ChainContext, node: &Subject) -> Result<(Connectio
     Ok((connection, workload.ok_or_else(missing)?))
 }
 
-/// Returns the nodes that have their own volumes. Fails if a workload is missing.
-pub async fn find(chain: &ChainContext, progress: &Progress) -> Result<Vec<NodeVolumes>> {
+/// Returns the nodes whose volumes can be copied, and the other nodes that have volumes. Fails if a workload is missing.
+pub async fn find(chain: &ChainContext) -> Result<(Vec<NodeVolumes>, Vec<UnsavedVolume>)> {
     let subjects = &chain.topology.subjects;
-    let mut nodes = Vec::new();
+    let (mut nodes, mut unusable) = (Vec::new(), Vec::new());
     for (cluster, connection) in chain.clusters.all() {
         let own: Vec<(&Subject, ObjectId)> = subjects
             .iter()
@@ -224,44 +227,77 @@ pub async fn find(chain: &ChainContext, progress: &Progress) -> Result<Vec<NodeV
                 }
                 .into());
             };
-            let place = if cluster.is_empty() {
-                subject.namespace.clone()
-            } else {
-                format!("{cluster}.{}", subject.namespace)
-            };
-            let mut existing = chain_render::node_claims::of(&chain.resolved.spec, subject);
-            // Exclude a PVC that is still in use by another tool. If the node was taken over from another tool, that tool's workload
-            // may still be running and writing to the PVC.
-            if let Some(predecessor) = existing.and_then(|_| Predecessor::of(workload))
-                && predecessor.running(connection).await? != Running::No
-            {
-                existing = None;
+            let connection = connection.in_namespace(&subject.namespace);
+            match of_node(chain, subject, (connection, workload), &live).await? {
+                Ok(node) if node.volumes.is_empty() => {}
+                Ok(node) => nodes.push(node),
+                Err(reason) => unusable.push(UnsavedVolume {
+                    subject: subject.id.clone(),
+                    reason,
+                }),
             }
-            let mut volumes = Vec::new();
-            for claim in volume_pod::claims(workload) {
-                let is_own = live
-                    .get(&object_id(subject, "", "PersistentVolumeClaim", &claim))
-                    .is_some_and(|object| is_of_chain(object, &chain.head.uid));
-                if is_own || existing == Some(&claim) {
-                    volumes.push(SavedVolume::new(&subject.id, &place, &claim));
-                } else {
-                    let (node, claim) = (&subject.name, &claim);
-                    progress.emit(BackupEvent::UnmanagedClaim { node, claim });
-                }
-            }
-            if volumes.is_empty() {
-                continue;
-            }
-            nodes.push(NodeVolumes {
-                id: subject.id.clone(),
-                name: subject.name.clone(),
-                connection: connection.in_namespace(&subject.namespace),
-                workload: workload.clone(),
-                volumes,
+        }
+    }
+    // In the archive, a folder sorts directly before the folders inside it.
+    let volumes = nodes.iter().flat_map(|node| &node.volumes);
+    let mut volumes: Vec<SavedVolume> = volumes.cloned().collect();
+    volumes.sort_by(|a, b| Path::new(&a.folder).cmp(Path::new(&b.folder)));
+    for (outer, inner) in volumes.iter().zip(volumes.iter().skip(1)) {
+        if Path::new(&inner.folder).starts_with(&outer.folder) {
+            nodes.retain(|node| node.id != outer.subject);
+            unusable.push(UnsavedVolume {
+                subject: outer.subject.clone(),
+                reason: format!("its folder on PVC {} contains another node's", outer.claim),
             });
         }
     }
-    Ok(nodes)
+    Ok((nodes, unusable))
+}
+
+/// Returns the volumes of a node, or the reason why they cannot be copied.
+async fn of_node(
+    chain: &ChainContext,
+    subject: &Subject,
+    (connection, workload): (Connection, &Value),
+    live: &LiveObjects,
+) -> Result<Result<NodeVolumes, String>> {
+    let place = if subject.cluster.is_empty() {
+        subject.namespace.clone()
+    } else {
+        format!("{}.{}", subject.cluster, subject.namespace)
+    };
+    if let Some(predecessor) = Predecessor::of(workload)
+        && predecessor.running(&connection).await? != Running::No
+    {
+        return Ok(Err(format!("{predecessor} still writes to it")));
+    }
+    let spec = &chain.resolved.spec;
+    let shared = chain_render::shape::shared_claim(spec, subject, &chain.topology.subjects);
+    let existing = chain_render::node_claims::of(spec, subject).or(shared.as_ref());
+    let mut volumes = Vec::new();
+    for claim in volume_pod::claims(workload) {
+        let own = live.get(&object_id(subject, "", "PersistentVolumeClaim", &claim));
+        let own = own.filter(|object| is_of_chain(object, &chain.head.uid));
+        // A PVC that is being deleted disappears when its pod stops.
+        if own.is_none_or(is_terminating) && existing != Some(&claim) {
+            return Ok(Err(format!("PVC {claim} is missing or being deleted")));
+        }
+        let mut volume = SavedVolume::new(&subject.id, &place, &claim);
+        if shared.as_ref() == Some(&claim) {
+            volume = volume.below(shared_folder::of(workload, &claim, &subject.folder));
+        }
+        if !volumes.contains(&volume) {
+            volumes.push(volume);
+        }
+    }
+    Ok(Ok(NodeVolumes {
+        id: subject.id.clone(),
+        name: subject.name.clone(),
+        connection,
+        workload: workload.clone(),
+        volumes,
+        is_shared: shared.is_some(),
+    }))
 }
 
 /// Lists a chain's workloads and PVCs in the namespaces of these subjects.

@@ -3,7 +3,9 @@
 use chain_cluster::Connection;
 use chain_cluster::status::{ChainStatus, ScheduleState, ScheduleStatus};
 use chain_model::finding::{Code, Finding};
-use chain_model::spec::schedule::{LABEL, Schedules, object_name};
+use chain_model::spec::schedule::{
+    LABEL, PUBLISHED_HINT, PUBLISHED_REASON, Schedules, object_name, with_published_recipient,
+};
 use chain_process::suggestion::Suggestion;
 
 /// Returns an error for each schedule that does not run as planned.
@@ -12,6 +14,15 @@ pub(super) fn of_status(chain: &ChainStatus) -> impl Iterator<Item = Finding> {
         .schedules
         .iter()
         .filter_map(|schedule| finding(chain, schedule))
+}
+
+/// Returns an error for each schedule whose backups anyone can decrypt.
+pub(super) fn published_recipients(schedules: &Schedules) -> impl Iterator<Item = Finding> {
+    with_published_recipient(schedules).map(|name| {
+        let message = format!("schedules.{name}.backup.recipients: {PUBLISHED_REASON}");
+        let hint = format!("delete these backups, rotate the chain's keys, and {PUBLISHED_HINT}");
+        Code::Schedule.error(message, hint)
+    })
 }
 
 fn finding(chain: &ChainStatus, schedule: &ScheduleStatus) -> Option<Finding> {

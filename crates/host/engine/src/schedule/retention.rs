@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
+use crate::backup::gaps::INCOMPLETE;
 use crate::backup::storage;
 use crate::transaction::TransactionEvent::CleanupFailed;
 use crate::{ErrorContext as _, Progress, Result};
@@ -40,11 +41,16 @@ impl<'a> Series<'a> {
     }
 
     /// Deletes the oldest backups until only `keep` backups remain, and returns the deleted paths. Never deletes the backup that was just
-    /// written (`newest`), even if a clock change makes it look old.
+    /// written (`newest`), even if a clock change makes it look old. An incomplete backup does not count, and stays until all older backups
+    /// are deleted.
     pub fn prune(&self, newest: &Path, keep: u32, progress: &Progress) -> Vec<PathBuf> {
         let mut older = self.list("", progress);
         older.retain(|path| path != newest);
-        older.truncate((older.len() + 1).saturating_sub(keep as usize));
+        let is_complete = |path: &PathBuf| !path.to_string_lossy().contains(INCOMPLETE);
+        let complete = (0..).zip(&older).filter(|(_, path)| is_complete(path));
+        let complete: Vec<usize> = complete.map(|(index, _)| index).collect();
+        let oldest_kept = complete.get((complete.len() + 1).saturating_sub(keep as usize));
+        older.truncate(oldest_kept.copied().unwrap_or(older.len()));
         delete(older, progress)
     }
 
@@ -58,6 +64,8 @@ impl<'a> Series<'a> {
             let time = name
                 .strip_prefix(&self.prefix)
                 .and_then(|rest| rest.strip_suffix(suffix));
+            let time =
+                time.map(|time| time.split_once(INCOMPLETE).map_or(time, |(_, saved)| saved));
             time.is_some_and(|time| DateTime::strptime(TIME_FORMAT, time).is_ok())
         });
         names.sort();
@@ -109,6 +117,24 @@ mod tests {
         nightly.delete_partial(&progress);
         assert!(own[2].exists() && !partial.exists());
         assert!(others.iter().all(|path| path.exists()));
+    }
+
+    #[test]
+    fn an_incomplete_backup_does_not_count_and_expires_with_the_others() {
+        let folder = tempfile::tempdir().unwrap();
+        let series = Series::new(folder.path(), "demo", "nightly", "0a1b2c3d");
+        let paths = [1, 2, 3, 4, 5].map(|second| {
+            let time = Timestamp::from_second(second).unwrap();
+            let path = match second {
+                2 | 4 => crate::backup::gaps::incomplete_path(&series.path(time), time),
+                _ => series.path(time),
+            };
+            std::fs::write(&path, "").unwrap();
+            path
+        });
+        let progress = Progress::default();
+        assert!(series.prune(&paths[4], 3, &progress).is_empty());
+        assert_eq!(series.prune(&paths[4], 2, &progress), paths[..2]);
     }
 
     #[test]

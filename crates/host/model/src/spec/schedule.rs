@@ -15,6 +15,27 @@ pub use self::cron::{is_cron, next_run};
 
 /// The label with the name of a schedule, on its `CronJob`, Jobs and pods.
 pub const LABEL: &str = "chain.dev/schedule";
+/// The example key of the age specification, which also publishes its private key.
+pub const PUBLISHED_RECIPIENT: &str =
+    "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+
+/// Why [`PUBLISHED_RECIPIENT`] is refused.
+pub const PUBLISHED_REASON: &str =
+    "this recipient is a published example, so anyone can decrypt its backups";
+
+/// How to replace [`PUBLISHED_RECIPIENT`].
+pub const PUBLISHED_HINT: &str =
+    "use the public key that this command prints: age-keygen -o backup-key.txt";
+
+/// Returns the names of the schedules that encrypt for [`PUBLISHED_RECIPIENT`].
+pub fn with_published_recipient(schedules: &Schedules) -> impl Iterator<Item = &String> {
+    schedules.iter().filter_map(|(name, schedule)| {
+        let mut keys = schedule.backup.as_ref()?.recipients.iter();
+        keys.any(|key| key.trim().eq_ignore_ascii_case(PUBLISHED_RECIPIENT))
+            .then_some(name)
+    })
+}
+
 /// The operation that a renewal schedule runs.
 pub const RENEW_OPERATION: &str = "cert-renew";
 /// The argument that limits [`RENEW_OPERATION`] to the certificates that expire within a number of days.

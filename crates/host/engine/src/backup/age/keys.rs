@@ -14,6 +14,7 @@ use age::{Callbacks, DecryptError, encrypted, pq, x25519};
 use age_core::format::{FileKey, Stanza};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use chain_model::spec::schedule::{PUBLISHED_HINT, PUBLISHED_REASON, PUBLISHED_RECIPIENT};
 use chain_process::text::HINT;
 use ring::agreement::{EphemeralPrivateKey, UnparsedPublicKey, X25519, agree_ephemeral};
 use sha2::{Digest as _, Sha256};
@@ -44,6 +45,9 @@ pub enum KeyError {
         "expected a public key, but got a private key{HINT}use the .pub file of an SSH key; to print the public key of an age key, run: age-keygen -y FILE"
     )]
     Private,
+    /// The private key of this public key is no secret.
+    #[error("{PUBLISHED_REASON}{HINT}{PUBLISHED_HINT}")]
+    Published,
     /// A line of a file is not a private key.
     #[error(
         "line {0} is not an age private key: expected the prefix AGE-SECRET-KEY- or AGE-PLUGIN-, or an SSH private key"
@@ -81,6 +85,9 @@ pub fn parse_recipient(text: &str, prompts: &impl Callbacks) -> Result<Recipient
         };
     }
     let key = text.to_ascii_lowercase();
+    if key == PUBLISHED_RECIPIENT {
+        return Err(KeyError::Published);
+    }
     if let Ok(recipient) = key.parse::<x25519::Recipient>() {
         if is_low_order(&key) {
             return Err(invalid());

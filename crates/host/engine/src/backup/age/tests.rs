@@ -7,10 +7,9 @@ use sha2::{Digest as _, Sha256};
 
 use super::*;
 
-/// The example key of the specification.
 pub(super) const PRIVATE: &str =
-    "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
-pub(super) const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+    "AGE-SECRET-KEY-1KLHQNM0Q3NAF3F7UQH36WCQHWY7D070A5HJ3NXJ5HVK9N5N4URESTAKSRJ";
+pub(super) const PUBLIC: &str = "age14psj54ak3fq42hfvatn6hmzv7tch54snhfm0f78swgsxkfflfg8swl55qv";
 /// The passphrase of the fixture `ssh/encrypted`.
 pub(super) const PASSPHRASE: &str = "correct horse";
 
@@ -192,7 +191,7 @@ fn invalid_keys_are_refused_without_quoting_secrets() {
     assert_eq!(in_file.err(), Some(KeyError::RecipientLine(2)));
 
     let refused = |text: &[u8]| parse_identities(text, "key", &NoCallbacks).err().unwrap();
-    let message = refused(PRIVATE.replace("GFPQ", "GFPP").as_bytes()).to_string();
+    let message = refused(PRIVATE.replace("KLHQ", "KLHP").as_bytes()).to_string();
     assert!(!message.contains("GFP"), "{message}");
     assert_eq!(refused(plugin.as_bytes()), missing);
     assert_eq!(refused(ssh_key("ecdsa").as_bytes()), KeyError::SshType);

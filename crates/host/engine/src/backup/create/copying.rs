@@ -150,8 +150,9 @@ impl Copier<'_> {
         tracing::info!(target: chain_process::log_target::STEP, "copying the volumes of {}", node.name);
         for volume in node.volumes.iter().skip(position.volumes) {
             let client = &node.connection.client;
-            let download = VolumeDownload::begin(client, pod, &volume.claim).await?;
-            let total = measure(client, pod, &volume.claim);
+            let directory = volume.directory();
+            let download = VolumeDownload::begin(client, pod, &directory).await?;
+            let total = measure(client, pod, &directory);
             self.save_volume(node, volume, download, total, position)
                 .await?;
         }
@@ -167,7 +168,7 @@ impl Copier<'_> {
         total: impl Future<Output = Option<u64>>,
         position: &mut Position,
     ) -> Result<()> {
-        let (meter, claim) = (Meter::default(), &volume.claim);
+        let (meter, claim) = (Meter::default(), &volume.directory());
         let measuring = Box::pin(async { meter.total.set(total.await) });
         let saving = Box::pin(self.save_parts(download, volume, position, &meter));
         let bytes = meter

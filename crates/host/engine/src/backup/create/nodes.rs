@@ -3,12 +3,12 @@
 use chain_cluster::snapshots;
 
 use super::{Request, VolumeMethod};
-use crate::backup::BackupError;
 use crate::backup::volumes::{self, NodeVolumes};
+use crate::backup::{BackupError, UnsavedVolume};
 use crate::guard::Refusal;
 use crate::guard::off_volume::{self, Exposed};
 use crate::stored::ChainContext;
-use crate::{Progress, Result, transaction};
+use crate::{Result, transaction};
 
 /// How the volumes of a node are copied.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,21 +37,20 @@ impl Node {
     }
 }
 
-/// Returns the nodes to back up, each with the method for copying its volumes.
+/// Returns the nodes to back up, each with the method for copying its volumes. Also returns the volumes that cannot be copied.
 pub(super) async fn find(
     chain: &ChainContext,
     request: &Request,
     snapshot_order: &[String],
-    progress: &Progress,
-) -> Result<Vec<Node>> {
+) -> Result<(Vec<Node>, Vec<UnsavedVolume>)> {
     let wanted = request.volumes;
     if wanted == VolumeMethod::None {
-        return Ok(Vec::new());
+        return Ok(Default::default());
     }
     let stopped = chain.stopped()?;
     let mut nodes = Vec::new();
     let is_from_git = transaction::current()?.state().version.is_from_git();
-    let found = volumes::find(chain, progress).await?;
+    let (found, mut unsaved) = volumes::find(chain).await?;
     let exposed = found.iter().filter_map(|own| {
         let node = chain.nodes().find(|node| node.id == own.id)?;
         Exposed::of(
@@ -68,6 +67,10 @@ pub(super) async fn find(
         // Skip a running node whose key Secret is missing. The backup could restart the node's pod, and that pod may hold the last
         // copy of the key.
         if !stopped.contains(&own.id) && volumes::needs_unsaved_keys(&chain.head, &own.workload) {
+            unsaved.push(UnsavedVolume {
+                subject: own.id,
+                reason: "a restart would destroy the keys in its pod".to_owned(),
+            });
             continue;
         }
         let ordered: Vec<String> = snapshot_order
@@ -93,7 +96,7 @@ pub(super) async fn find(
         };
         nodes.push(Node { own, method });
     }
-    Ok(nodes)
+    Ok((nodes, unsaved))
 }
 
 async fn try_snapshots(node: &NodeVolumes, request: &Request) -> Result<Method> {

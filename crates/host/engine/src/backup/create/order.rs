@@ -137,7 +137,9 @@ impl<'a> CopyOrder<'a> {
             let id = &node.own.id;
             let kind = self.chain.head.subjects.get(id).map(|record| &record.kind);
             let position = self.kinds.iter().position(|listed| Some(listed) == kind);
-            let key = (position, self.voters.contains(id));
+            // A voter that does not respond may be behind, so it must not be the last copy.
+            let votes = self.voters.contains(id);
+            let key = (position, votes, votes && self.initial.contains_key(id));
             groups.entry(key).or_default().push(node);
         }
         groups.into_values().collect()
@@ -175,7 +177,9 @@ impl<'a> CopyOrder<'a> {
         let must_catch_up = is_source || self.voters.contains(id);
         loop {
             let error = match self.heights_of(id).await? {
-                None if is_source => BackupError::SourceLost(node.own.name.clone()),
+                None if must_catch_up && self.initial.contains_key(id) => {
+                    BackupError::SourceLost(node.own.name.clone())
+                }
                 None => return Ok(()),
                 Some(heights) => {
                     let Some(lag) = lag(&heights, &self.floor).filter(|_| must_catch_up) else {
