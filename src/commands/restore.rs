@@ -10,6 +10,7 @@ use clap::Args;
 use super::Context;
 use crate::cli::signal;
 use crate::cli::unlock::UnlockArgs;
+use crate::ui::{Level, Message};
 
 /// Restore a chain from a backup
 ///
@@ -19,8 +20,11 @@ use crate::cli::unlock::UnlockArgs;
 /// first, so that no block of the backup is replaced. To resume an interrupted
 /// restore, run the command again.
 ///
-/// Stop the original chain first. The command refuses to restore a chain that is
-/// still running, because the same keys must not sign in two places.
+/// If a workload or PVC of the chain has survived, the command brings back only
+/// what is missing: the state, key Secrets, objects and lost volumes.
+///
+/// To restore in another place, stop the original chain first, because the same
+/// keys must not sign in two places.
 ///
 /// If the restored voters can commit without the other parties of the network, they
 /// stay stopped until it is known that no other party has newer blocks.
@@ -32,7 +36,7 @@ use crate::cli::unlock::UnlockArgs;
   # Restore to another cluster, using a private key from age-keygen
   kubectl chain restore test-chain.age -i key.txt --context west -n blocks")]
 #[command(arg = crate::cli::consent::allow_data_loss(
-    "Start the voters even if other parties have newer blocks, which are then lost"))]
+    "Replace newer blocks of other nodes or parties, and any data on the volumes, with the backup"))]
 pub struct Restore {
     /// The backup file, or `s3://BUCKET/KEY`
     #[arg(value_name = "FILE")]
@@ -92,14 +96,35 @@ impl Restore {
         let restoring = context.engine.restore(plan, &interrupt, &context.progress);
         let outcome = Box::pin(restoring).await?;
         let (chain, home) = (outcome.chain, outcome.namespace);
-        printer.line(&format!("chain/{chain} restored in namespace {home}"))?;
-        printer.note("keys that were replaced or revoked after the backup are valid again; repeat those rotations and revocations");
+        let restored = if outcome.problems.is_empty() {
+            "restored"
+        } else {
+            "partly restored"
+        };
+        printer.line(&format!("chain/{chain} {restored} in namespace {home}"))?;
+        printer.note(if outcome.is_partial {
+            "only the missing parts came from the backup; the surviving workloads, keys and volumes are unchanged"
+        } else {
+            "keys that were replaced or revoked after the backup are valid again; repeat those rotations and revocations"
+        });
         for copy in outcome.other_copies {
             let delete = copy.target(suggest!("delete", chain, "--purge"));
             printer.note(&format!(
                 "the other copy must not start again; to delete it and its data, run: {delete}"
             ));
         }
-        Ok(true)
+        let warnings = outcome
+            .differences
+            .iter()
+            .map(|finding| (Level::Warning, finding));
+        for (level, finding) in warnings.chain(
+            outcome
+                .problems
+                .iter()
+                .map(|finding| (Level::Error, finding)),
+        ) {
+            printer.message(&Message::new(level, &finding.message).hint(finding.hint.as_ref()));
+        }
+        Ok(outcome.problems.is_empty())
     }
 }

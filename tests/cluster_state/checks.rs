@@ -26,7 +26,12 @@ async fn an_editor_of_one_namespace_can_do_all_of_it() {
     assert_eq!(before_claim(&connection, &checks).await.unwrap(), vec![]);
     let state = namespace_state(&connection, &namespace).await.unwrap();
     assert!(matches!(state, NamespaceState::Exists { .. }));
-    assert!(!ensure_namespace(&connection, &namespace).await.unwrap().1);
+    assert!(
+        !ensure_namespace(&connection, &namespace, "home/demo")
+            .await
+            .unwrap()
+            .1
+    );
 
     let store = ClusterStore::new(&connection, "c", UID, &namespace);
     let HeadCreation::Created(version) = store.create_head(&head("c", UID)).await.unwrap() else {
@@ -276,7 +281,9 @@ async fn a_missing_namespace_is_made_once_and_without_labels() {
         namespace_state(&connection, &name).await.unwrap(),
         NamespaceState::Missing
     );
-    let (state, made) = ensure_namespace(&connection, &name).await.unwrap();
+    let (state, made) = ensure_namespace(&connection, &name, "home/demo")
+        .await
+        .unwrap();
     assert!(made);
     let NamespaceState::Exists { labels, .. } = state else {
         panic!("it was just made");
@@ -285,7 +292,12 @@ async fn a_missing_namespace_is_made_once_and_without_labels() {
         labels.keys().all(|k| k == "kubernetes.io/metadata.name"),
         "{labels:?}"
     );
-    assert!(!ensure_namespace(&connection, &name).await.unwrap().1);
+    assert!(
+        !ensure_namespace(&connection, &name, "home/demo")
+            .await
+            .unwrap()
+            .1
+    );
 }
 
 #[tokio::test]

@@ -519,7 +519,7 @@ async fn the_way_home_ends_where_the_signpost_is_wrong_or_may_not_be_followed() 
     let gone = home_of(&place, home_reference).await.unwrap_err();
     assert!(matches!(gone, ClusterError::HomeMissing { .. }), "{gone}");
     let hint = gone.hint().unwrap();
-    hint.assert_contains("kubectl delete configmap chain-c -n open-");
+    hint.assert_contains("kubectl chain restore FILE -i KEY_FILE -n shut-");
 
     let _ = store.create_head(&head).await.unwrap();
     let user = plane().user(&place, "neighbour", "view").await;

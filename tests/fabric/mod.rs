@@ -12,6 +12,7 @@ mod live;
 pub mod mounts;
 mod namespaces;
 mod parties;
+mod raft_volumes;
 mod refused;
 mod renewed;
 mod repaired;

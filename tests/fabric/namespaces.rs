@@ -244,7 +244,8 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
         matches!(of_heads.as_slice(), [_, _, home] if home.contains("wholeplaces")),
         "the home goes last: {of_heads:?}"
     );
-    for at in sample((first..=last).step_by(5).chain(last - 4..=last)) {
+    let points: BTreeSet<usize> = (first..=last).step_by(5).chain(last - 4..=last).collect();
+    for at in sample(points) {
         let name = format!("d{at}");
         let one = Operator::new(plane(), "cutpurge").await;
         one.run(&line(&name));
@@ -347,4 +348,23 @@ async fn each_organization_lives_in_a_namespace_of_its_own() {
             assert!(left.is_empty(), "{namespace}: {kind} {left:?}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_key_goes_into_a_namespace_that_nobody_chose() {
+    let user = Operator::new(plane(), "foreign").await;
+    user.kubectl(&["create", "namespace"], "theirs");
+    let create = "create net --stack fabric --peers 1 --orderers 1 --orderer-org ours-o --orgs";
+    let refusal = user.fails(&format!("{create} theirs"));
+    refusal.assert_contains("would store private keys in namespace \"theirs\"");
+    assert!(names(&user, "", "Secret", "theirs").await.is_empty());
+
+    // The chain's own namespaces outlive a purge, and stay its own.
+    for _ in 0..2 {
+        user.run(&format!("{create} ours-p"));
+        user.fails("apply net --orgs ours-p,theirs");
+        user.run("delete net -y --purge");
+    }
+    user.run(&format!("{create} theirs --adopt"));
+    user.run("apply net");
 }

@@ -95,7 +95,7 @@ fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
     let (code, _, warnings) = alpha.output("apply pair --orderer-logging warning --dry-run");
     assert_eq!(code, Some(0), "{warnings}");
     warnings.assert_contains("pauses the network for all parties");
-    let recipient = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+    let recipient = "age14psj54ak3fq42hfvatn6hmzv7tch54snhfm0f78swgsxkfflfg8swl55qv";
     let refusal = alpha.fails(&format!(
         "backup pair -o pair.age -r {recipient} --volumes stop"
     ));

@@ -65,11 +65,14 @@ async fn a_connection_secret_does_not_pass_from_a_revoked_user_to_the_next() {
     one.run("run identity-revoke User1@org1 --chain next");
     let (code, _, messages) = apply("User2");
     assert_eq!(code, Some(1), "{messages}");
-    messages.assert_contains("cannot remove User1@org1: the connection Secret `app` names no user");
+    messages.assert_contains("connectSecrets.app: fabric: user \"User1@org1\" not found");
     one.run("connect next --remove-secret app");
     assert_eq!(apply("User2").0, Some(0));
 
     one.run("stop next peer0.org1");
-    let (_, _, messages) = one.output("apply next --wait");
-    messages.assert_contains("chain next is not ready: too few nodes run for endorsement");
+    one.fails("apply next --wait")
+        .assert_contains("too few nodes run for endorsement");
+    let (code, status, _) = one.output("status next");
+    assert_eq!(code, Some(1), "{status}");
+    status.assert_contains("too few nodes run for endorsement");
 }

@@ -64,6 +64,12 @@ pub static CHAINS: [Chain; 9] = [
 
 pub static TEMPLATE: Chain = created("cometbft", Stack::Template, FOUR, "stack: cometbft");
 
+/// A Fabric chain whose primary namespace holds only its state. `{name}` stands for the chain's name.
+#[rustfmt::skip]
+pub static FABRIC_APART: Chain = created("fabric-apart", Stack::Fabric(Release::V2_5), "peer0.org1 peer1.org1 orderer0.orderer orderer1.orderer orderer2.orderer", concat!(
+    "stack: fabric, peers: 2, orderers: 3, channels: [{name: ch}], ",
+    "orgs: [{name: org1, namespace: {name}-org1}, {name: orderer, namespace: {name}-orderer, ordering: true, peers: 0}]"));
+
 /// A chain from before Besu changed the encoding of its messages.
 #[rustfmt::skip]
 pub static OLD_BESU: Chain = created("besu-24", Stack::Qbft, FOUR, "stack: evm, nodes: 4, services: {client: {image: 'hyperledger/besu:24.12.1'}}");
@@ -134,7 +140,7 @@ impl Chain {
         let found = CHAINS
             .iter()
             .chain(NETWORKS.map(|parties| &parties[0]))
-            .chain([&TEMPLATE, &OLD_BESU])
+            .chain([&TEMPLATE, &OLD_BESU, &FABRIC_APART])
             .find(|chain| chain.id == id);
         found.unwrap_or_else(|| panic!("unknown chain `{id}`"))
     }
@@ -203,6 +209,7 @@ impl Chain {
                 schedules["renew"] = schedule("renew", json!({"daysBefore": 30}));
             }
         }
+        let spec = spec.replace("{name}", name);
         let placement = json!({"nodeSelector": {"scenario": name}, "tolerations": [{"key": "scenario", "value": name}]});
         format!(
             "metadata: {{name: {name}}}\nspec: {{{spec}, placement: {placement}, schedules: {schedules}}}"

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use sha2::{Digest as _, Sha256};
 
-use super::chains::{CHAINS, Chain, NETWORKS, OLD_BESU, Stack, TEMPLATE};
+use super::chains::{CHAINS, Chain, FABRIC_APART, NETWORKS, OLD_BESU, Stack, TEMPLATE};
 use super::invariants::Violation;
 use super::world::parties::Parties;
 
@@ -143,6 +143,17 @@ const KEY_STEPS: &[Choice] = &[
     (2, ALL, "{command}"),
 ];
 
+/// Random seeds from this value on generate scenarios that delete the chain's records. Even seeds use [`FABRIC_APART`].
+const FIRST_RECORD_SEED: usize = 5_000_000;
+
+#[rustfmt::skip]
+const RECORD_STEPS: &[Choice] = &[
+    (3, ALL, "lose-records state {point} {recovery}"),
+    (4, |chain| chain.id == FABRIC_APART.id, "lose-records namespace {point} {recovery}"),
+    (2, ALL, "lose-records key {point} {recovery}"),
+    (2, ALL, "{command}"),
+];
+
 /// The steps for a network with several parties. The placeholders `{party}` and `{other}` each select a party. Each later placeholder in a
 /// step refers to the party that was selected last.
 #[rustfmt::skip]
@@ -251,6 +262,7 @@ impl Generator {
                 "repair {same-node}",
                 "apply --accept-plugin gateway",
             ]),
+            "recovery" => self.one_of(&["backup", "restore", "create"]),
             "takeover" => self.one_of(&["apply", "doctor --fix", "restart {node}", "stop {node}"]),
             // Prefer low crash point numbers. Most commands have few points at which they can be crashed, and only some commands have many.
             "point" => self.one_of(&["{1-6}", "{2-10}", "{4-20}", "{8-50}"]),
@@ -304,7 +316,12 @@ impl Scenario {
             chain = Chain::find("fabric");
         }
         let (mut choices, mut length) = (STEPS, length);
-        if seed >= FIRST_KEY_SEED {
+        if seed >= FIRST_RECORD_SEED {
+            (choices, length) = (RECORD_STEPS, length.div_ceil(2).max(2));
+            if seed.is_multiple_of(2) {
+                chain = &FABRIC_APART;
+            }
+        } else if seed >= FIRST_KEY_SEED {
             (choices, length) = (KEY_STEPS, length.div_ceil(2).max(2));
         } else if seed >= FIRST_UPGRADE_SEED {
             (choices, chain) = (UPGRADE_STEPS, &OLD_BESU);
@@ -416,8 +433,8 @@ fn selected() -> Vec<(String, Scenario)> {
             .collect();
     }
     let length = setting("STEPS").map_or(8, |steps| steps.parse().unwrap());
-    let seeds =
-        setting("SEEDS").unwrap_or("35,1000007,1000030,1-2,5-7,2000000,3000000,4000000".to_owned());
+    let seeds = setting("SEEDS")
+        .unwrap_or("35,1000007,1000030,1-2,5-7,2000000,3000000,4000000,5000000-5000001".to_owned());
     let seeds = seeds.split(',').flat_map(|range| {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         first.parse().unwrap()..=last.parse().unwrap()

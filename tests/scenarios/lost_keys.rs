@@ -38,8 +38,9 @@ fn without_the_keys_the_rest_of_the_chain_is_saved_and_the_node_can_be_replaced(
     refusal.assert_contains("remove-validator");
 
     let pod = world.now.pod_uid("node3").cloned();
-    let backup = world.succeed("backup").unwrap().output;
-    backup.assert_contains("the backup lacks these keys");
+    let backup = world.run("backup");
+    assert_eq!(backup.code, Some(1));
+    backup.output.assert_contains("the keys of node/node3");
     assert_eq!(world.read().pod_uid("node3"), pod.as_ref());
 
     world.succeed("run remove-validator node3").unwrap();
@@ -50,9 +51,13 @@ fn without_the_keys_the_rest_of_the_chain_is_saved_and_the_node_can_be_replaced(
 fn a_backup_without_a_key_secret_restores_the_other_nodes() {
     let mut world = World::new(Chain::find("besu"));
     world.delete_keys("node3", false);
-    for line in ["backup", "delete --purge --allow-data-loss", "restore"] {
-        world.succeed(line).unwrap();
-    }
+    assert_eq!(world.run("backup").code, Some(1));
+    let saved = crate::backup::incomplete_backup(&world.user);
+    std::fs::rename(saved, world.user.home.path().join("backup.age")).unwrap();
+    world.succeed("delete --purge --allow-data-loss").unwrap();
+    let restore = world.run("restore");
+    assert_eq!(restore.code, Some(1));
+    restore.output.assert_contains("partly restored");
     world.settle();
     assert!(world.now.is_stopped("node3") && world.now.has_replica("node0"));
     world.succeed("test --timeout 60s").unwrap();

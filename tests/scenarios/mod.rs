@@ -17,9 +17,11 @@ mod process;
 mod regressions;
 pub mod servers;
 mod snapshot;
+mod survivors;
 mod unfinished;
 mod upgrades;
 mod verdict;
+mod votes;
 mod world;
 
 use std::os::unix::fs::PermissionsExt as _;

@@ -54,7 +54,9 @@ pub struct Network {
     pub held_back: BTreeSet<String>,
     /// The Besu container with which each node last started, by node name.
     pub besu: BTreeMap<String, Besu>,
-    voters: Voters,
+    /// Whether blocks carry no votes, so that a proposal stays pending.
+    pub ignores_votes: bool,
+    pub voters: Voters,
     raft: Cluster,
 }
 
@@ -78,6 +80,7 @@ impl Network {
             isolated: BTreeSet::new(),
             held_back: BTreeSet::new(),
             besu: BTreeMap::new(),
+            ignores_votes: false,
             voters: Voters::default(),
             raft: Cluster::default(),
         }
@@ -219,7 +222,9 @@ impl Network {
             .iter()
             .all(|(node, _)| self.behind.contains(node));
         self.ledger.try_block(now_ms(), &self.running_voters(), 0);
-        self.voters.block(&self.identities);
+        if !self.ignores_votes {
+            self.voters.block(&self.identities);
+        }
         if self.chain.stack == Stack::Raft {
             self.raft.apply_proposals();
             self.raft.elected = self.raft.number(&self.running_voters()[0].1);

@@ -68,8 +68,9 @@ fn the_published_roles_cover_the_life_of_a_chain() {
         "get; status; describe; history; events; logs node0; metrics; images",
     );
     world
-        .expect("wait --as viewer", &[0])
-        .assert_contains("the nodes were not queried");
+        .expect("try wait --as viewer", &[1])
+        .assert_contains("you lack the permission pods/portforward");
+    world.expect("wait --for=condition=NodesReady --as viewer", &[0]);
     grant(&world, "viewer", &published("cluster"), "list nodes");
     world
         .run("status --as viewer")

@@ -107,7 +107,7 @@ fn an_upgrade_across_the_bft_encoding_keeps_the_quorum_and_removes_its_flag() {
     let revision = world.now.head["revision"].clone();
     let preview = world.succeed(&set("26.8.0 --dry-run")).unwrap().output;
     preview.assert_contains("use the legacy BFT encoding");
-    let preview = world.succeed(&set("26.5.0 --dry-run")).unwrap().output;
+    let preview = world.expect(&format!("try {}", set("26.5.0 --dry-run")), &[1]);
     preview.assert_contains("without --dry-run, this command would fail");
     world
         .run(&set("latest"))

@@ -91,8 +91,8 @@ fn a_wait_does_not_list_a_stopped_node_as_ready() {
         "{output}"
     );
     world.expect("stop --all", &[0]);
-    let output = world.expect("apply --wait", &[0]);
-    output.assert_contains("is not ready: all nodes are stopped");
+    let output = world.expect("try apply --wait", &[1]);
+    output.assert_contains("kubectl chain start");
     assert!(!output.contains("is ready"), "{output}");
 }
 

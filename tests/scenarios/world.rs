@@ -4,6 +4,7 @@ mod faults;
 pub mod hosts;
 mod keys;
 pub mod parties;
+mod records;
 mod remedies;
 mod views;
 
@@ -190,6 +191,7 @@ impl World {
             "scale-down" => return self.scale_down(),
             "power-off" => self.lose_host(point, line)?,
             "lose-key" => self.lose_key(point, line)?,
+            "lose-records" => return self.lose_records(point, line),
             "move-key" => return self.move_key(point, line),
             "lose-volume" => self.lose_volume(rest),
             "recreate" | "purge-restore" => {

@@ -125,7 +125,7 @@ pub enum ClusterError {
     },
     /// A reference `ConfigMap` in this namespace points to the primary namespace of a chain, but the chain does not exist there.
     #[error(
-        "configmap/chain-{chain} in namespace {place:?} refers to chain {chain:?} in namespace {home:?}, but that chain does not exist"
+        "configmap/chain-{chain} in namespace {place:?} refers to chain {chain:?} in namespace {home:?}, but its state is missing"
     )]
     HomeMissing {
         chain: String,

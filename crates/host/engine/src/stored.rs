@@ -86,6 +86,15 @@ pub enum StoredError {
         reason: String,
     },
     #[error(
+        "chain `{chain}` has lost its state, but {workload} still runs in namespace `{}`, and the same keys must not sign in two \
+         places{HINT}to bring back the state of that chain, run: {restore}", workload.namespace
+    )]
+    CopyWithoutState {
+        chain: String,
+        workload: chain_model::state::ObjectId,
+        restore: Box<Suggestion>,
+    },
+    #[error(
         "a copy of chain `{chain}` is running in namespace `{namespace}` of {server}, and the same keys must not sign in \
          two places{HINT}to see that copy, run: {status}"
     )]

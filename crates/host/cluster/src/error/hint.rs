@@ -37,10 +37,7 @@ impl ClusterError {
             }
             Self::InCluster { source, .. } | Self::HomeForbidden { source, .. } => source.hint(),
             Self::HomeInOtherCluster { home, .. } => Some(home.hint()),
-            Self::HomeMissing { chain, place, .. } => Some(format!(
-                "if this leftover reference ConfigMap is no longer needed, run: {}",
-                Suggestion::kubectl(["delete", "configmap", &format!("chain-{chain}")]).in_namespace(place)
-            )),
+            Self::HomeMissing { chain, home, .. } => Some(chain_model::state::Head::lost_state_hint(chain, home)),
             Self::WrongCluster { context, .. } => Some(format!(
                 "change context {context:?} in the kubeconfig so that it points to the original cluster"
             )),

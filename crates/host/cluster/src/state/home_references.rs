@@ -248,7 +248,16 @@ impl ClusterStore {
         let here =
             |command: Suggestion| command.in_namespace(location.namespace).in_context(context);
         let delete = suggest!("delete", chain);
+        let is_orphaned = matches!(owner, Owner::HomeReference(reference) if reference.home.namespace == self.namespace()
+            && reference.home.context.is_none() == location.cluster.is_empty());
         let (whose, remedy) = match owner {
+            Owner::HomeReference(_) if is_orphaned => (
+                format!("belongs to an earlier chain {chain:?}, whose state is missing"),
+                format!(
+                    "to bring that chain back from a backup, run: {}",
+                    suggest!("restore", "FILE", "-i", "KEY_FILE").in_namespace(self.namespace())
+                ),
+            ),
             Owner::HomeReference(reference) => {
                 let home = &reference.home;
                 let delete = delete.in_namespace(&home.namespace);
@@ -286,6 +295,7 @@ impl ClusterStore {
             name,
             whose,
             hint,
+            is_orphaned,
         }
     }
 }

@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use chain_process::text::{LINE, compose};
 use futures::future::try_join_all;
 use serde_json::Value;
 
@@ -30,8 +29,8 @@ pub struct LostVault {
     pub place: String,
     /// What is wrong with the Secret.
     pub state: VaultState,
-    /// The command that recreates the Secret from an extracted backup.
-    pub restore: Suggestion,
+    /// The command that deletes the Secret, if another Secret has taken its name.
+    pub removal: Option<Suggestion>,
 }
 
 /// What is wrong with a key Secret.
@@ -66,14 +65,13 @@ impl fmt::Display for LostVault {
     }
 }
 
-/// Returns the hint for lost key Secrets, as it is printed after `hint:`. It has one command for each Secret.
+/// Returns the hint for lost key Secrets, as it is printed after `hint:`.
 pub fn restore_hint(lost: &[LostVault]) -> String {
     restore_hint_in(lost, None)
 }
 
 /// Like [`restore_hint`], for a command that shows several chains.
 pub(crate) fn restore_hint_in(lost: &[LostVault], chain: Option<&str>) -> String {
-    let commands = lost.iter().map(|vault| &vault.restore);
     let repair = lost.iter().find_map(|vault| {
         let current = chain_model::state::head::key_repair(&vault.subject)?;
         Some(chain.map_or(current, |chain| {
@@ -83,20 +81,15 @@ pub(crate) fn restore_hint_in(lost: &[LostVault], chain: Option<&str>) -> String
     let repair = repair.map(|repair| {
         format!("if the node's pod still runs, `{repair}` recovers them; otherwise ")
     });
-    compose!(
-        "lost keys cannot be regenerated; {}extract a backup with `age -d -i KEY_FILE BACKUP_FILE | tar x`, then run:{}",
+    let removals = lost.iter().filter_map(|vault| vault.removal.as_ref());
+    let removals: String = removals
+        .map(|removal| format!("run `{removal}`, and "))
+        .collect();
+    format!(
+        "lost keys cannot be regenerated; {}{removals}restore them from a backup, which changes no running node: {}",
         repair.unwrap_or_default(),
-        LINE.before_each("  ", commands)
+        suggest!("restore", "FILE", "-i", "KEY_FILE")
     )
-}
-
-/// Returns the command that recreates a Secret from its file in an extracted backup.
-fn restore_command(name: &str, state: VaultState) -> Suggestion {
-    let command = match state {
-        VaultState::Missing | VaultState::Terminating => Suggestion::kubectl(["create"]),
-        VaultState::Replaced => Suggestion::kubectl(["replace", "--force"]),
-    };
-    command.with(["-f".to_owned(), format!("vaults/{name}.json")])
 }
 
 /// The metadata of one namespace's Secrets, by name. `None` if the user may not list them.
@@ -155,9 +148,11 @@ pub fn lost<'a>(
                     name: vault.name.clone(),
                     place: location.to_string(),
                     state,
-                    restore: restore_command(&vault.name, state)
-                        .in_namespace(location.namespace)
-                        .in_context(context),
+                    removal: (state == VaultState::Replaced).then(|| {
+                        Suggestion::kubectl(["delete", "secret", &vault.name])
+                            .in_namespace(location.namespace)
+                            .in_context(context)
+                    }),
                 });
             }
         }

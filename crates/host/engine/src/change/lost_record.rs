@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use chain_cluster::ClusterError;
-use chain_cluster::lost_record::{FoundVault, find};
+use chain_cluster::lost_record::{FoundVault, adopt, find, find_objects, places_of};
 use chain_model::state::{Head, HeadVersion, Phase, Store as _, StoredHead};
 use chain_render::chain_update::{ChainUpdateError, Verb};
 
@@ -18,13 +18,33 @@ impl Plan {
     ) -> impl Future<Output = Result<Vec<FoundVault>, ClusterError>> + use<> {
         let head = &self.prepared.head;
         let (clusters, chain) = (self.chain.clusters.clone(), head.chain.clone());
-        let places = head.subjects.values().map(|record| {
-            let place = record.location();
-            (place.cluster.to_owned(), place.namespace.to_owned())
-        });
-        let places: BTreeSet<(String, String)> =
-            places.filter(|_| self.prepared.stored.is_none()).collect();
-        async move { find(&clusters, &chain, &places).await }
+        let places = self.prepared.stored.is_none().then(|| places_of(head));
+        async move { find(&clusters, &chain, &places.unwrap_or_default()).await }
+    }
+
+    /// Refuses to give new keys to the workloads or volumes of a chain with this name. `--adopt` may take a PVC, but no workload, because
+    /// its pod has the last copy of the keys.
+    pub(super) async fn check_objects_without_keys(&self) -> Result<()> {
+        let (head, options) = (&self.prepared.head, &self.request.options);
+        if self.prepared.stored.is_some() {
+            return Ok(());
+        }
+        let found = match find_objects(&self.chain.clusters, &head.chain, &places_of(head)).await {
+            // The failed preflight checks list all missing permissions.
+            Err(_) if !options.adopt => return Ok(()),
+            found => found?,
+        };
+        let object = found
+            .into_keys()
+            .rfind(|id| id.group == "apps" || !options.adopt);
+        // If the state exists now, another command is creating the chain.
+        match object {
+            Some(object) if self.chain.store.load_head().await?.is_none() => {
+                let chain = head.chain.clone();
+                Err(ChangeError::KeysAndStateLost { chain, object }.into())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Fails if the chain cannot be recreated from these key Secrets.
@@ -112,6 +132,8 @@ fn recreated_head(new: &Head, vaults: &[FoundVault]) -> Head {
             (record.born_ms, record.ordinal) = (birth.subject_ms, birth.ordinal);
         }
     }
+    adopt(&mut head, vaults);
+    head.mark_outdated_spec(true);
     head
 }
 
@@ -136,6 +158,11 @@ mod tests {
             ordinal: 3,
         };
         let vault = FoundVault {
+            secret: chain_model::state::VaultRef {
+                name: "c-vault-a-1".to_owned(),
+                digest: String::new(),
+            },
+            place: (String::new(), "n".to_owned()),
             subject: "node/a".to_owned(),
             chain_uid: "old".to_owned(),
             birth: Some(birth),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::{ClusterError, ClusterStore, Clusters, home_of};
+use chain_model::finding::Finding;
 use chain_model::spec::{ChainSpec, Nodes};
 use chain_model::state::{
     ClusterNamespace, Head, HeadVersion, Phase, Store as _, StoreError, SubjectRecord,
@@ -27,27 +28,54 @@ pub(super) enum Stage {
     Filling,
     /// The earlier restore has written all data to the volumes, and may have started some nodes.
     Starting,
+    /// There was no earlier run, and the chain still has its state.
+    Exists,
 }
 
-/// Checks that the chain's name is not in use in the target namespace. An interrupted restore of the same backup is allowed, and the result
-/// says how far that restore got.
-pub(super) async fn name(store: &ClusterStore, head: &Head, home: &str) -> Result<Stage> {
+/// Checks that no other chain has the name in the target namespace. Returns how far an interrupted restore of the same backup got, and the
+/// existing state record.
+pub(super) async fn name(
+    store: &ClusterStore,
+    head: &Head,
+    home: &str,
+) -> Result<(Stage, Option<Head>)> {
     HeadVersion::of("", head).check()?;
     let Some(existing) = store.load_head().await?.map(|stored| stored.head) else {
-        return Ok(Stage::NotBegun);
+        return Ok((Stage::NotBegun, None));
     };
     let (chain, home) = (head.chain.clone(), home.to_owned());
     let (is_same, backup) = (existing.uid == head.uid, head.restored_backup());
-    let error = match existing.restored_backup() {
-        Some(id) if is_same && Some(id) == backup => return Ok(Stage::Filling),
-        Some(_) => RestoreError::OtherRestore { chain, home },
-        None if is_same && existing.phase == Phase::Tombstone => {
-            RestoreError::Deleted { chain, home }
+    let journal = existing.journal();
+    let stage = match existing.restored_backup() {
+        Some(id) if is_same && Some(id) == backup => Ok(Stage::Filling),
+        Some(_) if journal.partial.is_some() => {
+            Err(RestoreError::OtherPartialRestore { chain, home })
         }
-        None if is_same && existing.starting_backup() == backup => return Ok(Stage::Starting),
-        None => RestoreError::Exists { chain, home },
+        Some(_) => Err(RestoreError::OtherRestore { chain, home }),
+        None if !is_same || existing.is_being_deleted() => {
+            Err(RestoreError::Exists { chain, home })
+        }
+        None if existing.is_being_rebuilt() => Err(RestoreError::Rebuilding(
+            existing.unfinished_finding(&home).hint.unwrap_or_default(),
+        )),
+        None if existing.phase == Phase::Tombstone => Ok(Stage::Exists),
+        None if existing.starting_backup() == backup => Ok(Stage::Starting),
+        None if !journal.unconfirmed.is_empty() => Err(RestoreError::OtherRestore { chain, home }),
+        None => Ok(Stage::Exists),
     };
-    Err(error.into())
+    Ok((stage?, Some(existing)))
+}
+
+/// Returns the refusal for a chain that has all its keys and volumes.
+pub(super) fn nothing_missing(head: &Head, home: String) -> RestoreError {
+    let chain = head.chain.clone();
+    if head.phase == Phase::Tombstone {
+        return RestoreError::Deleted { chain, home };
+    }
+    if !Finding::of_lost_volumes(head, &home).is_empty() {
+        return RestoreError::VolumesReplaced { chain, home };
+    }
+    RestoreError::Intact { chain, home }
 }
 
 /// Checks that no other chain, such as the original chain, uses the secondary namespaces of this chain.

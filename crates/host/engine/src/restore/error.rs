@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use chain_model::state::ObjectId;
 use chain_process::suggestion::{Suggestion, suggest};
 use chain_process::text::{HINT, compose};
 
@@ -23,8 +24,6 @@ pub enum RestoreError {
         found: String,
         expected: String,
     },
-    #[error("{path} has incomplete copies of {nodes}{HINT}take a new backup")]
-    TruncatedCopies { path: PathBuf, nodes: String },
     #[error("revision {0} is not in the backup")]
     RevisionMissing(u32),
     #[error(
@@ -40,6 +39,21 @@ pub enum RestoreError {
     #[error("chain `{chain}` is being restored in namespace `{home}` from another backup{HINT}finish that \
         restore, or delete the partly restored chain: {}", purge(.chain, .home))]
     OtherRestore { chain: String, home: String },
+    #[error("chain `{chain}` is being restored in namespace `{home}` from another backup{HINT}finish that restore with its file: {}",
+        suggest!("restore", "FILE", "-i", "KEY_FILE").in_namespace(.home))]
+    OtherPartialRestore { chain: String, home: String },
+    #[error("chain `{chain}` already exists in namespace `{home}`, and lacks no key and no volume{HINT}to diagnose a problem, run: {}\
+        {HINT}to return to the backup and lose every later transaction, first run: {}",
+        suggest!("doctor", .chain).in_namespace(.home), purge(.chain, .home))]
+    Intact { chain: String, home: String },
+    #[error("chain `{chain}` has new volumes in place of the lost ones{HINT}to see whether they can be repaired from other nodes, run: {}\
+        {HINT}to replace their content with the backup, add --allow-data-loss", suggest!("doctor", .chain).in_namespace(.home))]
+    VolumesReplaced { chain: String, home: String },
+    #[error("`create` has started to rebuild the chain's state{HINT}{0}")]
+    Rebuilding(String),
+    #[error("{object} in namespace `{}` belongs to another chain named `{chain}`, whose state is missing{HINT}restore a backup of that \
+        chain, or restore this one into another namespace with -n", .object.namespace)]
+    OtherChainSurvives { chain: String, object: ObjectId },
     #[error("chain `{chain}` was deleted in namespace `{home}`, but its keys and volumes still exist{HINT}to \
         recreate the chain from them, run: {}{HINT}to restore the backup instead, first delete them: {}",
         suggest!("create", .chain).in_namespace(.home), purge(.chain, .home))]
@@ -84,6 +98,15 @@ pub enum RestoreError {
     CreatedMeanwhile { chain: String, home: String },
     #[error("the backup has data for {node}, but the restored chain has no PVC {claim}")]
     ClaimMissing { node: String, claim: String },
+    #[error(
+        "{node} stores its data on PVC {claim}, which does not exist in namespace `{namespace}`{HINT}create that PVC, and run the same \
+        command again"
+    )]
+    SharedClaimMissing {
+        node: String,
+        claim: String,
+        namespace: String,
+    },
     #[error("another command has already restored the chain")]
     AlreadyRestored,
     #[error("{node} does not have the newest blocks of the backup ({reason}), so the other nodes were not \

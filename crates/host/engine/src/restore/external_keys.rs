@@ -52,17 +52,20 @@ pub(crate) fn report_unsaved(chain: &ChainContext, progress: &Progress) {
     }
 }
 
-/// Returns the IDs of the nodes that cannot reach their external keys. If there are such nodes, fails unless the user has chosen to
+/// Returns the IDs of the `nodes` that cannot reach their external keys. If there are such nodes, fails unless the user has chosen to
 /// continue anyway.
 pub(super) async fn check(
     engine: &Engine,
     chain: &ChainContext,
+    nodes: &BTreeSet<String>,
     timeout: Duration,
     progress: &Progress,
 ) -> Result<BTreeSet<String>> {
     report_unsaved(chain, progress);
     let problem = async |key: ExternalKey| -> Result<Option<(ExternalKey, String)>> {
-        let node = chain.nodes().find(|node| node.id == key.subject);
+        let node = chain
+            .nodes()
+            .find(|node| node.id == key.subject && nodes.contains(&node.id));
         let Some((node, service)) = node.zip(
             chain
                 .services

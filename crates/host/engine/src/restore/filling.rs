@@ -1,5 +1,6 @@
 //! Fills the volumes of a stopped chain from its backup, several nodes at a time.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -13,16 +14,17 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::layout::{NodeData, folder_of};
 use super::opening::{Saved, unreadable};
-use super::{Request, RestoreError};
+use super::{Request, RestoreError, existing_data};
 use crate::backup::meter::Meter;
 use crate::backup::parallel::Tasks;
 use crate::backup::replicas::Replica;
 use crate::backup::volumes::{self, NodeVolumes};
-use crate::backup::{AgeError, ArchiveReader, BackupEvent, part};
+use crate::backup::{AgeError, ArchiveReader, BackupEvent, SavedVolume, part};
+use crate::network_view::Nodes;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::placement::FirstPlacement;
 use crate::stored::ChainContext;
-use crate::{ErrorContext as _, Interrupt, Progress, Result};
+use crate::{Engine, ErrorContext as _, Interrupt, Progress, Result};
 use chain_cluster::spread::required_key;
 
 /// A volume is stored in the backup as a series of compressed parts. This is the number of parts per node that are decompressed in advance
@@ -39,25 +41,23 @@ const ATTEMPTS: usize = 3;
 /// A handle to a thread that is decompressing one part of a volume's data.
 type PendingPart = JoinHandle<Result<Vec<u8>, AgeError>>;
 
-/// Writes the data of all volumes in a backup into the chain's volumes.
+/// Writes the data in a backup into the volumes of the nodes in `restored`. Returns the nodes that keep the data which they already have.
 pub(super) async fn fill(
-    request: &Request,
-    saved: &mut Saved,
-    chain: &ChainContext,
+    engine: &Engine,
+    (request, saved): (&Request, &mut Saved),
+    (chain, restored): (&ChainContext, &Nodes),
     interrupt: &Interrupt,
     progress: &Progress,
-) -> Result<()> {
-    let nodes = volumes::find(chain, progress).await?;
+) -> Result<Nodes> {
+    let (mut nodes, _) = volumes::find(chain).await?;
     saved.rename_claims(&nodes);
     let (rules, _) = Box::pin(NetworkHooks::new(chain)?.backup_rules_and_risks()).await?;
     saved.share_newest_copies(&rules.restore_from_newest, &nodes)?;
-    let contents = &saved.contents;
-    for node in nodes
-        .iter()
-        .filter(|node| saved.truncated.contains(&node.id))
-    {
-        progress.emit(BackupEvent::Truncated(&node.name, &chain.resolved));
+    nodes.retain(|node| restored.contains(&node.id));
+    for node in nodes.iter().filter(|node| node.is_shared) {
+        existing_data::check_claim(node).await?;
     }
+    let (contents, kept) = (&saved.contents, RefCell::default());
     let copied = contents
         .volumes
         .iter()
@@ -68,7 +68,10 @@ pub(super) async fn fill(
             .values()
             .map(move |volume| (&replica.id, &volume.claim))
     });
-    for (id, claim) in copied.chain(shared) {
+    for (id, claim) in copied
+        .chain(shared)
+        .filter(|(id, _)| restored.contains(*id))
+    {
         let mut present = nodes.iter().flat_map(|node| &node.volumes);
         if !present.any(|own| own.subject == *id && own.claim == *claim) {
             let (node, claim) = (id.clone(), claim.clone());
@@ -87,9 +90,12 @@ pub(super) async fn fill(
         .iter()
         .map(|data| saved.targets(data).count())
         .max();
+    let most = most.filter(|_| !nodes.is_empty());
     for done in (0..most.unwrap_or_default()).step_by(TARGETS_PER_PASS) {
         for attempt in 1..=ATTEMPTS {
             let filler = Filler {
+                engine,
+                kept: &kept,
                 saved,
                 request,
                 chain,
@@ -108,7 +114,7 @@ pub(super) async fn fill(
             }
         }
     }
-    Ok(())
+    Ok(kept.take())
 }
 
 /// Binds the PVCs of all nodes so that they are spread across zones, as `create` does. This must happen before the data is written, because
@@ -146,6 +152,9 @@ async fn place_volumes(
 
 /// Reads a backup once from start to end. Sends each part of the volume data to the tasks that write it to the nodes' volumes.
 struct Filler<'a> {
+    engine: &'a Engine,
+    /// The nodes that keep the data which they already have.
+    kept: &'a RefCell<Nodes>,
     request: &'a Request,
     saved: &'a Saved,
     chain: &'a ChainContext,
@@ -240,9 +249,22 @@ impl Filler<'_> {
         let volumes = node.pod(&self.chain.head.uid, &mounts, self.request.image.as_deref());
         let fill = async |pod: &ExecRequest| {
             let filling = async {
+                let checking =
+                    existing_data::keeps(self.engine, self.chain, node, pod, self.progress);
+                if Box::pin(checking).await? {
+                    self.kept.borrow_mut().insert(node.id.clone());
+                    // Discard exactly this node's parts, because the reader waits for a free slot of each node.
+                    for _ in 0..data.volumes.iter().map(|(_, count)| count).sum::<u64>() {
+                        parts.recv().await;
+                    }
+                    return Ok(());
+                }
                 for (volume, count) in &data.volumes {
                     let own = replica.and_then(|replica| replica.volumes.get(&volume.claim));
                     let claim = own.map_or(&volume.claim, |own| &own.claim);
+                    // The folder on a shared PVC comes from the restored node, never from the backup.
+                    let place = node.volumes.iter().find(|place| place.claim == *claim);
+                    let claim = &place.map_or_else(|| claim.clone(), SavedVolume::directory);
                     let meter = Meter::default();
                     let filling = self.fill_volume(node, pod, (claim, *count), &mut parts, &meter);
                     let place = (self.chain, node.id.as_str(), claim.as_str());

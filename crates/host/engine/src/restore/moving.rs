@@ -33,8 +33,14 @@ pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head 
     for subject in head.stopped_for_backup() {
         head.mark_for_backup(&subject, false);
     }
+    let nodes = saved
+        .subjects
+        .iter()
+        .filter(|(_, record)| record.pod && !record.retired);
+    head.mark_outdated_spec(false);
     head.edit_journal(|journal| {
         journal.keep_only_repairs();
+        journal.untouched = nodes.map(|(id, _)| id.clone()).collect();
         journal.restore = Some(Restore::Filling(id.to_owned()));
     });
     head.forget_other_copies();

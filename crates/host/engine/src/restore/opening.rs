@@ -13,7 +13,9 @@ use crate::backup::age::Identity;
 use crate::backup::contents::{FORMAT, HEIGHTS};
 use crate::backup::replicas::{self, Replica};
 use crate::backup::volumes::NodeVolumes;
-use crate::backup::{AgeError, ArchiveReader, Contents, Records, Unlock, part};
+use crate::backup::{
+    AgeError, ArchiveReader, Contents, Gaps, Records, Unlock, UnsavedVolume, part,
+};
 use crate::operate::network_hooks::Heights;
 use crate::status::certificates;
 use crate::{Error, ErrorContext as _, Result};
@@ -38,6 +40,22 @@ pub(super) struct Saved {
 }
 
 impl Saved {
+    /// Returns the volumes that the backup lacks, or has only in part.
+    pub(super) fn unsaved_volumes(&self) -> Vec<UnsavedVolume> {
+        let truncated = self.truncated.iter().map(|subject| UnsavedVolume {
+            subject: subject.clone(),
+            reason: "its copy is truncated".to_owned(),
+        });
+        let unsaved = self.contents.unsaved_volumes.iter().cloned();
+        unsaved.chain(truncated).collect()
+    }
+
+    /// Returns the nodes for which the backup has data, in the order in which it was copied.
+    pub(super) fn restored_nodes(&self) -> impl Iterator<Item = &String> {
+        let targets = self.copied.iter().flat_map(|node| self.targets(node));
+        targets.map(|(id, _)| id)
+    }
+
     /// Replaces the PVC names from the backup with the PVC names of the restored nodes. The names differ only if the original node used a
     /// PVC that the user provided through `nodeClaims`.
     pub(super) fn rename_claims(&mut self, nodes: &[NodeVolumes]) {
@@ -123,7 +141,7 @@ impl Saved {
     }
 }
 
-/// A backup that is complete and undamaged.
+/// A backup that is undamaged.
 pub struct Verified {
     /// The third-party plugin builds that a restore needs. The flag next to each build is true if the backup contains the build.
     pub plugins: Vec<(chain_model::spec::OutsidePlugin, bool)>,
@@ -131,41 +149,26 @@ pub struct Verified {
     pub contents: Contents,
     /// The uncompressed size of all volumes.
     pub volume_bytes: u64,
+    /// The keys and volumes that the backup lacks.
+    pub gaps: Gaps,
+    /// Messages about node and CA certificates that have expired or will expire soon.
+    pub expiries: Vec<String>,
 }
 
-/// Decrypts and decompresses a whole backup, and checks that it has the chain's state and all keys. Needs no cluster.
+/// Decrypts and decompresses a whole backup, and checks that it has the chain's state. Needs no cluster.
 pub fn verify(path: &Path, unlock: &Unlock) -> Result<Verified> {
-    Ok(verify_copies(path, unlock)?.0)
-}
-
-/// Like [`verify`], but also returns the IDs of the nodes whose data in the backup is truncated. Fails if that affects half of the nodes or
-/// more.
-pub fn verify_copies(path: &Path, unlock: &Unlock) -> Result<(Verified, BTreeSet<String>)> {
-    let (verified, truncated, _) = verify_with_expiry(path, unlock)?;
-    Ok((verified, truncated))
-}
-
-/// Like [`verify_copies`], but also returns messages about node and CA certificates that have expired or will expire soon.
-pub fn verify_with_expiry(
-    path: &Path,
-    unlock: &Unlock,
-) -> Result<(Verified, BTreeSet<String>, Vec<String>)> {
     let saved = read(path, unlock)?;
     let head = saved.records.check()?;
     let mut revisions = saved.records.revisions.iter();
     let latest = revisions.find(|revision| revision.number == head.revision);
     let public = latest.and_then(|revision| saved.records.public.get(&revision.public));
-    let expiries = public.map_or_else(Vec::new, |public| certificates::of_backup(head, public));
-    if !saved.truncated.is_empty() && 2 * saved.truncated.len() >= saved.copied.len() {
-        let (path, nodes) = (path.to_owned(), Vec::from_iter(saved.truncated).join(", "));
-        return Err(RestoreError::TruncatedCopies { path, nodes }.into());
-    }
-    let verified = Verified {
+    Ok(Verified {
         plugins: saved.records.builds(head.revision),
-        contents: saved.contents,
+        gaps: Gaps::new(head, saved.unsaved_volumes()),
+        expiries: public.map_or_else(Vec::new, |public| certificates::of_backup(head, public)),
         volume_bytes: saved.volume_bytes,
-    };
-    Ok((verified, saved.truncated, expiries))
+        contents: saved.contents,
+    })
 }
 
 /// Checks that one of the private keys in `keys` can decrypt the backup. Returns `None` if `keys` is empty and the backup is encrypted with

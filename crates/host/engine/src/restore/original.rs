@@ -1,7 +1,10 @@
 //! Checks that the chain is not running anywhere else before it is restored. Also records the restored chain's location in the state of the
 //! original chain and of any other copies, so that they refuse to start.
 
+use std::collections::BTreeSet;
+
 use chain_cluster::{ClusterStore, Connection};
+use chain_model::state::Head;
 use chain_process::suggestion::suggest;
 
 use super::RestoreError;
@@ -16,35 +19,43 @@ use crate::{Engine, Progress, Result};
 pub(super) async fn find(
     engine: &Engine,
     connection: &Connection,
-    contents: &Contents,
+    (contents, head): (&Contents, &Head),
     original_is_gone: bool,
 ) -> Result<Vec<OtherCopy>> {
-    let (chain, origin) = (&contents.chain, &contents.origin);
-    let search = CopySearch {
-        flags: &engine.connect,
-        here: connection,
-        chain,
-        uid: &contents.uid,
-    };
+    let (chain, search) = (
+        &contents.chain,
+        CopySearch::new(&engine.connect, connection, head),
+    );
     let mut copies = search.in_cluster().await?;
-    match search.at(origin).await {
-        Lookup::Found(copy)
-            if copies.iter().all(|known| {
-                known.context != copy.context
-                    || known.connection.namespace != copy.connection.namespace
-            }) =>
-        {
-            copies.push(*copy);
+    // The original records where earlier restores have put the chain. That may be another cluster, or a namespace that is not listed.
+    let (mut places, mut seen) = (vec![contents.origin.clone()], BTreeSet::new());
+    while let Some(place) = places.pop() {
+        if !seen.insert(place.clone()) {
+            continue;
         }
-        Lookup::Unknown(reason) if !original_is_gone => {
-            return Err(RestoreError::OriginalUnknown {
-                chain: chain.clone(),
-                origin: origin.clone(),
-                reason,
+        match search.at(&place).await {
+            Lookup::Found(copy) => {
+                places.extend(copy.head.other_copies::<Origin>().restored_to);
+                let is_same = |known: &OtherCopy| {
+                    known.context == copy.context
+                        && known.connection.namespace == copy.connection.namespace
+                };
+                if !copies.iter().any(is_same) {
+                    copies.push(*copy);
+                }
             }
-            .into());
+            Lookup::Orphaned(error) => return Err((*error).into()),
+            Lookup::Unknown(reason) if !original_is_gone => {
+                let (chain, origin) = (chain.clone(), place);
+                return Err(RestoreError::OriginalUnknown {
+                    chain,
+                    origin,
+                    reason,
+                }
+                .into());
+            }
+            Lookup::Unknown(_) | Lookup::Missing => {}
         }
-        _ => {}
     }
     if let Some(copy) = copies.iter().find(|copy| copy.is_running()) {
         let (chain, stop) = (chain.clone(), copy.target(suggest!("stop", chain, "--all")));

@@ -53,7 +53,7 @@ enum Obstacle {
 }
 
 /// Returns the IDs of the nodes that could be voters. If no plugin has the hook `quorum`, every node could be a voter.
-fn possible_voters(chain: &ChainContext) -> Nodes {
+pub(super) fn possible_voters(chain: &ChainContext) -> Nodes {
     let quorum_hooks = || hooks(&chain.services, QUORUM);
     let may_vote = |kind: &str| {
         quorum_hooks().next().is_none()
@@ -77,7 +77,7 @@ pub(super) async fn nodes_to_hold(chain: &ChainContext) -> Result<Nodes> {
 }
 
 /// Returns whether these nodes can commit without any other node. If the quorum is unknown, assumes that they can.
-fn can_commit(quorums: &[Group], nodes: &Nodes) -> bool {
+pub(super) fn can_commit(quorums: &[Group], nodes: &Nodes) -> bool {
     let start = Change {
         returning: nodes.clone(),
         ..Change::default()
@@ -141,8 +141,7 @@ impl Starter<'_> {
     /// Returns whether the user accepts that the other parties' newer blocks are lost. If so, the restore skips the comparison of block
     /// heights.
     pub(super) async fn accepts_data_loss(&self) -> Result<bool> {
-        let mut intent = self.engine.intent.clone();
-        intent.allow_data_loss |= self.plan.allows_data_loss;
+        let intent = &self.engine.intent;
         if intent.allow_data_loss {
             let effect = "replaces all blocks that the network has committed since the backup";
             let step = Step::deletion("starting the restored voters", vec![effect.to_owned()]);
@@ -186,7 +185,6 @@ impl Starter<'_> {
         let (mut since, mut reached) = (Instant::now(), Heights::new());
         let (mut confirmations, mut reported) = (0, String::new());
         loop {
-            let ready = chain.ready_nodes().await?;
             let view = hooks.detailed_view(&observers, true).await?;
             let heights = hooks.heights(observers.clone()).await?;
             let quorums = if is_saved_quorum {
@@ -194,7 +192,7 @@ impl Starter<'_> {
             } else {
                 &view.needs.quorums
             };
-            let has_answered = !ready.is_disjoint(&voters)
+            let has_answered = heights.keys().any(|id| voters.contains(id))
                 || view
                     .parties
                     .members
@@ -272,11 +270,8 @@ impl Starter<'_> {
             .nodes()
             .map(|node| node.id.clone())
             .filter(|id| !observers.contains(id));
-        self.apply(
-            Stopped::Some(waiting.collect()),
-            self.plan.request.options(),
-        )
-        .await?;
+        self.apply(Stopped::Some(waiting.collect()), self.plan.options())
+            .await?;
         Ok(Vec::from_iter(observers))
     }
 

@@ -10,12 +10,14 @@ use std::time::Duration;
 use chain_cluster::readiness::prevents_start;
 use chain_cluster::{ClusterError, watch};
 use chain_model::spec::Stopped;
+use chain_model::state::journal::Journal;
 use chain_operate::observe::is_observed;
 use chain_plugin_sdk::quorum::Group;
 use chain_render::stopped::stopped;
 use chain_runtime::contract::Subject;
 use tokio::time::Instant;
 
+use super::checks::Stage;
 use super::{Plan, RestoreError};
 use crate::backup::volumes::workload_id;
 use crate::backup::{BackupEvent, volumes};
@@ -80,14 +82,18 @@ impl Starter<'_> {
         let (plan, chain) = (self.plan, self.chain);
         let mut named = plan.file.spec.stopped.clone().unwrap_or_default();
         let mut left_stopped = stopped(&named, &chain.topology.subjects)?;
-        let mut unusable = &plan.saved.truncated | &plan.without_keys;
+        let mut journal = chain.head.journal();
+        let survivors = std::mem::take(&mut journal.untouched);
+        let unsaved = plan.saved.unsaved_volumes().into_iter();
+        let unsaved: BTreeSet<String> = unsaved.map(|volume| volume.subject).collect();
+        let mut unusable = &(&unsaved - &survivors) | &plan.without_keys;
         if chain
             .head
             .subjects
             .keys()
             .any(|id| !chain.head.unsaved_keys(id).is_empty())
         {
-            for node in chain.nodes() {
+            for node in chain.nodes().filter(|node| !survivors.contains(&node.id)) {
                 let (_, workload) = volumes::workload(chain, node).await?;
                 unusable.extend(
                     volumes::needs_unsaved_keys(&chain.head, &workload).then(|| node.id.clone()),
@@ -98,18 +104,27 @@ impl Starter<'_> {
             left_stopped.extend(unusable.iter().cloned());
             named = Stopped::Some(left_stopped.iter().cloned().collect());
         }
-        let mut journal = chain.head.journal();
         let held = std::mem::take(&mut journal.unconfirmed);
         unusable.extend(journal.held_down().cloned());
         left_stopped.extend(unusable.iter().cloned());
         let is_stopped = named == Stopped::All(true);
-        let copied = plan
+        // Sort the nodes by the age of their data: no data, the copies in the backup, and the surviving volumes.
+        let mut copied: Vec<&String> = plan
             .saved
-            .copied
-            .iter()
-            .flat_map(|node| plan.saved.targets(node))
-            .map(|(id, _)| id);
-        let copied: Vec<&String> = copied.collect();
+            .restored_nodes()
+            .filter(|id| !survivors.contains(*id))
+            .collect();
+        let empty = journal.partial.iter().flat_map(|partial| &partial.lost);
+        let empty: Vec<&String> = empty
+            .filter(|id| !copied.contains(id) && !survivors.contains(*id))
+            .collect();
+        copied.splice(..0, empty);
+        let has_older_data = !copied.is_empty();
+        copied.extend(
+            survivors
+                .iter()
+                .filter(|_| has_older_data || !plan.is_partial),
+        );
         let live: Vec<&String> = copied
             .iter()
             .copied()
@@ -137,7 +152,7 @@ impl Starter<'_> {
         let resuming = edit_head(&chain.store, |head| {
             // Restore the list of plugin hooks that were pending at backup time. These hooks are called when the nodes are running.
             for (id, record) in &mut head.subjects {
-                if let Some(then) = saved.get(id) {
+                if let Some(then) = saved.get(id).filter(|_| plan.stage != Stage::Exists) {
                     record.due.extend(then.due.iter().cloned());
                 }
             }
@@ -149,18 +164,20 @@ impl Starter<'_> {
         } else {
             let options = Options {
                 postpone_hooks: false,
-                ..plan.request.options()
+                ..plan.options()
             };
             self.apply(named.clone(), options).await?;
         }
-        edit_journal(&chain.store, |journal| journal.restore = None).await?;
+        edit_journal(&chain.store, Journal::end_restore).await?;
         let is_unordered = !live.is_empty() && plan.saved.heights.is_none();
-        let is_suspect = is_unordered && self.warn_of_ignored_rules().await?;
+        let is_mixed = has_older_data && !survivors.is_empty() && !is_stopped;
+        let is_suspect = (is_unordered && self.warn_of_ignored_rules().await?) || is_mixed;
         if is_suspect || (plan.request.wait && !is_stopped) {
             let options = Options {
                 wait: true,
+                skip_probe: !plan.request.wait,
                 test_transaction: plan.request.wait,
-                ..plan.request.options()
+                ..plan.options()
             };
             let checked = self.apply(named, options).await;
             checked.inspect_err(|_| self.progress.emit(BackupEvent::Unhealthy(&chain.resolved)))?;
@@ -201,7 +218,7 @@ impl Starter<'_> {
         }
         let options = Options {
             allow_quorum_loss: true,
-            ..self.plan.request.options()
+            ..self.plan.options()
         };
         self.apply(named.clone(), options).await
     }
@@ -290,7 +307,7 @@ impl Starter<'_> {
             left_stopped.contains(&node.id) || (is_later && stopped.contains(&node.id))
         });
         let waiting = waiting.map(|node| node.id.clone()).collect();
-        self.apply(Stopped::Some(waiting), self.plan.request.options())
+        self.apply(Stopped::Some(waiting), self.plan.options())
             .await
     }
 
@@ -324,7 +341,11 @@ impl Starter<'_> {
             let ready = ready_nodes(&self.chain.clusters, name, &nodes).await?;
             let answers = hooks.heights(stage.iter().cloned().collect()).await?;
             let may_skip = is_alone && start.elapsed() >= ALONE.min(timeout);
-            if answers.is_empty() && (ready.len() == nodes.len() || may_skip) {
+            // If the nodes reported their heights to the backup, the first quorum must do so again.
+            if answers.is_empty()
+                && (is_alone || wanted.is_empty())
+                && (ready.len() == nodes.len() || may_skip)
+            {
                 return Ok(answers);
             }
             let pending = nodes.iter().find_map(|node| {

@@ -24,15 +24,11 @@ pub fn needs_repair(services: &[ResolvedService], kind: &str) -> bool {
     })
 }
 
-/// Finds the chain's PVCs that are missing or being deleted. `applied` lists the objects that should exist. `subjects` lists all subjects
-/// of the chain, and the callback `is_checked` selects the nodes to check. Sends one request per namespace.
-pub async fn find<'a>(
-    clusters: &Clusters,
-    chain: &str,
-    subjects: &[Subject],
-    is_checked: impl Fn(&Subject) -> bool,
+/// Returns the PVCs among `applied`, each with its node and the name of its volume.
+pub(crate) fn claims_of_nodes<'a, 's>(
+    subjects: &'s [Subject],
     applied: impl Iterator<Item = &'a ObjectId>,
-) -> Result<LostVolumes, ClusterError> {
+) -> Vec<(&'a ObjectId, &'s Subject, &'a str)> {
     let workloads: BTreeMap<(&str, &str, &str), &Subject> = subjects
         .iter()
         .filter(|subject| !subject.foreign)
@@ -48,7 +44,20 @@ pub async fn find<'a>(
             Some((id, *node, volume))
         })
     });
-    let claims: Vec<_> = claims.filter(|(_, node, _)| is_checked(node)).collect();
+    claims.collect()
+}
+
+/// Finds the chain's PVCs that are missing or being deleted. `applied` lists the objects that should exist. `subjects` lists all subjects
+/// of the chain, and the callback `is_checked` selects the nodes to check. Sends one request per namespace.
+pub async fn find<'a>(
+    clusters: &Clusters,
+    chain: &str,
+    subjects: &[Subject],
+    is_checked: impl Fn(&Subject) -> bool,
+    applied: impl Iterator<Item = &'a ObjectId>,
+) -> Result<LostVolumes, ClusterError> {
+    let mut claims = claims_of_nodes(subjects, applied);
+    claims.retain(|(_, node, _)| is_checked(node));
     let mut lost = LostVolumes::new();
     for (cluster, connection) in clusters.all() {
         let here = || claims.iter().filter(|(id, ..)| id.cluster == cluster);

@@ -1,6 +1,7 @@
 //! Finds out whether a chain runs in another place. After a restore, two copies have the same keys. If both run, their nodes
 //! sign conflicting blocks.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chain_process::text::compose;
@@ -8,7 +9,10 @@ use chain_process::text::compose;
 use super::{StoredError, StoredEvent};
 use crate::backup::Origin;
 use crate::{Progress, Result};
+use chain_cluster::live::is_of_chain;
+use chain_cluster::lost_record::objects_in;
 use chain_cluster::preflight::{NamespaceState, cluster_uid, namespace_state};
+use chain_cluster::readiness::readiness;
 use chain_cluster::{ClusterError, ClusterStore, ConnectFlags, Connection, heads};
 use chain_model::state::{Head, Phase, Store as _, StoreError};
 use chain_process::suggestion::{Suggestion, suggest};
@@ -46,6 +50,8 @@ pub enum Lookup {
     Missing,
     /// The chain exists in that place.
     Found(Box<OtherCopy>),
+    /// The chain has lost its state in that place, but this workload still runs there.
+    Orphaned(Box<StoredError>),
     /// The place cannot be checked, for this reason.
     Unknown(String),
 }
@@ -80,9 +86,26 @@ pub struct CopySearch<'a> {
     pub chain: &'a str,
     /// The chain's UID.
     pub uid: &'a str,
+    /// The chain's secondary namespaces in its primary cluster.
+    pub namespaces: BTreeSet<String>,
 }
 
-impl CopySearch<'_> {
+impl<'a> CopySearch<'a> {
+    /// Prepares the search for the chain with this state record.
+    pub fn new(flags: &'a ConnectFlags, here: &'a Connection, head: &'a Head) -> Self {
+        let home = head.subjects.get("chain").map(|record| &record.namespace);
+        let records = head.subjects.values();
+        let others =
+            records.filter(|record| record.cluster.is_empty() && Some(&record.namespace) != home);
+        Self {
+            flags,
+            here,
+            chain: &head.chain,
+            uid: &head.uid,
+            namespaces: others.map(|record| record.namespace.clone()).collect(),
+        }
+    }
+
     /// Returns the copies in other namespaces of this cluster. The result is empty if the user may not list chains in all namespaces.
     pub async fn in_cluster(&self) -> Result<Vec<OtherCopy>, ClusterError> {
         let found = match heads(self.here, None).await {
@@ -115,7 +138,7 @@ impl CopySearch<'_> {
                 return Ok(Lookup::Missing);
             }
             let there = self.here.in_namespace(&place.namespace);
-            return self.read(there, self.flags).await;
+            return self.read(there, self.flags, &BTreeSet::new()).await;
         }
         if place.context.is_empty() {
             return Ok(Lookup::Unknown(
@@ -133,10 +156,16 @@ impl CopySearch<'_> {
             let reason = format!("context {:?} points to another cluster", place.context);
             return Ok(Lookup::Unknown(reason));
         }
-        self.read(there, &flags).await
+        self.read(there, &flags, &self.namespaces).await
     }
 
-    async fn read(&self, there: Connection, flags: &ConnectFlags) -> Result<Lookup, ClusterError> {
+    /// Reads the chain's state. If it is missing, looks for running workloads in its namespace, and in the namespaces `others`.
+    async fn read(
+        &self,
+        there: Connection,
+        flags: &ConnectFlags,
+        others: &BTreeSet<String>,
+    ) -> Result<Lookup, ClusterError> {
         let store = ClusterStore::new(&there, self.chain, self.uid, &there.namespace);
         match store.load_head().await {
             Ok(Some(stored)) if stored.head.uid == self.uid => {
@@ -146,7 +175,26 @@ impl CopySearch<'_> {
                     head: stored.head,
                 })))
             }
-            Ok(_) | Err(StoreError::HomeElsewhere { .. }) => Ok(Lookup::Missing),
+            Ok(_) | Err(StoreError::HomeElsewhere { .. }) => {
+                let namespaces = others.iter().chain([&there.namespace]);
+                let mut objects = objects_in(&there, "", self.chain, namespaces)
+                    .await?
+                    .into_iter();
+                let running = objects.find(|(id, object)| {
+                    id.group == "apps"
+                        && is_of_chain(object, self.uid)
+                        && readiness(object).wanted > 0
+                });
+                let restore = suggest!("restore", "FILE", "-i", "KEY_FILE")
+                    .in_context(flags.context.as_deref().unwrap_or_default());
+                Ok(running.map_or(Lookup::Missing, |(workload, _)| {
+                    Lookup::Orphaned(Box::new(StoredError::CopyWithoutState {
+                        chain: self.chain.to_owned(),
+                        workload,
+                        restore: Box::new(restore.in_namespace(&there.namespace)),
+                    }))
+                }))
+            }
             Err(error) => Err(error.into()),
         }
     }
@@ -160,7 +208,10 @@ impl CopySearch<'_> {
     ) -> Result<(), StoreError> {
         let mut recorded = head.other_copies::<Origin>();
         for place in std::mem::take(&mut recorded.restored_to) {
-            if matches!(self.at(&place).await, Lookup::Found(_)) {
+            if matches!(
+                self.at(&place).await,
+                Lookup::Found(_) | Lookup::Orphaned(_)
+            ) {
                 recorded.restored_to.insert(place);
             }
         }
@@ -182,6 +233,7 @@ impl CopySearch<'_> {
             match self.at(place).await {
                 Lookup::Found(copy) => copies.push(*copy),
                 Lookup::Missing => {}
+                Lookup::Orphaned(error) => return Err((*error).into()),
                 Lookup::Unknown(reason) if is_replacement => {
                     let (chain, home) = (chain.to_owned(), self.here.namespace.clone());
                     let place = Box::new(place.clone());
@@ -225,5 +277,13 @@ async fn is_cluster_of(connection: &Connection, place: &Origin) -> Result<bool, 
         );
     }
     let uid = cluster_uid(connection).await?;
+    // Many clusters share a URL such as `https://127.0.0.1:6443`. Without the UID of the cluster, that of the namespace is better evidence.
+    if (uid.is_empty() || place.cluster_uid.is_empty())
+        && !place.namespace_uid.is_empty()
+        && let NamespaceState::Exists { uid, .. } =
+            namespace_state(connection, &place.namespace).await?
+    {
+        return Ok(uid == place.namespace_uid);
+    }
     Ok(place.is_in(&connection.server, &uid))
 }

@@ -4,7 +4,7 @@ use super::head::name_of_id;
 use super::head::{Head, Lock, Phase};
 use crate::finding::{Code, Finding, Remedy};
 use crate::reasons::list;
-use chain_process::suggestion::suggest;
+use chain_process::suggestion::{Suggestion, suggest};
 use std::collections::BTreeSet;
 
 /// The hook that checks the health of a restarted node.
@@ -88,6 +88,14 @@ impl Head {
                 Some("with the same backup file, run".to_owned()),
                 Remedy::Restore,
             )
+        } else if self.is_being_rebuilt() {
+            let reset =
+                Suggestion::kubectl(["delete", "configmap", &format!("chain-{}", self.chain)])
+                    .in_namespace(home);
+            let lead = format!(
+                "run the original `create` command again; to restore a backup instead, first run: {reset}"
+            );
+            (Some(lead), Remedy::Manual)
         } else if self.revision == 0 {
             let purge = suggest!("delete", self.chain, "--purge").in_namespace(home);
             (
@@ -111,6 +119,30 @@ impl Head {
         };
         code.error(self.unfinished_change(), lead)
             .resolved_by(remedy, &self.chain, home)
+    }
+
+    /// Returns how to recover a chain whose state `ConfigMap` is missing.
+    pub fn lost_state_hint(chain: &str, home: &str) -> String {
+        format!(
+            "to bring back the state and keep the surviving nodes, run `{}`; without a backup, repeat your `{}` command",
+            suggest!("restore", "FILE", "-i", "KEY_FILE").in_namespace(home),
+            suggest!("create", chain).in_namespace(home)
+        )
+    }
+
+    /// Returns whether `create` has rebuilt this record from surviving key Secrets, but has stored no spec yet.
+    pub fn is_being_rebuilt(&self) -> bool {
+        self.revision == 0 && self.has_outdated_spec()
+    }
+
+    /// Returns how to store a spec that matches the objects that survived the loss of the state.
+    pub fn outdated_spec_hint(&self, home: &str) -> String {
+        let [diff, apply] = ["diff", "apply"].map(|verb| suggest!(verb, self.chain));
+        format!(
+            "to see the differences, run `{}`; then apply your current chain file: {}",
+            diff.in_namespace(home),
+            apply.with(["-f", "FILE"]).in_namespace(home)
+        )
     }
 
     /// Returns whether `delete` holds the lock, or was killed while it held the lock.
@@ -174,6 +206,12 @@ impl Head {
                 .map(|id| format!("stopped node {}", name_of_id(id)));
             let left: Vec<String> = paused
                 .chain(journal.temporary.iter().map(ToString::to_string))
+                .chain(
+                    journal
+                        .undo
+                        .iter()
+                        .map(|undo| format!("the effects of {}", undo.operation)),
+                )
                 .collect();
             let left = list(&left.iter().map(String::as_str).collect::<Vec<_>>());
             add(

@@ -59,6 +59,8 @@ pub const MIN_DOMAINS: usize = 3;
 pub const KEEP: &str = "chain.dev/keep";
 /// If this annotation is `true` on the state `ConfigMap`, a tool such as Argo CD or Flux applies the chain from Git.
 pub const GITOPS: &str = "chain.dev/gitops";
+/// The annotation on a namespace that a command has created for a chain. Its value is `PRIMARY_NAMESPACE/CHAIN`.
+pub const CREATED_FOR: &str = "chain.dev/created-for";
 /// The label with the name of the tool that manages the object.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// The value of [`MANAGED_BY`].

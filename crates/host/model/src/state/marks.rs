@@ -32,6 +32,10 @@ const IRREVERSIBLE: &str = "chain.dev/irreversible-revision";
 /// The name of the state entry that lists the key Secrets that were already missing when a backup was taken. This entry exists in backups
 /// and in restored chains.
 const LOST_KEYS: &str = "chain.dev/lost-keys";
+/// The name of the state entry that is set while the chain's objects may be newer than its stored spec.
+const OUTDATED_SPEC: &str = "chain.dev/outdated-spec";
+/// The name of the state entry that holds the user of each connection Secret.
+const CONNECT_USERS: &str = "chain.dev/connect-users";
 /// The name of the state entry in which version 0.1.0 stores the pod name of its latest scheduled job. The lock alone does not show that
 /// such a job is running, because that version releases the lock while it copies a node's data.
 const SCHEDULED_POD: &str = "chain.dev/scheduled-pod";
@@ -172,12 +176,46 @@ impl Head {
         self.parsed_mark(subject, LOST_KEYS).unwrap_or_default()
     }
 
-    /// Records that one of a subject's key Secrets is missing from the backup.
-    #[doc(hidden)]
-    pub fn mark_unsaved_keys(&mut self, subject: &str, secret: &str) {
-        let mut secrets = self.unsaved_keys(subject);
-        secrets.insert(secret.to_owned());
-        self.set_mark(subject, LOST_KEYS, Some(json!(secrets)));
+    /// Replaces the list of the key Secrets that are missing from the backup. Each entry is the ID of a subject and the name of a Secret.
+    pub fn set_unsaved_keys<'a>(
+        &mut self,
+        secrets: impl Iterator<Item = (&'a String, &'a String)>,
+    ) {
+        for record in self.subjects.values_mut() {
+            record.state.remove(LOST_KEYS);
+        }
+        for (subject, secret) in secrets {
+            let mut names = self.unsaved_keys(subject);
+            names.insert(secret.clone());
+            self.set_mark(subject, LOST_KEYS, Some(json!(names)));
+        }
+    }
+
+    /// Returns whether the state was rebuilt beside surviving objects, which may be newer than the stored spec.
+    pub fn has_outdated_spec(&self) -> bool {
+        self.mark(CHAIN, OUTDATED_SPEC).is_some()
+    }
+
+    /// Records whether the chain's objects may be newer than its stored spec. Older versions would revert them, and are locked out.
+    pub fn mark_outdated_spec(&mut self, is_outdated: bool) {
+        self.set_mark(CHAIN, OUTDATED_SPEC, is_outdated.then_some(true.into()));
+        if is_outdated {
+            self.require_this_host();
+        }
+    }
+
+    /// Returns the user whose credentials each entry of `spec.connectSecrets` holds.
+    pub fn connect_users(&self) -> BTreeMap<String, String> {
+        self.parsed_mark(CHAIN, CONNECT_USERS).unwrap_or_default()
+    }
+
+    /// Replaces the result of [`Self::connect_users`].
+    pub fn set_connect_users(&mut self, users: &BTreeMap<String, String>) {
+        self.set_mark(
+            CHAIN,
+            CONNECT_USERS,
+            (!users.is_empty()).then(|| json!(users)),
+        );
     }
 
     /// Records that a failed revision cannot be rolled back.

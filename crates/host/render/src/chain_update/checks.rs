@@ -25,7 +25,11 @@ pub(super) fn check_verb(
         });
     }
     // Keep a partially restored chain stopped, because its nodes would start with incomplete data.
-    if head.restored_backup().is_some() && resolved.spec.stopped != Some(Stopped::All(true)) {
+    // If a part of the chain has survived, the journal keeps only the lost nodes stopped.
+    if head.restored_backup().is_some()
+        && head.journal().partial.is_none()
+        && resolved.spec.stopped != Some(Stopped::All(true))
+    {
         return Err(ChainUpdateError::HalfRestored {
             chain: head.chain.clone(),
         });

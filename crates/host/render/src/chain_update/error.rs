@@ -6,6 +6,7 @@ use crate::manifest::Problem;
 use crate::parties::PartyError;
 use crate::run::PipelineError;
 use crate::stopped::StopError;
+use chain_model::spec::schedule::{PUBLISHED_HINT, PUBLISHED_REASON};
 use chain_model::state::CurrentHolder;
 use chain_model::state::StoreError;
 use chain_model::state::labels::head_name;
@@ -140,6 +141,9 @@ pub enum ChainUpdateError {
         /// The chain's name.
         chain: String,
     },
+    /// Anyone could decrypt the backups of the named schedule.
+    #[error("schedules.{0}.backup.recipients: {PUBLISHED_REASON}{HINT}{PUBLISHED_HINT}")]
+    PublishedRecipient(String),
     /// The state record changed while the plan was being computed.
     #[error("chain `{chain}` is being changed by another command{HINT}run the same command again")]
     HeadConflict {

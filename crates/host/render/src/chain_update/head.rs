@@ -129,10 +129,10 @@ pub(super) fn update_subjects(
                 ..SubjectRecord::default()
             });
         record.parent.clone_from(&subject.parent);
-        if chain_runtime::addon::addon_of(subject).is_some() {
-            // Update whether the subject has a pod, because another version of the plugin may add or remove the pod.
-            record.pod = subject.workload.is_some();
-        } else if record.is_addon() {
+        // Another version of an add-on may add or remove its pod, and a record that was rebuilt from a key Secret does not know it.
+        record.pod = subject.workload.is_some();
+        record.kind.clone_from(&subject.kind);
+        if chain_runtime::addon::addon_of(subject).is_none() && record.is_addon() {
             record
                 .state
                 .insert(chain_model::addon::STACK_MARK.to_owned(), true.into());

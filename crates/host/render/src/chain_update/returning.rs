@@ -40,10 +40,11 @@ pub(super) fn keys(
                 .entry(subject.id.clone())
                 .or_default()
                 .extend(entries);
-        } else if head
-            .subjects
-            .get(&subject.id)
-            .is_some_and(|record| record.retired)
+        } else if !head.has_outdated_spec()
+            && head
+                .subjects
+                .get(&subject.id)
+                .is_some_and(|record| record.retired)
             && subject
                 .workload
                 .as_ref()

@@ -21,6 +21,7 @@ use super::{
 };
 use crate::budget::Budget;
 use crate::connect::secret as connect_secret;
+use crate::connect::secret_users::SecretUsers;
 use crate::exclusive::node_port_claims;
 use crate::expand::expand;
 use crate::manifest::{self, Finished};
@@ -33,6 +34,7 @@ use crate::resolve::outside::check_record;
 use crate::run::{Known, Outcome, PipelineError, run_within};
 use crate::shape::{Identity, shape};
 use crate::{addons, cluster_addresses, release_images, stopped};
+use chain_model::spec::schedule::{PUBLISHED_RECIPIENT, with_published_recipient};
 
 /// Warnings, each with the name of its plugin.
 type Notes = Vec<(String, Diagnostic)>;
@@ -126,6 +128,15 @@ impl<S: Store> Run<'_, S> {
         check_verb(self.verb, resolved, self.before, last)?;
         release_images::check(resolved, last)?;
         default_limits::check(resolved, last)?;
+        // A stored schedule must not block other changes. `doctor` reports it, and its runs fail.
+        let is_stored =
+            last.is_some_and(|last| last.spec.to_string().contains(PUBLISHED_RECIPIENT));
+        if let Some(name) = with_published_recipient(&resolved.spec.schedules)
+            .next()
+            .filter(|_| !is_stored)
+        {
+            return Err(ChainUpdateError::PublishedRecipient(name.clone()));
+        }
         volume_sizes::check(&resolved.spec, self.stored_spec())?;
         let replacements = replacement::check(resolved, last, |resolved| {
             let (foreign, now_ms) = (
@@ -338,6 +349,14 @@ impl<S: Store> Run<'_, S> {
         if settings.keep_files {
             outcome.files = rendered_files(outcome);
         }
+        let users = SecretUsers {
+            resolved,
+            head,
+            outcome,
+            settings,
+        };
+        let users = Box::pin(users.find(last, stored)).await?;
+        head.set_connect_users(&users);
         let rendering = connect_secret::render(store, resolved, outcome, (head, last), settings);
         let connect_secrets = Box::pin(rendering).await?;
         let describing =
@@ -357,6 +376,7 @@ impl<S: Store> Run<'_, S> {
         let (mut shape, mut parts) = shape(resolved, outcome, identity);
         let is_stopped = phase == Phase::Stopped;
         addons::layout::add(&mut shape, &mut parts, resolved, &for_addons);
+        crate::growing_volumes::size(&mut shape, resolved, head, before.zip(last));
         shared_claims::add_checks(&mut shape, head, before, last);
         shape.connect_secrets = connect_secrets.objects;
         shape.schedules = crate::schedules::objects(&resolved.spec, &shape, is_stopped);

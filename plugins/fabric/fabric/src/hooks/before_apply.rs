@@ -10,7 +10,7 @@ mod members;
 
 use std::cell::RefCell;
 
-use chain_plugin_sdk::async_operation::AsyncOperation;
+use chain_plugin_sdk::async_operation::{AsyncOperation, join_all};
 use chain_plugin_sdk::before_apply::{Answer, Arguments};
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::rotate::staged;
@@ -20,7 +20,7 @@ use fabric_service::facts::OrgIdentity;
 use fabric_service::fault::{at as fault_at, refuse_with};
 use fabric_service::{Network, extra, item, kind, role};
 use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::client::context::{Channel, OperationContext, required_fact};
 use crate::client::hint;
@@ -29,6 +29,7 @@ use crate::config::revoked::{RevokedIdentities, remembered};
 use crate::config::{history, parties, votes};
 use crate::operations::identities::rotate::pem;
 use crate::operations::{ADMIN_KEYS, secrets_of};
+use crate::removed::Removed;
 use crate::report::report;
 
 /// The name of the hook.
@@ -84,6 +85,7 @@ struct SpecChange {
 
 impl SpecChange {
     async fn run(self) -> Result<Report, Diagnostics> {
+        Box::pin(self.check_new_channels()).await?;
         let mut answer = Answer::default();
         for channel in &self.context.channels {
             let planned = self.planned(&channel.id, &channel.about);
@@ -141,6 +143,37 @@ impl SpecChange {
             notes,
             ..report(self.lines.take().join("\n"), &json!(answer))
         })
+    }
+
+    /// Refuses to create a channel that an orderer already has, as after the restore of an older state. Its block 0 would differ.
+    async fn check_new_channels(&self) -> Result<(), Diagnostics> {
+        let (context, removed) = (&self.context, Removed::of(&self.context.network).channels);
+        if !self.arguments.plan || context.network.release.system_channel() {
+            return Ok(());
+        }
+        let added = self.arguments.changed.iter().filter_map(|(id, extra)| {
+            let name = id
+                .strip_prefix("channel/")
+                .filter(|name| !name.contains('/'))?;
+            let is_generated = extra.get("block").is_none_or(Value::is_null);
+            (is_generated && context.channel(id).is_err() && !removed.contains(name))
+                .then_some(name)
+        });
+        for name in added {
+            let orderers = context.orgs.iter().flat_map(|org| &org.orderers);
+            let answers =
+                join_all(orderers.map(|orderer| context.orderer_channel(orderer, name))).await;
+            if answers.iter().any(|answer| matches!(answer, Ok(Some(_)))) {
+                let message = format!(
+                    "the orderers already have a channel {name}, which the chain's state does not know"
+                );
+                let hint = format!(
+                    "to manage it, run `peer channel fetch oldest {name}.block -c {name}`, and set `block: {name}.block` on the channel"
+                );
+                return Err(refuse_with("channel", "/channels", message, hint));
+            }
+        }
+        Ok(())
     }
 
     /// When the user removes another party's bundle, warns if that party is still a channel member.

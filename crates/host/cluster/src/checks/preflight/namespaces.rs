@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::connect::Connection;
 use crate::error::ClusterError;
-use crate::labels::meta;
+use crate::labels::{CREATED_FOR, annotation, meta};
 use crate::object_api::ApiKind;
 
 /// The state of a namespace.
@@ -19,6 +19,8 @@ pub enum NamespaceState {
         uid: String,
         /// The namespace's labels.
         labels: BTreeMap<String, String>,
+        /// The value of [`CREATED_FOR`], or "" if no command has created the namespace.
+        created_for: String,
     },
     /// The namespace does not exist.
     Missing,
@@ -61,23 +63,25 @@ fn exists(object: &Value) -> NamespaceState {
     NamespaceState::Exists {
         uid: meta(object, "uid").to_owned(),
         labels,
+        created_for: annotation(object, CREATED_FOR).to_owned(),
     }
 }
 
 /// Creates a namespace if it is missing. Returns its resulting state and whether it was created.
 ///
-/// The namespace gets no chain labels, and is never modified or deleted afterward.
+/// The namespace gets `created_for` as its annotation [`CREATED_FOR`], and is never modified or deleted afterward.
 pub async fn ensure_namespace(
     connection: &Connection,
     name: &str,
+    created_for: &str,
 ) -> Result<(NamespaceState, bool), ClusterError> {
     let state = namespace_state(connection, name).await?;
     let Some(kind) = ApiKind::known("", "Namespace").filter(|_| state == NamespaceState::Missing)
     else {
         return Ok((state, false));
     };
-    let object =
-        serde_json::json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
+    let metadata = serde_json::json!({"name": name, "annotations": {CREATED_FOR: created_for}});
+    let object = serde_json::json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
     match connection.create(&kind, "", &object).await {
         Ok(made) => Ok((exists(&made), true)),
         Err(ClusterError::AlreadyExists { .. }) => {

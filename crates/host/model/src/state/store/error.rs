@@ -40,6 +40,8 @@ pub enum StoreError {
         whose: String,
         /// A suggested fix.
         hint: String,
+        /// Whether the owner is a chain with the same name and primary namespace, which has therefore lost its state.
+        is_orphaned: bool,
     },
     /// A key Secret that the state record lists is missing.
     #[error("key Secret {name:?} of {subject:?} is missing in {place}")]
