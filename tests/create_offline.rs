@@ -12,6 +12,7 @@ mod fabric_inputs;
 mod file_forms;
 #[cfg(unix)]
 mod folder;
+mod folder_guards;
 mod gitops;
 mod help;
 mod imported_genesis;

@@ -87,10 +87,15 @@ async fn the_services_keep_their_addresses_while_a_node_moves_and_returns() {
     let (_, status, _) = user.output("status test-chain --probe -o json");
     status.assert_contains("some nodes still run in their original workloads");
 
+    let calls = plane().stub(&user.admin.namespace, "find");
     // The takeover times out, because the test pods run no containers and the new node never catches up.
     user.fails("take-over test-chain node0 --timeout 20s --allow-quorum-loss")
         .assert_contains("take-over node0 --back");
     assert_eq!(pods().trim(), "pod/test-chain-0-0");
+    let chown = format!("/volumes/local-pvc/{FOLDER} ! -user 1000 -exec chown -h 1000:1000");
+    std::fs::read_to_string(calls)
+        .unwrap()
+        .assert_starts_with(&chown);
     user.run("take-over test-chain node0 --back --allow-quorum-loss");
     assert!(pods().trim().len() > "pod/test-chain-0-0".len());
 

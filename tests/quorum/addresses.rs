@@ -127,7 +127,7 @@ async fn besu_refuses_a_removed_party_until_it_joins_again() {
     alpha.run("join -f beta.yaml");
     arguments(&alpha).await.assert_lacks("banned");
 
-    alpha.run("apply ban --client-permissioned=true");
+    alpha.run("apply ban --client-permissioned=true --allow-quorum-loss");
     let before = arguments(&alpha).await;
     before.assert_contains("--max-peers=0");
     messages(&alpha, "join --remove beta --chain ban").assert_contains("restart no nodes");
@@ -212,7 +212,7 @@ async fn join_keeps_the_settings_of_a_chain_in_a_folder() {
     assert_eq!(settings(), before);
     beta.fails("join -f other.yaml --chain kept --output-dir out")
         .assert_contains("fingerprint");
-    beta.run("join --remove alpha --chain kept --output-dir out");
+    beta.run("join --remove alpha --chain kept --output-dir out --allow-quorum-loss");
     assert_eq!(settings(), before);
     beta.fails("join --remove alpha --chain kept --output-dir out")
         .assert_contains("alpha");

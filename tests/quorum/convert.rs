@@ -166,6 +166,8 @@ fn folders_of_keys_that_are_there_are_kept() {
         said.assert_contains("unlocked with an empty password");
         assert_eq!(keys.kept(&made), [true, true], "{account}");
         let chain = keys.command("convert qubernetes.yaml").stdout;
+        let key = std::fs::read_to_string(keys.home.path().join(folders[0]).join("nodekey"));
+        String::from_utf8_lossy(&chain).assert_lacks(key.unwrap().trim());
         std::fs::write(keys.home.path().join("chain.yaml"), chain).unwrap();
         assert_eq!(keys.kept(&keys.create("chain.yaml").0), [true, true]);
     }

@@ -141,7 +141,7 @@ async fn commands_agree_about_a_lost_quorum_and_a_bad_image() {
     let user = Operator::new(plane(), "agree").await;
     user.run("create t --stack quorum --consensus qbft --nodes 4 --expose-type ClusterIP --wait");
     let (code, _, notes) = user.output("apply t --nodes 2 --dry-run");
-    assert_eq!(code, Some(0), "{notes}");
+    assert_eq!(code, Some(1), "{notes}");
     for text in [
         "plan: remove",
         "this command would fail",

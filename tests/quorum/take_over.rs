@@ -109,6 +109,19 @@ async fn a_network_moves_node_by_node_and_back() {
     plan.assert_starts_with(
         "node1: would stop deployment/node1-deployment, then start statefulset/demo-node1",
     );
+    // The original pods are ready, but that does not show that their nodes work.
+    one.fails("take-over demo node1 --timeout 2s")
+        .assert_contains("other nodes are not ready: node2 (");
+    for node in 1..=4 {
+        let pod = reached(&one, &format!("node{node}"));
+        lead(
+            &pods,
+            &one.admin.namespace,
+            pod.trim().trim_start_matches("pod/"),
+            port,
+        );
+    }
+    plane().stub(&one.admin.namespace, "find");
     let moved = one.run("take-over demo node1");
     assert_eq!(
         moved.lines().last(),

@@ -130,7 +130,7 @@ async fn a_node_that_was_stopped_stays_so_until_it_is_started() {
     one.run("stop --all");
     assert_eq!(replicas("halts-node0").await, 0);
     wait_until_gone(&one.admin, "halts-node0-0").await;
-    one.run("status halts").assert_contains("Stopped");
+    one.output("status halts").1.assert_contains("Stopped");
     // Start a single node of a fully stopped chain.
     one.run("start node2");
     assert_eq!(replicas("halts-node2").await, 1);

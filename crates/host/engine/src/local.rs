@@ -1,6 +1,7 @@
 //! Renders a chain without a cluster: in memory, or into a folder.
 
 mod folder;
+mod folder_guards;
 mod gitops;
 
 use std::path::PathBuf;
@@ -43,6 +44,10 @@ pub enum FolderError {
         folder: PathBuf,
         keys: PathBuf,
     },
+    #[error(
+        "{0}{HINT}if this directory was never applied, or you have checked the running chain, use --allow-quorum-loss"
+    )]
+    Unsafe(String),
 }
 
 /// Checks that the spec can be rendered, so that the caller does not save a spec that `create` would refuse. Does nothing for the

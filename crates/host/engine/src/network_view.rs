@@ -81,9 +81,6 @@ pub struct OtherParties {
     pub waits: Vec<Wait>,
 }
 
-/// The other parties of several chains, by namespace and name of the chain.
-pub type PartiesByChain = BTreeMap<(String, String), OtherParties>;
-
 /// The members and quorums of a network. It combines the results of the `quorum` hooks of all plugins.
 #[derive(Debug, Default)]
 pub(crate) struct NetworkView {

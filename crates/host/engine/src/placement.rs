@@ -12,8 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_cluster::labels::{label, meta};
 use chain_cluster::scheduling;
 use chain_cluster::status::{ChainStatus, FaultTolerance};
-use chain_model::finding::{Code, Finding, Remedy, Severity};
-use chain_model::state::head::name_of_id;
+use chain_model::finding::{Finding, Severity};
 use chain_model::state::labels::ZONE;
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
 use chain_render::quorum::Needs;
@@ -28,7 +27,7 @@ use crate::network_view::{Liveness, NetworkView};
 use crate::operate::OperationEvent;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::status::Selection;
-use crate::status::network::{is_stopped, stopped_quorum_faults};
+use crate::status::network::stopped_quorum_faults;
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
 use crate::transaction::exclusive;
@@ -144,27 +143,6 @@ pub(crate) async fn check(
         findings.extend(advice::placement(&layout, &needs, name, home, false));
     }
     Ok(findings)
-}
-
-/// Returns a warning if the chain cannot commit without its stopped nodes. A wait skips those nodes, so it succeeds on such a chain.
-pub(crate) async fn halt_by_stopped_nodes(chain: &ChainContext) -> Option<Finding> {
-    let stopped = chain.stopped().ok().filter(|ids| !ids.is_empty())?;
-    let (reason, nodes) = if is_stopped(chain) {
-        ("all nodes are stopped".to_owned(), Vec::new())
-    } else {
-        let hooks = NetworkHooks::new(chain).ok()?;
-        let view = Box::pin(hooks.view(&[])).await.ok()?;
-        // The stored list of voters is not reliable if other parties can change it.
-        let mut needs = view.needs.all().filter(|_| !view.is_shared);
-        let lost = needs.find(|need| !need.holds(&|id| stopped.contains(id)))?;
-        let nodes = stopped.iter().filter(|id| lost.involves(id));
-        let nodes = nodes.map(|id| name_of_id(id).to_owned()).collect();
-        (format!("too few nodes run for {}", lost.name()), nodes)
-    };
-    let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
-    let finding =
-        Code::FaultTolerance.warning(format!("chain {name} is not ready: {reason}"), None);
-    Some(finding.resolved_by(Remedy::Start { nodes }, name, home))
 }
 
 fn host_name(cluster: &str, name: &str) -> String {

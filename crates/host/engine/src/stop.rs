@@ -129,7 +129,7 @@ impl Engine {
                 timeout: request.timeout,
             };
             let home = chain.clusters.of("")?;
-            let wait = || Box::pin(self.wait_with(home, &request, false, progress));
+            let wait = || Box::pin(self.wait(home, &request, progress));
             if let Err(error) = wait().await {
                 let started = chain.reload(self).await?;
                 if stop || !self.follow_catch_up(&started, |_| true, progress).await? {
@@ -169,12 +169,7 @@ impl Engine {
             );
             if request.other_copy_is_gone {
                 let head = &locked.head;
-                let search = CopySearch {
-                    flags: &self.connect,
-                    here: locked.clusters.of("")?,
-                    chain: &head.chain,
-                    uid: &head.uid,
-                };
+                let search = CopySearch::new(&self.connect, locked.clusters.of("")?, head);
                 Box::pin(search.forget_missing(head, &locked.store)).await?;
             }
             owned = self.own_as_it_is(&locked, &command, progress).await?;

@@ -16,6 +16,7 @@ use chain_plugin_sdk::async_operation::{StepRunner, join};
 use chain_plugin_sdk::quorum::{Group, Liveness, Rule};
 use chain_plugin_sdk::{Diagnostic, error};
 use chain_verdict::{Change, Outcome, Shortage, View, judge};
+use plugin_pods::members::NO_RESPONSE;
 use quorum_formats::address::Address;
 
 pub use self::encodings::{Client, Mismatch};
@@ -175,6 +176,12 @@ impl NetworkView {
             .filter(|member| member.state == Liveness::Down)
     }
 
+    /// Returns the IDs of this party's voters that have not answered.
+    pub fn silent_voters(&self) -> BTreeSet<String> {
+        let silent = self.voters().filter(|member| member.reason == NO_RESPONSE);
+        silent.map(|member| member.id.clone()).collect()
+    }
+
     /// Returns whether so many voters are down that the rest cannot form a quorum. Voters that only lag do not count as down. Voters with
     /// an unknown state do not count as down either, so only a new block proves that a quorum exists.
     pub fn has_lost_quorum(&self) -> bool {
@@ -243,6 +250,11 @@ impl NetworkView {
     /// Whether another operator's node is a direct peer.
     pub fn is_connected(&self, id: &str) -> bool {
         self.peers.get(id).is_some()
+    }
+
+    /// Like [`Self::is_connected`], but also true if no node lists its peers.
+    pub fn may_be_connected(&self, id: &str) -> bool {
+        !self.peers.are_listed || self.is_connected(id)
     }
 
     /// Returns this party's running voters that are not connected to the member `id`. Skips voters that have no peers at all.

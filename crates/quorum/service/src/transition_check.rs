@@ -47,6 +47,7 @@ pub fn operation() -> Operation {
         name: NAME.to_owned(),
         summary: "check that changed transitions are far enough in the future".to_owned(),
         hook: "before-change".to_owned(),
+        offline: true,
         ..Operation::default()
     }
 }
@@ -105,6 +106,7 @@ pub fn start(
             .collect(),
         has_others: crate::bootnodes::is_shared(&nodes, host),
         allow_quorum_loss: asked.allow_quorum_loss,
+        is_offline: asked.offline,
     };
     Ok(AsyncOperation::new(what.now_ms, |runner| query.run(runner)))
 }
@@ -138,6 +140,8 @@ struct Query {
     /// Whether other parties have nodes.
     has_others: bool,
     allow_quorum_loss: bool,
+    /// Whether the change goes to an output folder.
+    is_offline: bool,
 }
 
 impl Query {
@@ -152,6 +156,19 @@ impl Query {
                 "option `transitions` was removed, but the nodes would keep their stored transitions",
                 "keep the transitions that are already active in the list; `transitions: []` cancels all future transitions",
             ));
+        }
+        if self.is_offline {
+            // The height is unknown, so this refuses only what would be too early even for a new chain.
+            let mut notes = self.check_starts(0)?;
+            let blocks = self
+                .changed
+                .iter()
+                .filter(|start| matches!(start, Start::Block(_)));
+            notes.extend(blocks.map(|start| {
+                let message = format!("apply this directory only if all nodes can restart before {start}; the directory does not show the height");
+                warning("transitions", PATH, message)
+            }));
+            return Ok(report(String::new(), notes));
         }
         let height = match self.height(&runner).await {
             Ok(height) => height,

@@ -204,6 +204,7 @@ fn check_options() -> Operation {
         name: crate::operations::CHECK_OPTIONS.to_owned(),
         summary: "check that changed options keep the Services of the chain".to_owned(),
         hook: "before-change".to_owned(),
+        offline: true,
         ..Operation::default()
     }
 }

@@ -40,6 +40,7 @@ pub fn operation() -> Operation {
         summary: "choose the encoding with which all validators understand each other".to_owned(),
         hook: "choose-options".to_owned(),
         args: NodeArguments::schema(),
+        offline: true,
         ..Operation::default()
     }
 }
@@ -57,7 +58,10 @@ pub fn start(
     }
     let probe = ChainProbe::new(topology, host)?;
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
-        let running = change.nodes.iter().filter(|node| !node.change.is_stopped);
+        let running = change
+            .nodes
+            .iter()
+            .filter(|node| !node.change.is_stopped && !change.is_offline);
         let running = running.map(|node| node.change.id.as_str());
         let states = probe.states(&runner, running).await;
         let view = NetworkView::observe(&runner, &probe, &states).await;
@@ -100,6 +104,8 @@ struct Change {
     states_version: bool,
     may_restart: bool,
     allow_quorum_loss: bool,
+    /// Whether the change goes to an output folder, so that nothing observes its rollout.
+    is_offline: bool,
 }
 
 impl Change {
@@ -133,6 +139,7 @@ impl Change {
             states_version: arguments.given.iter().any(|option| option == VERSION),
             may_restart: arguments.may_restart,
             allow_quorum_loss: choose.allow_quorum_loss,
+            is_offline: choose.offline,
         })
     }
 
@@ -220,6 +227,18 @@ impl Change {
         }
         let is_temporary = flag && foreign.is_empty() && !path::is_needed_at_the_end(validators);
         let mut options = self.stale_version();
+        if self.is_offline {
+            // Only the user learns when the rollout has ended, so choose a value that no later command removes.
+            let is_needed =
+                (flag || current) && self.options.bft_encoding != Some(BftEncoding::Legacy);
+            options.extend(is_needed.then(|| (OPTION, json!(BftEncoding::Legacy))));
+            let text = if is_needed {
+                "use the legacy BFT encoding while old and new validators run together; after the rollout, set `bftEncoding: auto`"
+            } else {
+                ""
+            };
+            return Ok(report(text, &json!({"options": options}), warnings));
+        }
         // Set or clear the option explicitly. If the hook once chose a value, the host keeps that value even when a later chain file omits
         // the option.
         if flag || current {

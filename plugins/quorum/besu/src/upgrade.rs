@@ -47,6 +47,7 @@ pub fn operations() -> [Operation; 2] {
             name: SCHEDULE.to_owned(),
             summary: "choose and check the time at which a later fork activates".to_owned(),
             hook: "choose-options".to_owned(),
+            offline: true,
             ..Operation::default()
         },
         Operation {
@@ -85,7 +86,10 @@ pub fn check(
             .into_iter()
             .filter(|(fork, time)| *time < deadline && is_new(fork, time))
         {
-            if !Survey::take(&runner, &probe).await.can_finish(fork, time) {
+            if !Survey::take(&runner, &probe, false)
+                .await
+                .can_finish(fork, time)
+            {
                 let message =
                     format!("too few nodes have restarted in time for {fork} at time {time}");
                 let hint = format!(
@@ -121,7 +125,7 @@ pub fn schedule(
     }
     let probe = ChainProbe::new(topology, host)?;
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
-        let survey = Survey::take(&runner, &probe).await;
+        let survey = Survey::take(&runner, &probe, arguments.offline).await;
         upgrade.decide(&survey, probe.timing.period_ms / MILLIS_PER_SECOND)
     }))
 }
@@ -234,6 +238,16 @@ impl Upgrade {
                     ),
                 ));
             }
+            if survey.is_offline {
+                let message = format!(
+                    "{fork} needs an activation time, because nothing shows when this directory is applied"
+                );
+                let hint = format!(
+                    "add a time that follows the rollout, such as `{}`",
+                    flag(fork, time.max(survey.now + 86_400))
+                );
+                return Err(refuse_with("fork", PATH, message, hint));
+            }
             self.times.insert(fork, time);
         }
         for fork in Fork::ALL {
@@ -300,6 +314,8 @@ impl Upgrade {
     fn check_block_rules(&self, survey: &Survey) -> Result<(), Diagnostics> {
         let (block, height) = (self.last_block_rule, survey.height());
         let is_new = self.has_new_block_rule || self.stored.is_empty();
+        // A folder does not show whether the chain has reached the block of an earlier transition.
+        let is_new = is_new && (self.has_new_block_rule || !survey.is_offline);
         if self.times.is_empty() || !is_new || block <= height.unwrap_or_default() {
             return Ok(());
         }
@@ -342,7 +358,7 @@ fn too_late(survey: &Survey, fork: Fork, time: u64) -> Diagnostics {
             survey.own
         )
     };
-    let hint = if survey.nodes.is_empty() {
+    let hint = if survey.nodes.is_empty() && !survey.is_offline {
         START_FIRST.to_owned()
     } else {
         let time = survey.after_restarts(survey.own) + PREPARE_SECONDS;
@@ -354,10 +370,12 @@ fn too_late(survey: &Survey, fork: Fork, time: u64) -> Diagnostics {
 fn cannot_drop(survey: &Survey, fork: Fork, time: u64) -> Diagnostics {
     let reason = if survey.is_active(fork, time) {
         format!("it is active since time {time}")
+    } else if time <= survey.now {
+        format!("its time {time} has passed")
     } else {
         format!("it may activate at time {time}, before all nodes can restart")
     };
-    let hint = if survey.nodes.is_empty() {
+    let hint = if survey.nodes.is_empty() && !survey.is_offline {
         START_FIRST.to_owned()
     } else {
         format!(

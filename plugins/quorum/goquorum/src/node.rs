@@ -16,6 +16,7 @@ use quorum_service::facts::{
 };
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
 use quorum_service::members_call::check_same_client;
+use quorum_service::nodes::is_initial_validator;
 use quorum_service::{
     CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, METRICS_PORT, MONITOR, Nodes, P2P, PRIVACY, RAFT_PORT,
     SOCKET_VOLUME, bootnodes, container, rpc_proxy, static_peers,
@@ -195,7 +196,12 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     if pending {
         environment.push(json!({"name": "CHAIN_JOIN", "value": "pending"}));
     }
-    environment.extend(finality_flags(&options, &consensus, &version));
+    let finality = finality_flags(&options, &consensus, &version);
+    // The script uses the flags only if it finds other parties when it starts. So restart the node before they can outvote this party.
+    if finality.is_some() && may_be_outvoted(nodes, &consensus) {
+        environment.push(json!({"name": "MAY_BE_OUTVOTED", "value": "true"}));
+    }
+    environment.extend(finality);
     let has_permissions = options.permission_config.is_some();
     let (start, genesis_file) = match later_rules {
         Some(_) => (transitions::SCRIPT, transitions::FILE),
@@ -296,6 +302,15 @@ fn finality_flags(
             .iter()
             .any(|flag| flag.contains("-gcmode"));
     applies.then(|| json!({"name": "FINALITY_FLAGS", "value": FLAGS}))
+}
+
+/// Returns whether the nodes of other parties could commit without this party, once they are all validators.
+fn may_be_outvoted(nodes: &Nodes, consensus: &ConsensusFacts) -> bool {
+    let foreign = nodes.all().filter(|node| node.foreign).count();
+    let own = nodes
+        .all()
+        .filter(|node| !node.foreign && is_initial_validator(node));
+    foreign > 0 && consensus.has_quorum(foreign + own.count(), foreign)
 }
 
 /// Rejects a Clique signer whose account is locked, because it could never sign a block. The exception is a node with `--signer`, which

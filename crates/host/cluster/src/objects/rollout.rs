@@ -143,8 +143,8 @@ async fn restarts_pods<H: Hooks>(
     }
     let after = match applier.dry_run(item).await {
         Ok(after) => after,
-        // Ignore this error here. The real apply fails in the same way, and reports the error together with the errors of other objects.
-        Err(error) if !error.is_fatal() => return Ok(false),
+        // The error may be temporary, so assume a restart. A lasting error is reported by the real apply.
+        Err(error) if !error.is_fatal() => return Ok(true),
         Err(error) => return Err(error),
     };
     Ok(after.pointer("/spec/template") != live.pointer("/spec/template"))

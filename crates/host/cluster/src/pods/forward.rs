@@ -124,6 +124,18 @@ impl crate::Connection {
             answer => answer,
         }
     }
+
+    /// Fails if the API server does not forward ports to a pod, for example because the user lacks the permission.
+    pub async fn check_port_forwarding(
+        &self,
+        namespace: &str,
+        pod: &str,
+    ) -> Result<(), ClientError> {
+        let pods: Api<Pod> = Api::namespaced(self.client.clone(), namespace);
+        // The port does not matter, because a closed port is reported only on the stream.
+        pods.portforward(pod, &[1]).await?.abort();
+        Ok(())
+    }
 }
 
 /// Checks whether a process listens on the port, and returns an error if none does. The kubelet reports a closed port, but its message can

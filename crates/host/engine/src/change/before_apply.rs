@@ -50,11 +50,18 @@ impl Plan {
         // Do not ask for confirmation in commands such as `scale`, where the user has explicitly asked to remove nodes.
         let command = &self.request.command.name;
         let asks = command == "apply" || command.starts_with("rollback");
+        // An operation adds to the stored spec, so an older chain file would remove what the operation has added.
+        let last = self
+            .stored_chain
+            .as_ref()
+            .and_then(|chain| chain.revision.command.as_ref());
+        let follows_operation =
+            command == "apply" && last.is_some_and(|last| last.name.starts_with("run "));
         Ok((!removals.is_empty()).then(|| Step {
-            consent: if asks {
-                Consent::Optional
-            } else {
-                Consent::Implied
+            consent: match (asks, follows_operation) {
+                (true, true) => Consent::Required,
+                (true, false) => Consent::Optional,
+                (false, _) => Consent::Implied,
             },
             ..Step::one_way("this update of the ledger", removals)
         }))

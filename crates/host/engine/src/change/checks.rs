@@ -26,7 +26,7 @@ use crate::{Progress, Result};
 pub(super) type NamespaceTask = JoinHandle<Result<NamespaceState, ClusterError>>;
 
 /// The state of each namespace, by (cluster, name).
-type NamespaceStates = BTreeMap<(String, String), NamespaceState>;
+pub(super) type NamespaceStates = BTreeMap<(String, String), NamespaceState>;
 
 /// The checks of one plan.
 pub(super) struct ClusterChecks<'a> {
@@ -136,23 +136,6 @@ impl<'a> ClusterChecks<'a> {
         Ok(states)
     }
 
-    /// Returns a hint that shows how to create the chain in a single namespace. Returns `None` if the chain already exists, or if
-    /// the stack plugin has no such option.
-    fn single_namespace_hint(&self) -> Option<String> {
-        let plan = self.plan;
-        let mut options = properties(&plan.request.resolved.stack.plugin.descriptor.options);
-        let (name, value) = options.find_map(|(name, schema)| {
-            Some((name, schema.get("x-chain-single-namespace")?.as_str()?))
-        })?;
-        (plan.prepared.stored.is_none() && plan.parts.iter().any(|part| part.namespaces.len() > 1))
-            .then(|| {
-                format!(
-                    "if you have permissions in one namespace only, add --{} {value}",
-                    kebab(name)
-                )
-            })
-    }
-
     /// Handles the findings of one cluster. Prints the warnings. Saves the conflicts that can be resolved by choosing another value,
     /// such as another node port. Fails if any other error remains.
     pub async fn report(&mut self, cluster: &str, findings: Vec<Finding>) -> Result<()> {
@@ -161,7 +144,12 @@ impl<'a> ClusterChecks<'a> {
             .iter()
             .any(|finding| finding.code == Code::Permissions && finding.severity == Severity::Error)
         {
-            hints.extend(self.single_namespace_hint());
+            let flag = self.plan.single_namespace_flag();
+            hints.extend(
+                flag.map(|flag| {
+                    format!("if you have permissions in one namespace only, add {flag}")
+                }),
+            );
         }
         for mut finding in findings {
             if self.plan.may_replace(&finding) {
@@ -193,6 +181,19 @@ impl<'a> ClusterChecks<'a> {
             return Ok(());
         }
         Err(ChangeError::Preflight { problems, hints }.into())
+    }
+}
+
+impl Plan {
+    /// Returns the flag that creates the chain in a single namespace. Returns `None` if the chain already exists, or if the stack plugin
+    /// has no such option.
+    pub(super) fn single_namespace_flag(&self) -> Option<String> {
+        let mut options = properties(&self.request.resolved.stack.plugin.descriptor.options);
+        let (name, value) = options.find_map(|(name, schema)| {
+            Some((name, schema.get("x-chain-single-namespace")?.as_str()?))
+        })?;
+        (self.prepared.stored.is_none() && self.parts.iter().any(|part| part.namespaces.len() > 1))
+            .then(|| format!("--{} {value}", kebab(name)))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Lets plugins set options whose values depend on the running chain, such as the time of an upgrade.
 
-use chain_model::state::Store as _;
-use chain_operate::operate::{CHOOSE_OPTIONS, about, hooks};
+use chain_model::state::Store;
+use chain_operate::operate::{CHOOSE_OPTIONS, StepExecutor, about};
 use chain_plugin_sdk::change::{ChooseArguments, Chosen, NodeArguments, NodeChange};
 use chain_plugin_sdk::container;
 use chain_render::chain_update::Verb;
@@ -13,7 +13,7 @@ use chain_render::{ResolvedService, main_container};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{ChangeError, Plan, ResolvedRequest};
+use super::{ChangeError, OptionHooks, Plan, ResolvedRequest};
 use crate::{Progress, Result};
 
 /// The response of the plugin hook `choose-options`.
@@ -56,7 +56,10 @@ impl Plan {
         if std::mem::replace(&mut self.request.attempts.has_chosen_options, true) {
             return Ok(false);
         }
-        let (values, again) = self.ask_for_options(progress).await?;
+        let (values, again) = self
+            .option_hooks(progress)
+            .choose(&self.chain.store, self.chain.verb)
+            .await?;
         for (place, value) in &values {
             self.request.resolved.choose(place, value);
         }
@@ -64,22 +67,30 @@ impl Plan {
         self.request.options.wait |= again;
         Ok(!values.is_empty())
     }
+}
 
+impl<E: StepExecutor> OptionHooks<'_, E> {
     /// Asks the plugins to choose option values. Returns the values, each with the JSON pointer of its field in the spec. The
     /// returned boolean is true if any value is needed only during this rollout.
-    async fn ask_for_options(&self, progress: &Progress) -> Result<(Vec<(String, Value)>, bool)> {
+    pub async fn choose(
+        &self,
+        store: &impl Store,
+        verb: Verb,
+    ) -> Result<(Vec<(String, Value)>, bool)> {
         let (request, prepared) = (&self.request, &self.prepared);
         let outcome = &prepared.outcome;
         let (mut values, mut again) = (Vec::new(), false);
         // Call the hook for each service plugin, but not for the stack plugin. The spec stores a chosen value under the plugin's
         // role name, and the stack plugin has no role name.
-        let due = hooks(&outcome.services, CHOOSE_OPTIONS);
+        let due = self.hooks(CHOOSE_OPTIONS);
         for (service, operation) in due.filter(|(service, _)| !service.role.is_empty()) {
             let before = prepared.changed_options.get(&service.key());
             let applied = prepared.applied_options.get(&service.key());
             let nodes = match operation.args.pointer("/properties/nodes") {
-                Some(_) => Box::pin(self.node_arguments(service)).await?,
-                None => None,
+                Some(_) if verb == Verb::Apply => {
+                    Box::pin(self.node_arguments(service, store)).await?
+                }
+                _ => None,
             };
             let is_due = before.is_some() || applied.is_some() || nodes.is_some();
             let mut subjects = outcome.subjects.iter().filter(|_| is_due);
@@ -91,13 +102,12 @@ impl Plan {
                 before: before.unwrap_or(&current).clone(),
                 applied: applied.unwrap_or(&current).clone(),
                 allow_quorum_loss: request.options.allow_quorum_loss,
+                offline: self.is_offline,
             });
             if let (Some(fields), Value::Object(more)) = (arguments.as_object_mut(), json!(nodes)) {
                 fields.extend(more);
             }
-            let report = self
-                .call_options_hook(service, operation, subject, arguments, progress)
-                .await?;
+            let report = self.call(service, operation, subject, arguments).await?;
             let answer: Answer = serde_json::from_str(&report.table)?;
             again |= answer.again && nodes.is_some();
             for (option, value) in answer.chosen.options {
@@ -113,9 +123,13 @@ impl Plan {
 
     /// Builds the `nodes` argument of the plugin hook `choose-options`. For each node, the argument says how the plan differs from
     /// the last fully applied revision. Returns `None` if the chain is new, or if the request only stops nodes.
-    async fn node_arguments(&self, shared: &ResolvedService) -> Result<Option<NodeArguments>> {
+    async fn node_arguments(
+        &self,
+        shared: &ResolvedService,
+        store: &impl Store,
+    ) -> Result<Option<NodeArguments>> {
         let (request, prepared) = (&self.request, &self.prepared);
-        let is_change = self.chain.verb == Verb::Apply && !request.options.only_stops;
+        let is_change = !request.options.only_stops;
         let stored = prepared.stored.as_ref().map(|stored| &stored.head);
         let Some(head) = stored.filter(|head| is_change && head.applied > 0) else {
             return Ok(None);
@@ -126,14 +140,17 @@ impl Plan {
         } else {
             // Read the last applied revision. After many failed revisions, the history may no longer contain that revision. In that
             // case, read the oldest revision after it.
-            let kept = self.chain.store.list_revisions().await?;
+            let kept = store.list_revisions().await?;
             let number = kept.range(head.applied..).next().unwrap_or(&head.revision);
-            Some(NodeSpecs::new(
-                self.chain.store.read_revision(*number).await?,
-            ))
+            Some(NodeSpecs::new(store.read_revision(*number).await?))
         };
         let mut arguments = NodeArguments::default();
-        for node in self.own_subjects().filter(|node| node.workload.is_some()) {
+        for node in prepared
+            .outcome
+            .subjects
+            .iter()
+            .filter(|node| !node.foreign && node.workload.is_some())
+        {
             let Some(index) = node_of(node, &prepared.outcome.subjects) else {
                 continue;
             };

@@ -1,5 +1,6 @@
 //! The reasons for which a change is refused or fails.
 
+use chain_model::state::ObjectId;
 use chain_process::suggestion::{Suggestion, suggest};
 use chain_process::text::{HINT, LINE};
 
@@ -29,6 +30,26 @@ pub enum ChangeError {
         primary: String,
         command: String,
     },
+    #[error(
+        "the chain would store private keys in {}, which it did not create{HINT}choose other names{}{HINT}if you trust everyone who can \
+         read Secrets there, add --adopt",
+        places.join(", "),
+        alternative.as_ref().map(|flag| format!(", or add {flag}")).unwrap_or_default()
+    )]
+    ForeignNamespaces {
+        places: Vec<String>,
+        alternative: Option<String>,
+    },
+    #[error(
+        "chain `{chain}` still has {object} in namespace `{}`, but its state and keys are missing{HINT}to bring them back from a backup and keep the \
+         surviving nodes, run: {}{HINT}for a new chain, choose another name",
+        object.namespace, suggest!("restore", "FILE", "-i", "KEY_FILE")
+    )]
+    KeysAndStateLost { chain: String, object: ObjectId },
+    #[error(
+        "the spec of chain `{chain}` was restored, and this command would revert the surviving objects to it{HINT}{hint}"
+    )]
+    SpecOutdated { chain: String, hint: String },
     /// Preflight checks failed. Each problem and each hint is one line.
     #[error("{}{}", LINE.join(problems), HINT.before_each("", (!hints.is_empty()).then(|| LINE.join(hints))))]
     Preflight {
@@ -49,9 +70,10 @@ pub enum ChangeError {
     )]
     KeysOfSeveralChains { chain: String, count: usize },
     #[error(
-        "found key Secrets of chain `{chain}` but no state ConfigMap, and the keys of {} are missing{HINT}restore \
-         those Secrets too, or specify only the nodes that the chain had when it was saved; you can add nodes afterward",
-        subjects.join(", ")
+        "found key Secrets of chain `{chain}` but no state ConfigMap, and the keys of {} are missing{HINT}to \
+         bring back the state and those keys from a backup, run: {}{HINT}if the chain never had those nodes, specify only the nodes \
+         that it had; you can add nodes afterward",
+        subjects.join(", "), suggest!("restore", "FILE", "-i", "KEY_FILE")
     )]
     KeysIncomplete {
         chain: String,
@@ -127,18 +149,6 @@ pub enum ChangeError {
     RevisionFailed {
         revision: FailedRevision,
         source: Box<Error>,
-    },
-    #[doc(hidden)]
-    #[error(
-        "cannot remove {user}: the connection Secret `{entry}` names no user, so it would get another user's key\
-         {HINT}to delete the Secret, remove `connectSecrets.{entry}` from your chain file, and run: {}\
-         {HINT}to give the application another key, set `connectSecrets.{entry}.user` in your chain file",
-        suggest!("connect", chain, "--remove-secret", entry)
-    )]
-    DefaultUserRemoved {
-        chain: String,
-        entry: String,
-        user: String,
     },
 }
 

@@ -1,28 +1,73 @@
 //! Calls the plugin hooks that run when a plugin's options change: `choose-options` and `before-change`.
 
-use chain_operate::operate::{OperationCall, run_operation};
+use chain_operate::operate::{
+    BEFORE_CHANGE, OperationCall, OperationScope, StepExecutor, about, hooks, run_operation,
+};
 use chain_operate::secrets::Secrets;
+use chain_plugin_sdk::change::Arguments;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_render::ResolvedService;
+use chain_render::chain_update::Prepared;
 use chain_render::expand::topology;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::Report;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{ChangeEvent, Plan};
+use super::{ChangeEvent, ResolvedRequest};
 use crate::{Event, Progress, Result};
 
-impl Plan {
+/// Runs the hooks for a planned change.
+pub(crate) struct OptionHooks<'a, E> {
+    pub request: &'a ResolvedRequest,
+    pub prepared: &'a Prepared,
+    pub executor: E,
+    /// Whether the change goes to an output folder. Only the hooks that are marked `offline` run then.
+    pub is_offline: bool,
+    pub progress: &'a Progress,
+}
+
+impl<'a, E: StepExecutor> OptionHooks<'a, E> {
+    pub(super) fn hooks(
+        &self,
+        name: &'a str,
+    ) -> impl Iterator<Item = (&'a ResolvedService, &'a Operation)> {
+        let is_offline = self.is_offline;
+        hooks(&self.prepared.outcome.services, name)
+            .filter(move |(_, operation)| operation.offline || !is_offline)
+    }
+
+    /// Calls the hook `before-change` of each service whose options change. `ready` lists the IDs of the ready nodes. Fails if a plugin
+    /// refuses its options.
+    pub async fn check(&self, ready: &[String]) -> Result<()> {
+        for (service, operation) in self.hooks(BEFORE_CHANGE) {
+            let mut subjects = self.prepared.outcome.subjects.iter();
+            let subject = subjects.find(|subject| subject.kind == about(operation));
+            let Some((subject, before)) =
+                subject.zip(self.prepared.changed_options.get(&service.key()))
+            else {
+                continue;
+            };
+            let arguments = Arguments {
+                before: before.clone(),
+                ready: ready.to_vec(),
+                allow_quorum_loss: self.request.options.allow_quorum_loss,
+                offline: self.is_offline,
+            };
+            self.call(service, operation, subject, json!(arguments))
+                .await?;
+        }
+        Ok(())
+    }
+
     /// Runs one hook on the planned chain, and reports its text and notes.
-    pub(super) async fn call_options_hook(
+    pub(super) async fn call(
         &self,
         service: &ResolvedService,
         operation: &Operation,
         subject: &Subject,
         args: Value,
-        progress: &Progress,
     ) -> Result<Report> {
-        let (request, outcome) = (&self.request, &self.prepared.outcome);
+        let (request, outcome) = (self.request, &self.prepared.outcome);
         let call = OperationCall {
             service,
             services: &outcome.services,
@@ -34,14 +79,19 @@ impl Plan {
             // Pass no secrets, because these hooks read only public options.
             secrets: Secrets::default(),
         };
-        let topology = topology(&request.resolved, outcome.subjects.clone());
-        let scope = self.operation_scope(&topology, &outcome.public);
-        let executor = self.executor(progress);
-        let report = run_operation(call, &scope, &request.runtime, &executor).await?;
-        progress.emit(ChangeEvent::OptionsChanging(&report.text));
+        let scope = OperationScope {
+            topology: &topology(&request.resolved, outcome.subjects.clone()),
+            public: &outcome.public,
+            head: Some(&self.prepared.head),
+            granted: &request.permissions,
+            consents: &request.consents,
+        };
+        let report = run_operation(call, &scope, &request.runtime, &self.executor).await?;
+        self.progress
+            .emit(ChangeEvent::OptionsChanging(&report.text));
         let plugin = service.plugin.name();
         for note in &report.notes {
-            progress.emit(Event::PluginNote { plugin, note });
+            self.progress.emit(Event::PluginNote { plugin, note });
         }
         Ok(report)
     }

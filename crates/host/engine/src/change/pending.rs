@@ -67,11 +67,18 @@ impl<'a> Latest<'a> {
         })
     }
 
-    /// Fails if the current revision is only partly applied. Two cases are allowed. In the first case, the revision was created by
+    /// Fails if surviving objects may be newer than the stored spec, or if the current revision is only partly applied. Two cases are allowed. In the first case, the revision was created by
     /// the same `command`, which is now being repeated. In the second case, the new spec (`wanted`) changes every field that the
     /// revision changed.
     async fn check_finished(&self, command: &str, wanted: &Value) -> Result<()> {
         let (head, revision) = (self.head, self.revision);
+        if head.has_outdated_spec() {
+            let (chain, hint) = (
+                head.chain.clone(),
+                head.outdated_spec_hint(&self.home.namespace),
+            );
+            return Err(ChangeError::SpecOutdated { chain, hint }.into());
+        }
         let is_own = revision
             .command
             .as_ref()
@@ -159,9 +166,11 @@ impl Plan {
     ) -> Result<()> {
         // Skip the check for a chain that is being created, recreated or restored. Such a chain has no running pods to protect.
         let stored = self.prepared.stored.as_ref();
-        let Some(stored) =
-            stored.filter(|stored| stored.head.applied > 0 && !stored.version.is_from_git())
-        else {
+        let Some(stored) = stored.filter(|stored| {
+            stored.head.applied > 0
+                && !stored.version.is_from_git()
+                && !self.request.options.only_missing
+        }) else {
             return Ok(());
         };
         let (store, options) = (&self.chain.store, &self.request.options);

@@ -72,9 +72,8 @@ impl ResolvedRequest {
         }
     }
 
-    /// Like [`Self::plan_unchecked`], but also lets the plugins choose option values. If a plugin returns an error instead of
-    /// values, this function returns both the plan and that error.
-    #[doc(hidden)]
+    /// Like [`Self::plan_unchecked`], but also lets the plugins choose option values, and runs the checks that need no write
+    /// permission. Returns the plan, and the error that would stop it.
     pub async fn plan_dry_run(
         self,
         engine: &Engine,
@@ -86,7 +85,14 @@ impl ResolvedRequest {
             (plan, _) = Box::pin(Plan::read(plan.request, engine, progress)).await?;
         }
         plan.report_notes(progress);
-        Ok((plan, chosen.err()))
+        let checking = async {
+            chosen?;
+            plan.check_other_copies(engine, progress).await?;
+            plan.check_pending(engine, progress).await?;
+            plan.report_dry_run(progress).await
+        };
+        let refusal = Box::pin(checking).await.err();
+        Ok((plan, refusal))
     }
 
     /// See [`Engine::plan_unchecked`].
@@ -147,6 +153,9 @@ impl Plan {
             stored_chain: None,
             apply_options,
         };
+        if plan.request.options.only_missing {
+            Box::pin(plan.keep_existing()).await?;
+        }
         plan.stored_chain = Box::pin(plan.read_stored_chain(engine)).await?;
         Ok((plan, namespace))
     }

@@ -76,7 +76,17 @@ impl Plan {
         // Handle key Secrets that exist without a state ConfigMap. Skip this if the namespace belongs to another chain with the same
         // name. The Secrets then belong to that chain, which stores its state in another namespace.
         let store_error = checked.as_ref().err().and_then(wrapped::<StoreError>);
-        if !keys.is_empty() && !matches!(store_error, Some(StoreError::NamespaceTaken { .. })) {
+        let is_taken = matches!(
+            store_error,
+            Some(StoreError::NamespaceTaken {
+                is_orphaned: false,
+                ..
+            })
+        );
+        if keys.is_empty() && !is_taken && (checked.is_err() || self.request.options.adopt) {
+            Box::pin(self.check_objects_without_keys()).await?;
+        }
+        if !keys.is_empty() && !is_taken {
             // Discard the result of the checks, because they assumed a chain with new keys.
             self.check_keys_without_state(&keys).await?;
             self.status = Status::StateLost(keys);
@@ -129,12 +139,7 @@ impl Plan {
         if !is_down(stored.head.phase) || is_down(self.prepared.phase) {
             return Ok(());
         }
-        let search = CopySearch {
-            flags: &engine.connect,
-            here: &self.chain.primary,
-            chain: &stored.head.chain,
-            uid: &self.chain.uid,
-        };
+        let search = CopySearch::new(&engine.connect, &self.chain.primary, &stored.head);
         Box::pin(search.check_start(&stored.head, progress)).await
     }
 
@@ -188,6 +193,7 @@ impl Plan {
             return Ok(replacement);
         }
         references?;
+        self.check_namespaces(&states)?;
         if let Some(warning) = &shortage {
             progress.emit(ChangeEvent::PreflightWarning(warning));
         }

@@ -7,7 +7,7 @@ use chain_cluster::prune;
 use chain_model::state::ObjectId;
 
 use super::{ChangeEvent, Plan};
-use crate::{Error, Progress, Result};
+use crate::{Progress, Result};
 use chain_cluster::object_api::identify;
 
 /// The method for comparing the objects of a dry run with the live objects.
@@ -33,9 +33,8 @@ pub struct Preview {
 }
 
 impl Plan {
-    /// Prints the summary of a plan for a dry run. Returns the errors that would prevent the plan from being applied (see
-    /// [refusals](Self::refusals)).
-    pub async fn report_dry_run(&mut self, progress: &Progress) -> Vec<Error> {
+    /// Prints the summary of a plan for a dry run. Fails if the plan [is unsafe](Self::check_safety).
+    pub async fn report_dry_run(&mut self, progress: &Progress) -> Result<()> {
         let mut parts = std::mem::take(&mut self.parts);
         for part in &mut parts {
             // Ignore errors. Without the live objects, the summary only omits the restarts.
@@ -48,7 +47,7 @@ impl Plan {
         if let Some(summary) = self.summary() {
             progress.emit(ChangeEvent::Planned(&summary));
         }
-        self.refusals(progress).await
+        self.check_safety(progress).await
     }
 
     /// Returns what would happen to each object.

@@ -16,6 +16,7 @@ use chain_cluster::readiness::readiness;
 use chain_cluster::{ClusterError, Clusters};
 use chain_operate::chain_hook::call;
 use chain_operate::operate::{OperateError, QUORUM, hooks, serves};
+use chain_process::text::{HINT, compose};
 use chain_render::expand::topology;
 use chain_render::quorum::NodeChanges;
 use chain_runtime::contract::{Diagnostic, Severity, Subject};
@@ -25,6 +26,7 @@ use self::messages::QuorumMessages;
 pub use self::messages::RemovedVoter;
 use super::disruption::workload;
 use super::{ChangeError, ChangeEvent, Plan};
+use crate::connect::ready_pod::ready_pod;
 use crate::network_view::{Liveness, NetworkView, Nodes};
 use crate::operate::OperationEvent;
 use crate::{Event, Progress, Result};
@@ -204,7 +206,28 @@ impl Plan {
             .ready_nodes(&intact.cloned().collect::<Vec<_>>())
             .await?;
         let view = self.view(changes, &up, progress).await?;
+        if view.is_blind && !self.request.options.allow_quorum_loss {
+            Box::pin(self.check_access(&up)).await?;
+        }
         Ok(view.with_pods(|id| up.contains(id)))
+    }
+
+    /// Fails if the API server does not let this program reach the ready nodes, because their silence then says nothing about them. If the
+    /// nodes themselves are silent, they serve no client, and stopping or restarting them may be the remedy.
+    async fn check_access(&self, up: &BTreeSet<String>) -> Result<()> {
+        let Some(node) = self.own_subjects().find(|node| up.contains(&node.id)) else {
+            return Ok(());
+        };
+        let connection = self.chain.clusters.of(&node.cluster)?;
+        let Some(pod) = ready_pod(connection, &self.prepared.head.chain, node).await? else {
+            return Ok(());
+        };
+        connection.check_port_forwarding(&node.namespace, &pod).await.map_err(|reason| {
+            ChangeError::QuorumLoss(compose!(
+                "cannot check the quorum, because port forwarding to pod {pod} fails: {reason}{HINT}to proceed without the check, use {OVERRIDE_FLAG}"
+            ))
+            .into()
+        })
     }
 
     /// Returns whether a node has lost its data and runs on an empty volume. Such a node cannot vote, even if its pod is ready.

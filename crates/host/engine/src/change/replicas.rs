@@ -48,7 +48,7 @@ fn scaled_fields(kind: &str) -> &'static [&'static [&'static str]] {
 
 /// Builds the object to apply for a stop or start. Takes the fields that our field manager owns from the live object. Then overwrites the
 /// scaling fields, such as `replicas`, with the rendered values.
-fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
+pub(super) fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
     let mut patch = json!({
         "apiVersion": ApiKind::known(&id.group, &id.kind).map(|kind| kind.api_version()),
         "kind": id.kind,

@@ -52,12 +52,12 @@ pub struct Options {
     pub dry_run: bool,
     /// Plan a change of a chain that Argo CD or Flux applies. Such a plan cannot be applied.
     pub allow_gitops: bool,
-    /// Wait until all nodes are ready and the network is healthy.
+    /// Wait until all nodes are ready and the chain can commit.
     pub wait: bool,
     /// If `wait` is false, postpones the plugin hook `after-ready` until the next change. Use this if the new nodes cannot start yet.
     pub postpone_hooks: bool,
-    /// Stop waiting when the nodes are ready, even if the network is not healthy.
-    pub skip_health_check: bool,
+    /// With `wait`, do not require that the nodes respond and that the chain can commit. For waits that the user did not request.
+    pub skip_probe: bool,
     /// With `wait`, also commit a test transaction once the network is healthy.
     pub test_transaction: bool,
     /// The timeout of each wait. Defaults to 5 minutes.
@@ -70,6 +70,8 @@ pub struct Options {
     pub allow_quorum_loss: bool,
     /// Keep objects that are no longer part of the chain.
     pub no_prune: bool,
+    /// Create the missing objects, and stop or start workloads, but change nothing else that exists.
+    pub only_missing: bool,
     /// True if the change only stops pods. Such a change is allowed even if some of the chain's key Secrets are missing.
     pub only_stops: bool,
     /// Fail if the change would also roll out unrelated changes. These can come from a failed revision, from an unfinished revision,
@@ -98,13 +100,14 @@ impl Default for Options {
             allow_gitops: false,
             wait: false,
             postpone_hooks: false,
-            skip_health_check: false,
+            skip_probe: false,
             test_transaction: false,
             timeout: Duration::from_mins(5),
             adopt: false,
             force_conflicts: false,
             allow_quorum_loss: false,
             no_prune: false,
+            only_missing: false,
             only_stops: false,
             refuse_pending: false,
             grants: Vec::new(),

@@ -9,6 +9,7 @@ use chain_model::state::Store as _;
 use chain_process::log_target::STEP;
 use chain_render::chain_update::draining::{is_drained, is_draining};
 use chain_render::chain_update::{self, Verb};
+use chain_render::growing_volumes;
 use chain_render::run::Renewal;
 
 use super::error::wrapped;
@@ -18,7 +19,9 @@ use super::{ChangeEvent, Plan, PrepareOptions, is_about_nodes};
 use crate::journal::edit_journal;
 use crate::operate::health;
 use crate::operate::test_transaction;
+use crate::status::network::halts_by_stopped_nodes;
 use crate::status::survey::MAX_QUICKLY_ASKED;
+use crate::status::volumes::wait_for_expansion;
 use crate::stored::ChainContext;
 use crate::transaction;
 use crate::{Engine, Progress, Result};
@@ -55,7 +58,6 @@ impl<'a> Rollout<'a> {
 
     pub async fn run(mut self, engine: &Engine) -> Result<()> {
         self.plan.check_safety(self.progress).await?;
-        self.plan.prepared.check_not_from_git()?;
         self.create_namespaces().await?;
         Box::pin(self.exchange_addresses()).await?;
         let has_new_state = Box::pin(self.plan.update_ledger(self.progress)).await?;
@@ -74,7 +76,7 @@ impl<'a> Rollout<'a> {
             // Wait for volumes to expand. This happens after the revision's result is recorded, so a slow expansion does not mark
             // the revision as failed. A rollback could not shrink the volumes anyway.
             if applied > 0 {
-                Box::pin(crate::status::volumes::wait_for_expansion(
+                Box::pin(wait_for_expansion(
                     &current,
                     self.plan.request.options.timeout,
                     self.progress,
@@ -82,11 +84,12 @@ impl<'a> Rollout<'a> {
                 .await?;
             }
             let attempts = &self.plan.request.attempts;
-            if attempts.is_follow_up || !attempts.needs_follow_up {
-                match Box::pin(crate::placement::halt_by_stopped_nodes(&current)).await {
-                    Some(halt) => self.progress.emit(ChangeEvent::PreflightWarning(&halt)),
-                    None => self.progress.emit(ChangeEvent::Ready(&current.head.chain)),
-                }
+            let options = &self.plan.request.options;
+            if !options.skip_probe && (attempts.is_follow_up || !attempts.needs_follow_up) {
+                // This check does not mark the revision as failed either: it also fails for causes such as stopped nodes.
+                let deadline = tokio::time::Instant::now() + options.timeout;
+                Box::pin(engine.wait_for_commits(&current, deadline, self.progress)).await?;
+                self.progress.emit(ChangeEvent::Ready(&current.head.chain));
             }
         }
         Ok(())
@@ -130,8 +133,9 @@ impl<'a> Rollout<'a> {
         } = &mut *self.plan;
         let mut primary_uid = preflight.primary_uid.take();
         if prepared.writes() && !preflight.unconfirmed.is_empty() {
+            let owner = super::created_for(&prepared.head, &chain.primary.namespace);
             for (cluster, name) in &preflight.unconfirmed {
-                let ensured = ensure_namespace(chain.clusters.of(cluster)?, name).await;
+                let ensured = ensure_namespace(chain.clusters.of(cluster)?, name, &owner).await;
                 let (state, is_created) = ensured.map_err(|error| error.of_cluster(cluster))?;
                 if is_created {
                     self.progress
@@ -194,7 +198,7 @@ impl<'a> Rollout<'a> {
             .await?;
         }
         self.recheck_draining();
-        self.wait_until_ready().await?;
+        self.wait_until_ready(engine).await?;
         // Finish the health checks of earlier commands. For a new revision, skip the nodes that are not ready, so that their old problems
         // do not fail the revision.
         Box::pin(self.plan.finish_health_checks(!is_new, self.progress)).await?;
@@ -223,7 +227,9 @@ impl<'a> Rollout<'a> {
         };
         let prepared = request.prepare(&chain.store, Verb::Apply, &options).await?;
         self.plan.replace_objects(prepared)?;
-
+        if self.plan.request.options.only_missing {
+            Box::pin(self.plan.keep_existing()).await?;
+        }
         self.write_state().await
     }
 
@@ -281,7 +287,7 @@ impl<'a> Rollout<'a> {
 
     /// Waits until all workloads are ready, and then runs the pending `after-ready` plugin hooks. Does nothing if the option `wait`
     /// is off and no hook needs to run.
-    async fn wait_until_ready(&self) -> Result<()> {
+    async fn wait_until_ready(&self, engine: &Engine) -> Result<()> {
         let (plan, hooks) = (&*self.plan, self.plan.hooks(self.progress));
         // Do not run the pending hooks on a stopped chain. The `start` command runs them later.
         let has_due_hooks =
@@ -293,13 +299,14 @@ impl<'a> Rollout<'a> {
         let waiting = async {
             plan.wait_for_nodes(self.progress).await?;
             if has_due_hooks {
+                Box::pin(self.wait_for_room(engine)).await?;
                 hooks.run("after-ready").await?;
             }
             if plan.request.options.wait {
                 hooks.wait_until_working().await?;
             }
             // Wait for add-ons after the hooks, because an add-on may need what the hooks create, such as a channel.
-            if plan.request.options.wait && !plan.request.options.skip_health_check {
+            if plan.request.options.wait {
                 plan.wait_for_addons(self.progress).await?;
             }
             Result::<()>::Ok(())
@@ -312,6 +319,22 @@ impl<'a> Rollout<'a> {
             }
         }
         result
+    }
+
+    /// Waits until the volumes have grown, if a subject whose setup is pending needs space on them.
+    async fn wait_for_room(&self, engine: &Engine) -> Result<()> {
+        let (head, options) = (&self.plan.prepared.head, &self.plan.request.options);
+        let mut pending = head
+            .subjects
+            .values()
+            .filter(|record| record.due.contains("after-ready"));
+        if head.applied > 0 && pending.any(|record| growing_volumes::depend_on(head, &record.kind))
+        {
+            let chain =
+                ChainContext::current(engine, &self.plan.chain.primary, &head.chain).await?;
+            wait_for_expansion(&chain, options.timeout, self.progress).await?;
+        }
+        Ok(())
     }
 
     /// Deletes the nodes that have finished draining, and prunes their objects. The plugin hook `after-ready` decides when a node
@@ -332,6 +355,10 @@ impl<'a> Rollout<'a> {
 
     async fn mark_applied(&self) -> Result<()> {
         let (store, revision) = (&self.plan.chain.store, &self.plan.prepared.revision);
+        // Until now, a rollback would have returned to the outdated spec.
+        if self.plan.replaces_outdated_spec() {
+            transaction::edit_head(store, |head| head.mark_outdated_spec(false)).await?;
+        }
         Ok(transaction::current()?
             .mark_applied(store, revision)
             .await?)
@@ -341,7 +368,7 @@ impl<'a> Rollout<'a> {
     async fn finish(&self, engine: &Engine) -> Result<Option<Box<ChainContext>>> {
         let Plan { request, chain, .. } = &*self.plan;
         self.mark_applied().await?;
-        if request.options.wait && !request.options.skip_health_check {
+        if request.options.wait {
             let name = &request.resolved.chain;
             let current = Box::pin(ChainContext::current(engine, &chain.primary, name)).await?;
             let wait = || {
@@ -351,6 +378,10 @@ impl<'a> Rollout<'a> {
                     self.progress,
                 ))
             };
+            // No wait can end a halt that stopped nodes cause, and the revision is not to blame.
+            if !Box::pin(halts_by_stopped_nodes(&current)).await?.is_empty() {
+                return Ok(Some(Box::new(current)));
+            }
             if let Err(error) = wait().await {
                 if !engine
                     .follow_catch_up(&current, |_| true, self.progress)

@@ -1,17 +1,15 @@
 //! The checks that protect a running network. They run after planning and before the first write.
 
 use chain_cluster::predecessor::{Predecessor, Running};
-use chain_operate::operate::{BEFORE_CHANGE, about, hooks};
-use chain_plugin_sdk::change::Arguments;
+use chain_operate::operate::{BEFORE_CHANGE, StepExecutor, hooks};
 use chain_process::log_target::STEP;
 use chain_process::text::{HINT, compose};
 use chain_runtime::contract::Subject;
-use serde_json::json;
 use std::collections::BTreeSet;
 
-use super::{ChangeError, Plan};
+use super::{ChangeError, OptionHooks, Plan};
 use crate::guard::{Step, one_way};
-use crate::{Error, Progress, Result};
+use crate::{Progress, Result};
 use chain_cluster::live::LiveObjects;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::{network_policy, spread};
@@ -21,9 +19,9 @@ impl Plan {
     /// plugin rejects the new options for the running chain. [`Engine::apply`](crate::Engine::apply) calls this first.
     pub async fn check_safety(&self, progress: &Progress) -> Result<()> {
         tracing::info!(target: STEP, "checking quorum and changed options");
+        self.prepared.check_not_from_git()?;
         self.check_predecessors().await?;
         Box::pin(self.check_exported_ports()).await?;
-        Box::pin(self.check_default_user()).await?;
         let upgrade = Box::pin(self.check_versions()).await?;
         Box::pin(self.check_quorum(progress)).await?;
         Box::pin(self.check_planned_restarts(progress)).await?;
@@ -32,7 +30,11 @@ impl Plan {
         // Ask the data-loss guard last, because it may prompt the user for confirmation.
         let lost = Box::pin(self.lost_ledgers()).await?;
         let keys = Box::pin(self.last_keys()).await?;
-        for step in keys.into_iter().chain(lost).chain(ledger).chain(upgrade) {
+        let reverted = Box::pin(self.reverted_survivors()).await?;
+        for step in [keys, lost, reverted, ledger, upgrade]
+            .into_iter()
+            .flatten()
+        {
             self.guard(step, progress).await?;
         }
         Ok(())
@@ -79,24 +81,6 @@ impl Plan {
             return intent.preview(&step, progress);
         }
         Box::pin(intent.guard(step, progress)).await
-    }
-
-    /// Returns the errors that applying the plan would cause. Runs the checks for GitOps, quorum, ledger changes and changed options.
-    pub async fn refusals(&self, progress: &Progress) -> Vec<Error> {
-        let results = [
-            self.prepared.check_not_from_git().map_err(Error::from),
-            Box::pin(self.check_exported_ports()).await,
-            Box::pin(self.check_default_user()).await,
-            Box::pin(self.check_versions()).await.map(drop),
-            Box::pin(self.check_quorum(progress)).await,
-            Box::pin(self.check_planned_restarts(progress)).await,
-            Box::pin(self.check_ledger(progress)).await.map(drop),
-            Box::pin(self.check_changed_options(progress)).await,
-            Box::pin(self.lost_ledgers()).await.and_then(|lost| {
-                lost.map_or(Ok(()), |step| self.request.intent.preview(&step, progress))
-            }),
-        ];
-        results.into_iter().filter_map(Result::err).collect()
     }
 
     /// Refuses to restart or pause a node if its Kubernetes node is down, or if its new pod could not rejoin the network.
@@ -148,11 +132,7 @@ impl Plan {
                 let Some(predecessor) = Predecessor::of(object).filter(|_| will_run) else {
                     continue;
                 };
-                let running = match predecessor.running(&part.connection).await {
-                    Err(error) if error.is_forbidden() => continue,
-                    running => running?,
-                };
-                if running != Running::No {
+                if predecessor.running(&part.connection).await? != Running::No {
                     let (chain, workload) =
                         (self.request.resolved.chain.clone(), predecessor.to_string());
                     return Err(ChangeError::PredecessorRunning { chain, workload }.into());
@@ -164,15 +144,9 @@ impl Plan {
 
     /// Calls the hook `before-change` of each service whose options change. Fails if a plugin refuses its options.
     async fn check_changed_options(&self, progress: &Progress) -> Result<()> {
-        let (request, prepared) = (&self.request, &self.prepared);
-        let outcome = &prepared.outcome;
-        let due: Vec<_> = hooks(&outcome.services, BEFORE_CHANGE)
-            .filter_map(|(service, operation)| {
-                let before = prepared.changed_options.get(&service.key())?;
-                Some((service, operation, before))
-            })
-            .collect();
-        if due.is_empty() {
+        let prepared = &self.prepared;
+        let mut due = hooks(&prepared.outcome.services, BEFORE_CHANGE);
+        if !due.any(|(service, _)| prepared.changed_options.contains_key(&service.key())) {
             return Ok(());
         }
         let existing: Vec<Subject> = self
@@ -180,20 +154,20 @@ impl Plan {
             .filter(|node| node.workload.is_some() && !prepared.changes.added.contains(&node.id))
             .cloned()
             .collect();
-        let ready = self.ready_nodes(&existing).await?;
-        for (service, operation, before) in due {
-            let kind = about(operation);
-            let Some(subject) = outcome.subjects.iter().find(|subject| subject.kind == kind) else {
-                continue;
-            };
-            let arguments = Arguments {
-                before: before.clone(),
-                ready: ready.iter().cloned().collect(),
-                allow_quorum_loss: request.options.allow_quorum_loss,
-            };
-            self.call_options_hook(service, operation, subject, json!(arguments), progress)
-                .await?;
+        let ready = Vec::from_iter(self.ready_nodes(&existing).await?);
+        self.option_hooks(progress).check(&ready).await
+    }
+
+    pub(super) fn option_hooks<'a>(
+        &'a self,
+        progress: &'a Progress,
+    ) -> OptionHooks<'a, impl StepExecutor> {
+        OptionHooks {
+            request: &self.request,
+            prepared: &self.prepared,
+            executor: self.executor(progress),
+            is_offline: false,
+            progress,
         }
-        Ok(())
     }
 }

@@ -15,7 +15,7 @@ use serde_json::json;
 use super::Plan;
 use crate::guard::{Copies, Holders, Step, off_volume};
 use crate::stored::{ChainContext, key_check};
-use crate::{Engine, Result};
+use crate::{Engine, Result, with_causes};
 
 /// A shell script that deletes a chain's folders below the directory `$0`. It deletes a folder only if the folder's marker file contains
 /// the chain UID `$1`. It never deletes the root of the volume.
@@ -55,7 +55,16 @@ impl Engine {
             plan.kept_folders = kept_folders(&plan.head, &spec.unwrap_or_default(), chain.as_ref());
             Some(Box::pin(purge(plan, chain.as_ref())).await)
         } else if let Some(chain) = &chain {
-            Box::pin(loss_of_pods(chain)).await.ok().flatten()
+            Box::pin(loss_of_pods(chain)).await.unwrap_or_else(|error| {
+                let effect = format!(
+                    "deletes pods that could not be checked for keys and ledgers: {}",
+                    with_causes(&error)
+                );
+                let mut step = Step::deletion("", vec![effect]);
+                step.copies
+                    .add_last("whatever exists only in these pods".to_owned());
+                Some(step)
+            })
         } else {
             None
         };

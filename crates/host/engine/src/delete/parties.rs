@@ -1,7 +1,7 @@
 //! Prevents a party from deleting its chain while other parties still need its voting nodes or its keys.
 
 use chain_cluster::ClusterStore;
-use chain_model::state::Store as _;
+use chain_model::state::{Store as _, StoreError};
 use chain_process::text::{HINT, compose};
 
 use chain_verdict::Change;
@@ -26,11 +26,7 @@ impl Engine {
         let chain = &plan.head.chain;
         let problem = match self.halt_by_deletion(plan, targets.request.purge).await {
             Ok(Some(problem)) => problem,
-            Err(error)
-                if has_parties(&targets.store, plan.head.revision)
-                    .await
-                    .unwrap_or(false) =>
-            {
+            Err(error) if may_have_parties(&targets.store, plan.head.revision).await => {
                 format!(
                     "cannot check whether the other parties keep their quorum without chain `{chain}`: {}",
                     with_causes(&error)
@@ -80,11 +76,15 @@ impl Engine {
     }
 }
 
-async fn has_parties(store: &ClusterStore, revision: u32) -> Result<bool> {
-    let revision = store.read_revision(revision).await?;
-    Ok(!store
-        .read_public(&revision.public)
-        .await?
-        .parties
-        .is_empty())
+/// Returns whether the revision lists other parties, or the request for it fails.
+async fn may_have_parties(store: &ClusterStore, revision: u32) -> bool {
+    let public = async {
+        store
+            .read_public(&store.read_revision(revision).await?.public)
+            .await
+    };
+    match public.await {
+        Ok(public) => !public.parties.is_empty(),
+        Err(error) => matches!(error, StoreError::Backend { .. }),
+    }
 }

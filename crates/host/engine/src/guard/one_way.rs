@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_cluster::live::LiveObjects;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::{Clusters, readiness};
-use chain_model::finding::{Code, Remedy};
+use chain_model::finding::Remedy;
 use chain_model::object::{list, text};
 use chain_model::reasons;
 use chain_model::spec::image::versions;
@@ -22,10 +22,9 @@ use chain_runtime::flags::{image_flag, kebab};
 use serde_json::Value;
 
 use super::Step;
+use crate::Result;
 use crate::backup::volumes::workload_id;
-use crate::change::ChangeEvent;
 use crate::stored::ChainContext;
-use crate::{Progress, Result};
 
 /// The schema keyword with which a plugin declares that its node software cannot be downgraded. It appears at the top level of the
 /// `options` schema, and its value is an object with four fields.
@@ -42,21 +41,6 @@ pub(crate) struct Moves {
     pub upgrade: Option<Step>,
     /// The message and the hints of a downgrade.
     pub downgrade: Option<(String, String)>,
-}
-
-impl Moves {
-    /// Reports both upgrades and downgrades as warnings.
-    pub fn warn(self, progress: &Progress) {
-        if let Some(step) = self.upgrade {
-            step.report(progress);
-        }
-        if let Some((message, hints)) = self.downgrade {
-            let message = format!("if the last output was applied, {message}");
-            progress.emit(ChangeEvent::PreflightWarning(
-                &Code::Irreversible.warning(message, hints),
-            ));
-        }
-    }
 }
 
 /// The data that is needed to compare a chain's software versions across its revisions.

@@ -13,14 +13,12 @@ use chain_render::gitops::PreviousFolder;
 use chain_render::gitops::vault_files;
 use chain_render::manifest::{Finished, Object, yaml};
 use chain_render::output_dir::{Link, OutputFile, borrowed, files_of_subjects, manifests_of};
-use chain_render::quorum::broken_quorums;
 use chain_transaction::Transaction;
 use serde_json::json;
 
-use super::{FolderError, gitops, key_secret};
+use super::{FolderError, folder_guards, gitops, key_secret};
 use crate::change::{PrepareOptions, ResolvedRequest};
-use crate::guard::one_way;
-use crate::{Event, Progress, Result};
+use crate::{Progress, Result};
 
 /// An output folder. It stores a chain's state, keys and manifests on disk instead of in a cluster.
 #[derive(Debug, Clone)]
@@ -68,7 +66,11 @@ impl Folder {
     }
 
     /// Creates or changes the chain in this folder.
-    pub async fn write(&self, request: &ResolvedRequest, progress: &Progress) -> Result<Written> {
+    pub async fn write(
+        &self,
+        request: &mut ResolvedRequest,
+        progress: &Progress,
+    ) -> Result<Written> {
         let chain = &request.resolved.chain;
         self.check_keys(chain)?;
         let store = self.output().store(chain)?;
@@ -86,36 +88,42 @@ impl Folder {
     /// the caller must release it.
     async fn write_to(
         &self,
-        request: &ResolvedRequest,
+        request: &mut ResolvedRequest,
         store: &DirectoryStore,
         transaction: &mut Option<Transaction>,
         progress: &Progress,
     ) -> Result<Written> {
-        let (resolved, output) = (&request.resolved, self.output());
-        let chain = &resolved.chain;
+        let output = self.output();
         // If the chain already exists in the folder, treat `create` like `apply`. That is safe, because only one user works on a
         // folder.
         let verb = match (store.load_head().await?, request.options.verb) {
             (Some(_), Verb::Create) => Verb::Apply,
             (_, verb) => verb,
         };
-        let clusters = resolved.clusters();
+        let clusters = request.resolved.clusters();
         let options = PrepareOptions {
             keep_files: true,
             ..request.prepare_options(&clusters)
         };
         let mut prepared = request.prepare(store, verb, &options).await?;
-        request.report_notes(&prepared, progress);
-        if !request.options.allow_quorum_loss {
-            // Warn if the change would break quorum, but do not fail. The folder may never have been applied, and the voters in the
-            // cluster may have changed.
-            for problem in &broken_quorums(resolved, &prepared, &request.runtime).await? {
-                progress.emit(Event::FolderBreaksQuorum { chain, problem });
-            }
+        if Box::pin(folder_guards::choose_options(
+            request,
+            &prepared,
+            (store, verb),
+            progress,
+        ))
+        .await?
+        {
+            let options = PrepareOptions {
+                keep_files: true,
+                ..request.prepare_options(&clusters)
+            };
+            prepared = request.prepare(store, verb, &options).await?;
         }
-        // Only warn about a downgrade. The folder may never have been applied, so the nodes may never have run the newer image.
-        let moves = Box::pin(one_way::of_change(resolved, &prepared, store, None)).await?;
-        moves.warn(progress);
+        let (request, resolved) = (&*request, &request.resolved);
+        let chain = &resolved.chain;
+        request.report_notes(&prepared, progress);
+        Box::pin(folder_guards::check(request, &prepared, store, progress)).await?;
         let lock_request = request.entropy.lock_request("create");
         // Write `.gitignore` before any private key is written, so that Git never sees the keys.
         let gitignore = output.ignore_secrets(&[])?;

@@ -61,6 +61,10 @@ pub enum EraseError {
         "folder {0} does not have the state of this chain{HINT}set --output-dir to the folder from which the chain is applied"
     )]
     OtherFolder(String),
+    #[error(
+        "cannot find the stored copies of key `{0}`, because the plugin does not declare its items{HINT}nothing was erased; use a build of the plugin that declares the key"
+    )]
+    Undeclared(String),
     #[error("the chain's state comes from Git{HINT}add --output-dir with the chain's folder")]
     NeedsFolder,
     #[error("pod {pod} still mounts secret/{secret}, which has the key{HINT}{hint}")]
@@ -238,7 +242,8 @@ impl<S: Store> Eraser<'_, S> {
             .find(|service| service.key() == key.service);
         let declared = service
             .and_then(|service| service.plugin.descriptor.keys().remove(&key.name))
-            .unwrap_or_default();
+            .filter(|declared| !declared.items.is_empty())
+            .ok_or_else(|| EraseError::Undeclared(key.name.clone()))?;
         let (mut holders, mut keys, mut others, mut newest) =
             (BTreeSet::new(), Vec::new(), BTreeMap::new(), None);
         for listed in head
@@ -399,6 +404,7 @@ impl<S: Store> Eraser<'_, S> {
             command: Some(format!("{ROTATE} {}", self.node.name)),
             timeout: self.request.timeout,
             wait: true,
+            skip_probe: true,
             ..Options::default()
         };
         let Some(folder) = &self.request.folder else {
@@ -419,11 +425,11 @@ impl<S: Store> Eraser<'_, S> {
             &self.store.read_revision(head.revision).await?,
         )
         .await?;
-        let request = self
+        let mut request = self
             .engine
             .resolve(Request::new(file, options), self.progress)
             .await?;
-        Box::pin(folder.write(&request, self.progress))
+        Box::pin(folder.write(&mut request, self.progress))
             .await
             .map(drop)
     }

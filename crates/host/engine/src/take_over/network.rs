@@ -24,9 +24,8 @@ use crate::{Event, Progress, Result, with_causes};
 /// A view of the chain during a takeover. For each node that has not moved yet, requests go to the other deployment tool's workload.
 pub(super) struct Network {
     chain: ChainContext,
-    /// The nodes that have a ready pod. Each entry contains the node's ID, and a flag that is true if the pod belongs to the other
-    /// deployment tool.
-    ready: Vec<(String, bool)>,
+    /// The IDs of the nodes that have a ready pod, in either workload.
+    ready: Vec<String>,
 }
 
 impl Network {
@@ -40,7 +39,7 @@ impl Network {
                 node.workload = Some(member.predecessor.to_string());
             }
             if [old, new].contains(&Running::Ready) {
-                ready.push((member.subject.id.clone(), is_original));
+                ready.push(member.subject.id.clone());
             }
         }
         Ok(Self { chain, ready })
@@ -109,30 +108,23 @@ impl Network {
     /// Returns the reasons why `node` cannot be moved yet, such as other nodes that are down. An empty list means that the network can run
     /// without this node.
     async fn missing(&self, node: &Subject, members: &[Member]) -> Result<Vec<String>> {
-        let answers = members.iter().map(|Member { subject, .. }| async move {
-            let ready = self.ready.iter().find(|(id, _)| *id == subject.id);
-            match ready {
-                Some((_, is_original)) => (subject, *is_original, self.problem(subject).await),
-                None => (subject, false, Some("its pod is not ready".to_owned())),
-            }
+        let others = members.iter().filter(|other| other.subject.id != node.id);
+        let problems = others.map(|Member { subject, .. }| async move {
+            let problem = if self.ready.contains(&subject.id) {
+                self.problem(subject).await?
+            } else {
+                "its pod is not ready".to_owned()
+            };
+            Some(format!("{} ({problem})", subject.name))
         });
-        let answers = join_all(answers).await;
-        // Check whether the plugins can query the other deployment tool's pods at all. If none of these pods responds, assume that they
-        // cannot be queried, and use only their readiness.
-        let can_query = answers
-            .iter()
-            .any(|(_, is_original, problem)| *is_original && problem.is_none());
-        let missing = answers
-            .into_iter()
-            .filter_map(|(other, is_original, problem)| {
-                let problem =
-                    problem.filter(|_| other.id != node.id && (can_query || !is_original))?;
-                Some(format!("{} ({problem})", other.name))
-            });
-        let mut missing: Vec<String> = missing.collect();
-        if missing.is_empty() && can_query {
-            let ready: Vec<String> = self.ready.iter().map(|(id, _)| id.clone()).collect();
-            let view = NetworkHooks::new(&self.chain)?.view(&ready).await?;
+        let mut missing: Vec<String> = join_all(problems).await.into_iter().flatten().collect();
+        if missing.is_empty() {
+            let view = NetworkHooks::new(&self.chain)?.view(&self.ready).await?;
+            if view.is_blind && view.is_shared {
+                return Ok(vec![
+                    "the other parties' voters (no node reports them)".to_owned(),
+                ]);
+            }
             let restart = Change {
                 returning: view.unobservable(),
                 ..Change::restart([node.id.clone()].into())

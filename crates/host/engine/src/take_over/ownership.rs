@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 use super::Obstacles;
 use super::member::Member;
 use crate::Result;
-use crate::backup::SavedVolume;
 use crate::backup::volumes::{NodeVolumes, workload};
+use crate::backup::{SavedVolume, shared_folder};
 use crate::stored::ChainContext;
 
-const SCRIPT: &str = r#"find /volumes -mindepth 1 ! -user "$0" -exec chown -h "$0:$1" {} +"#;
+const SCRIPT: &str = r#"find "/volumes/$2" ! -user "$0" -exec chown -h "$0:$1" {} +"#;
 
 /// A change of the owner of the files on one PVC.
 pub(super) struct Ownership {
@@ -26,14 +26,19 @@ pub(super) struct Ownership {
 }
 
 impl Ownership {
-    /// Plans the change of file ownership for a node. Returns `None` if no change is needed: the node does not reuse a PVC through
-    /// `nodeClaims`, or its original pod does not run as root.
+    /// Plans the change of file ownership for a node. Returns `None` if no change is needed: the node reuses no PVC, or its
+    /// original pod does not run as root.
     pub async fn of(member: &Member, chain: &ChainContext) -> Result<Option<Self>> {
-        let Some(claim) = chain_render::node_claims::of(&chain.resolved.spec, &member.subject)
-        else {
+        let (spec, subject) = (&chain.resolved.spec, &member.subject);
+        let shared = chain_render::shape::shared_claim(spec, subject, &chain.topology.subjects);
+        let Some(claim) = chain_render::node_claims::of(spec, subject).or(shared.as_ref()) else {
             return Ok(None);
         };
-        let (connection, mut workload) = workload(chain, &member.subject).await?;
+        let (connection, mut workload) = workload(chain, subject).await?;
+        let mut volume = SavedVolume::new(&subject.id, "", claim);
+        if shared.as_ref() == Some(claim) {
+            volume = volume.below(shared_folder::of(&workload, claim, &subject.folder));
+        }
         let id = |key| {
             get(
                 &workload,
@@ -61,9 +66,10 @@ impl Ownership {
         let node = NodeVolumes {
             id: member.subject.id.clone(),
             name: member.subject.name.clone(),
-            volumes: vec![SavedVolume::new(&member.subject.id, "", claim)],
+            volumes: vec![volume],
             connection,
             workload,
+            is_shared: false,
         };
         Ok(Some(Self { node, user, group }))
     }
@@ -75,7 +81,7 @@ impl Ownership {
         Ok(volume_pod::check(&self.node.connection, pod, true).await?)
     }
 
-    /// Changes the owner. No other pod may use the PVC.
+    /// Changes the owner. No other pod may use the node's files.
     pub async fn transfer(&self, chain: &ChainContext, timeout: Duration) -> Result<()> {
         let (node, mounts) = (&self.node, self.node.mounts());
         let change = async |pod: &ExecRequest| {
@@ -83,6 +89,7 @@ impl Ownership {
             let request = ExecRequest {
                 command: command
                     .chain([self.user, self.group].map(|id| id.to_string()))
+                    .chain(node.volumes.iter().map(SavedVolume::directory))
                     .collect(),
                 ..pod.clone()
             };

@@ -6,7 +6,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use chain_plugin_sdk::serde_json::{Value, json};
-use chain_plugin_sdk::{Blob, Diagnostics, error, warning};
+use chain_plugin_sdk::{Blob, Diagnostics, error};
 use cita_cloud_service::RELEASE;
 use plugin_pods::take_over::{REPLACES, set};
 use plugin_yaml::Node;
@@ -171,7 +171,7 @@ pub fn apply(chain: &mut Value, files: &[Blob]) -> Result<Diagnostics, Diagnosti
     set(&mut spec, "/patches", json!(patches));
     set(&mut spec, "/stopped", json!(true));
     *chain = json!({"metadata": {"name": name}, "spec": spec});
-    Ok(next_steps(name, deployments.len()))
+    Ok(Diagnostics::new())
 }
 
 /// Parses the input files. Copies the genesis settings into `spec`, and returns the Kubernetes objects that the files contain.
@@ -242,16 +242,4 @@ fn patch(name: &str, folder: &str) -> Value {
             "spec": {"template": {"spec": {"initContainers": [init], "containers": [consensus]}}},
         },
     })
-}
-
-fn next_steps(chain: &str, count: usize) -> Diagnostics {
-    let names: Vec<String> = (0..count)
-        .map(|number| format!("{chain}-{number}"))
-        .collect();
-    let names = names.join(" ");
-    vec![
-        warning(CODE, "", "the generated chain.yaml contains private keys; delete it after `create`"),
-        warning(CODE, "", "the new pods run as user 1000, and must own their files before `take-over`")
-            .hint(format!("for name in {names}; do kubectl exec deployment/$name -c kms -- chown -R 1000:1000 /data; done")),
-    ]
 }

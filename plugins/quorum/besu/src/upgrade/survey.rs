@@ -47,6 +47,8 @@ pub struct Survey {
     /// How many validators a block needs.
     pub rule: Rule,
     pub has_other_parties: bool,
+    /// Whether no node was asked, because the change goes to an output folder.
+    pub is_offline: bool,
 }
 
 /// Asks a node for the fork activation times in the genesis file that it loaded at startup.
@@ -79,8 +81,10 @@ fn header_fork(block: &Value) -> Fork {
 
 impl Survey {
     /// Queries the state of every node of this party, including nodes that are not ready.
-    pub async fn take(runner: &StepRunner, probe: &ChainProbe) -> Self {
-        let states = probe.states(runner, probe.own_ids()).await;
+    pub async fn take(runner: &StepRunner, probe: &ChainProbe, is_offline: bool) -> Self {
+        let states = probe
+            .states(runner, probe.own_ids().filter(|_| !is_offline))
+            .await;
         let validators = states.first().map(|top| top.validators.as_slice());
         let count = validators.unwrap_or_default().len();
         let nodes = join_all(states.iter().map(|state| async move {
@@ -106,6 +110,7 @@ impl Survey {
             validators: count,
             rule: probe.consensus.rule(),
             has_other_parties: probe.is_shared(),
+            is_offline,
         }
     }
 
@@ -146,7 +151,7 @@ impl Survey {
     /// Returns whether the chain would lose quorum if the given number of validators stopped.
     fn blocks_quorum(&self, validators: usize) -> bool {
         let remaining = self.validators.saturating_sub(validators);
-        !has_quorum(self.rule, self.validators, remaining)
+        !self.nodes.is_empty() && !has_quorum(self.rule, self.validators, remaining)
     }
 
     /// Returns whether the chain activated the fork at `time`.
@@ -170,8 +175,9 @@ impl Survey {
         }
         let remaining = self.own.saturating_sub(self.with(fork, time, true).count());
         let unaware = self.validators_with(fork, time, false);
-        let follows_others =
-            self.has_other_parties && !has_quorum(self.rule, self.validators, unaware);
+        let follows_others = self.has_other_parties
+            && !self.nodes.is_empty()
+            && !has_quorum(self.rule, self.validators, unaware);
         self.is_active(fork, time)
             || time >= self.after_restarts(remaining)
             || self.blocks_quorum(self.validators_with(fork, time, true))

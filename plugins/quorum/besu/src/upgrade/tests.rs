@@ -37,6 +37,7 @@ fn chain(updated: usize, time: u64) -> Survey {
         validators: 4,
         rule: Rule::TwoThirds,
         has_other_parties: false,
+        is_offline: false,
     }
 }
 
@@ -55,7 +56,7 @@ fn decide(history: [Value; 3], survey: &Survey) -> Result<Value, String> {
     let arguments = ChooseArguments {
         before,
         applied,
-        allow_quorum_loss: false,
+        ..ChooseArguments::default()
     };
     let upgrade = Upgrade::new(&arguments, &options, &json!({"berlinBlock": 0}));
     match upgrade.and_then(|upgrade| upgrade.decide(survey, 5)) {

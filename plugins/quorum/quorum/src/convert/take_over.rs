@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use chain_plugin_sdk::{Diagnostics, error, warning};
+use chain_plugin_sdk::{Diagnostics, error};
 use quorum_formats::address::Address;
 use quorum_formats::genesis::summary::{Kind, Summary};
 use quorum_formats::live_objects::{Container, LiveObjects, template_labels};
@@ -111,7 +111,7 @@ pub fn take_over(chain: &mut Value, live: &LiveObjects) -> Result<Diagnostics, D
         set(chain, "/spec/patches", Value::Array(patches));
     }
     set(chain, "/spec/stopped", json!(true));
-    notes.extend(remarks(chain));
+    notes.extend(remarks());
     Ok(notes)
 }
 
@@ -135,30 +135,11 @@ fn keep_services(chain: &mut Value) {
 }
 
 /// Returns the notes that the user should read before the migration.
-fn remarks(chain: &Value) -> Diagnostics {
-    let mut notes = vec![
-        warning(
-            CODE,
-            "",
-            "the generated chain.yaml contains the private keys of the nodes; keep it secret",
-        )
-        .hint("delete the file after the chain is created; the keys are then stored in Secrets"),
-        info(
-            CODE,
-            "no node is started yet; `kubectl chain take-over` migrates the nodes one at a time, and the existing Services keep routing to them",
-        ),
-    ];
-    let patches = chain.pointer("/spec/patches").and_then(Value::as_array);
-    let user = "/patch/spec/template/spec/securityContext/runAsUser";
-    let mut patches = patches.into_iter().flatten();
-    let has_user = patches.any(|patch| patch.pointer(user).is_some());
-    if !has_user {
-        let message = "the pods run as user 1000, but qubernetes ran them as root; if Kubernetes does not change file ownership on a \
-         volume, change the owner first";
-        let hint = "in the running qubernetes pod, run: chown -R 1000:1000 /etc/quorum/qdata";
-        notes.push(warning(CODE, "", message).hint(hint));
-    }
-    notes
+fn remarks() -> Diagnostics {
+    vec![info(
+        CODE,
+        "no node is started yet; `kubectl chain take-over` migrates the nodes one at a time, and the existing Services keep routing to them",
+    )]
 }
 
 /// Returns the genesis file. Fails unless all nodes have the same file.

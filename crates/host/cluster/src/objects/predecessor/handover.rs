@@ -16,8 +16,8 @@ use crate::request::ListQuery;
 const HOST_LABEL: &str = "kubernetes.io/hostname";
 const POD: [&str; 3] = ["spec", "template", "spec"];
 
-/// Lists the objects of a kind in the core API group. Returns an empty list if the user may not list them.
-async fn visible(
+/// Lists the objects of a kind in the core API group.
+async fn list_core(
     connection: &Connection,
     kind: &str,
     namespace: &str,
@@ -30,10 +30,7 @@ async fn visible(
         labels,
         ..ListQuery::default()
     };
-    match connection.list(&kind, namespace, query).await {
-        Err(error) if error.is_forbidden() => Ok(Vec::new()),
-        objects => objects,
-    }
+    connection.list(&kind, namespace, query).await
 }
 
 fn pod_spec(workload: &Value) -> &Value {
@@ -163,10 +160,10 @@ impl Predecessor {
             if name.is_empty() || is_pinned || is_shared {
                 continue;
             }
-            let volume = match connection.get(&volumes, "", name).await {
-                Err(error) if error.is_forbidden() => continue,
-                volume => volume?.unwrap_or_default(),
-            };
+            let volume = connection
+                .get(&volumes, "", name)
+                .await?
+                .unwrap_or_default();
             if get(&volume, &["spec", "hostPath"]).is_some()
                 && get(&volume, &["spec", "nodeAffinity"]).is_none()
             {
@@ -184,8 +181,8 @@ impl Predecessor {
         workload: &Value,
         volume: &str,
     ) -> Result<Option<(String, String)>, ClusterError> {
-        let hosts = visible(connection, "Node", "", "").await?;
-        let pods = visible(
+        let hosts = list_core(connection, "Node", "", "").await?;
+        let pods = list_core(
             connection,
             "Pod",
             &self.namespace,
@@ -196,13 +193,17 @@ impl Predecessor {
             pods.iter()
                 .any(|pod| text(pod, &["spec", "nodeName"]) == meta(host, "name"))
         };
-        let host = hosts.iter().find(runs_pod).filter(|_| hosts.len() > 1);
-        Ok(host.map(|host| {
-            let term = json!({"matchExpressions": [{"key": HOST_LABEL, "operator": "In", "values": [label(host, HOST_LABEL)]}]});
+        // Without a pod, only the user knows where the data is.
+        let host = hosts.iter().find(runs_pod);
+        let (name, host_label) = host.map_or(("NODE", "NODE"), |host| {
+            (meta(host, "name"), label(host, HOST_LABEL))
+        });
+        Ok((hosts.len() > 1).then(|| {
+            let term = json!({"matchExpressions": [{"key": HOST_LABEL, "operator": "In", "values": [host_label]}]});
             let affinity = json!({"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}});
             let patch = Suggestion::kubectl(["patch", "pv", volume, "-p", &affinity.to_string()]);
             (
-                format!("the data of {self} is on Kubernetes node {}, but the new pod could start on another one", meta(host, "name")),
+                format!("the data of {self} is on Kubernetes node {name}, but the new pod could start on another one"),
                 format!("to bind the volume to its Kubernetes node, run: {patch}"),
             )
         }))
@@ -223,7 +224,7 @@ impl Predecessor {
             return Ok(Vec::new());
         };
         let services =
-            visible(connection, "Service", &self.namespace, &format!("!{CHAIN}")).await?;
+            list_core(connection, "Service", &self.namespace, &format!("!{CHAIN}")).await?;
         let mut lost = Vec::new();
         for mut service in services
             .into_iter()
