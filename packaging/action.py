@@ -102,10 +102,26 @@ def split(name: str, text: str) -> list[str]:
 
 
 def run(arguments: list[str], *, capture: bool = False) -> bytes:
-    result = subprocess.run(arguments, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE if capture else None, check=False)
+    """Runs the program. The runner ignores workflow commands meanwhile, because plugins influence the output."""
+    token = secrets.token_hex(16)
+    command("stop-commands", token)
+    try:
+        # One stream keeps the output between the two markers.
+        output, errors = (subprocess.PIPE, sys.stdout) if capture else (None, subprocess.STDOUT)
+        result = subprocess.run(arguments, stdin=subprocess.DEVNULL, stdout=output, stderr=errors, check=False)
+    finally:
+        print(flush=True)
+        command(token, "")
     if result.returncode != 0:
         raise ActionError(f"`kubectl chain {arguments[1]}` failed; see its error above")
     return result.stdout
+
+
+def identify(spec: str) -> list[str]:
+    """Returns the arguments that select the chain in the output of `create -o spec`. A file can set the name and the namespace."""
+    metadata = spec.partition("\nmetadata:\n")[2]
+    name, namespace = (re.findall(rf"^  {key}: \W?([\w.-]+)", metadata, re.MULTILINE)[0] for key in ("name", "namespace"))
+    return [name, f"--namespace={namespace}"]
 
 
 def connect(program: str, chain: list[str], folder: Path) -> None:
@@ -154,8 +170,9 @@ def main() -> None:
     if file or flags:
         chain = [*([name] if name else []), *flag("namespace")]
         waiting = [word for word in ["--wait", *flag("timeout")] if word.partition("=")[0] not in given]
-        run([program, "create", *chain, *([f"--filename={file}"] if file else []), *flags, *waiting])
-        connect(program, chain, folder)
+        create = [program, "create", *chain, *([f"--filename={file}"] if file else []), *flags]
+        run([*create, *waiting])
+        connect(program, identify(run([*create, "--output=spec"], capture=True).decode()), folder)
 
 
 if __name__ == "__main__":

@@ -1,10 +1,13 @@
 //! `kubectl chain convert`: converts another tool's files to `chain.yaml`.
 
+mod key_files;
+
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::Value;
 
+use self::key_files::KeyFiles;
 use super::Context;
 use crate::cli::files;
 use chain_render::convert::ConvertedFile;
@@ -15,7 +18,8 @@ use chain_render::options::private_fields::remove_from_spec;
 ///
 /// Plugins provide the supported formats. `create -f` and `apply -f` also
 /// accept these files directly. The command reports settings that it cannot
-/// convert.
+/// convert. It saves private keys in the directory imported-keys, and prints
+/// only their paths.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Convert another tool's file to chain.yaml
@@ -42,7 +46,8 @@ impl Convert {
     /// Converts the files and prints the result.
     pub fn run(mut self, context: &Context) -> anyhow::Result<bool> {
         self.files.append(&mut self.filename);
-        let (tree, folder) = match files::read(
+        let mut keys = KeyFiles::default();
+        let (mut tree, folder) = match files::read(
             &self.files,
             self.from.as_deref(),
             self.stack.as_deref(),
@@ -56,9 +61,12 @@ impl Convert {
                     loaded.read_declared_scalars(&stack.descriptor.options);
                     let catalog = &context.engine.catalog;
                     for plugin in catalog.all() {
-                        if catalog.is_of_stack(&plugin.descriptor, &stack.descriptor.stack)
-                            && remove_from_spec(&plugin.descriptor.options, &mut loaded.file.spec)
-                        {
+                        let schema = &plugin.descriptor.options;
+                        if !catalog.is_of_stack(&plugin.descriptor, &stack.descriptor.stack) {
+                            continue;
+                        }
+                        keys.declare(schema);
+                        if remove_from_spec(schema, &mut loaded.file.spec) {
                             context
                                 .printer
                                 .note("the output omits the private keys in embedded files");
@@ -69,9 +77,21 @@ impl Convert {
             }
             ConvertedFile::Bundle(bundle) => (serde_json::to_value(&bundle)?, PathBuf::new()),
         };
-        context.printer.data(yaml::value(&tree)?.as_bytes())?;
         let is_here = folder == Path::new("") || folder == Path::new(".");
-        if !is_here && names_a_file(&tree, &folder) {
+        let belongs_elsewhere = !is_here && names_a_file(&tree, &folder);
+        let base = if belongs_elsewhere {
+            std::env::current_dir()?
+        } else {
+            PathBuf::new()
+        };
+        if keys.extract(&mut tree, &base)? {
+            context.printer.note(&format!(
+                "the private keys are saved in {}/, which Git ignores",
+                key_files::FOLDER
+            ));
+        }
+        context.printer.data(yaml::value(&tree)?.as_bytes())?;
+        if belongs_elsewhere {
             let message = format!(
                 "the output has file paths that are relative to {}; save it in that directory",
                 folder.display()

@@ -118,10 +118,14 @@ async fn the_action_creates_a_chain_and_exports_its_masked_settings() {
         guests::put(&job.path("my stack").join(name), content.as_bytes());
     }
     let file = "$(touch ran).yaml";
-    job.0
-        .write_file(file, "metadata: {name: demo}\nspec: {stack: anvil}\n");
+    let metadata = format!("{{name: demo, namespace: {}}}", job.0.admin.namespace);
+    job.0.write_file(
+        file,
+        &format!("metadata: {metadata}\nspec: {{stack: anvil}}\n"),
+    );
     let (is_ok, log) = job.run(&[
         ("FILE", file),
+        ("NAMESPACE", ""),
         ("FLAGS", "--wait --storage-size\n'2Gi'"),
         ("PLUGINS", "'./my stack' -y\n"),
     ]);
@@ -130,6 +134,17 @@ async fn the_action_creates_a_chain_and_exports_its_masked_settings() {
     let key = job.exported("GITHUB_ENV", "PRIVATE_KEY");
     let shown: Vec<&str> = log.lines().filter(|line| line.contains(&key)).collect();
     assert_eq!(shown, [format!("::add-mask::{key}")]);
+    // The runner ignores workflow commands in the program's output, and obeys the masks.
+    let mut pause = None;
+    for line in log.lines() {
+        if let Some(token) = line.strip_prefix("::stop-commands::") {
+            pause = Some(format!("::{token}::"));
+        } else if pause.as_deref() == Some(line) {
+            pause = None;
+        } else if line.ends_with(" created") || line.starts_with("::add-mask::") {
+            assert_eq!(pause.is_some(), line.ends_with(" created"), "{line}");
+        }
+    }
     let url = job.exported("GITHUB_ENV", "ETH_RPC_URL");
     url.assert_lacks("18999");
     TcpStream::connect(url.strip_prefix("http://").unwrap()).unwrap();

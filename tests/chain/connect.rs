@@ -154,6 +154,20 @@ async fn the_secret_is_a_setting_of_the_chain() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_secret_keeps_its_user_and_is_not_printed() {
+    let user = Operator::new(plane(), "connect-user").await;
+    user.run("create f --stack fabric --orgs org1,org2 --peers 1 --namespaces one");
+    user.run("connect f --secret app");
+    let before = secret(&user, "f-app").await.unwrap();
+    for flags in ["--dry-run=client -o yaml", "-o yaml"] {
+        let objects = user.run(&format!("apply f --orgs org2,org1 {flags}"));
+        objects.assert_contains("kind: StatefulSet");
+        objects.assert_lacks("kind: Secret");
+    }
+    assert_eq!(secret(&user, "f-app").await.unwrap(), before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn create_ends_with_the_connect_command() {
     let user = Operator::new(plane(), "connect-hint").await;
     let (_, _, notes) = user.output("create demo --nodes 1 --expose-type ClusterIP --wait");

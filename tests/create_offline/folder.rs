@@ -55,6 +55,32 @@ fn no_private_key_is_taken_by_git() {
 }
 
 #[test]
+fn a_trailing_slash_does_not_move_the_keys() {
+    let place = Place::new();
+    place.run("create demo --output-dir out/ --no-secrets");
+    place.run("apply demo --output-dir out --no-secrets");
+    // An earlier release put them here.
+    std::fs::rename(
+        place.path().join("out.secrets"),
+        place.path().join("out/.secrets"),
+    )
+    .unwrap();
+    for folder in ["out", "out/"] {
+        place.run(&format!("apply demo --output-dir {folder} --no-secrets"));
+    }
+    assert!(!place.path().join("out.secrets").exists());
+}
+
+#[test]
+fn git_ignores_a_generated_account_key() {
+    let place = Place::new();
+    place.run("run account-create --stack cita-cloud");
+    let (written, taken) = (files(place.path()), taken(&place));
+    assert!(written.len() > 1, "{:?}", written.keys());
+    assert_eq!(taken, ".gitignore\n");
+}
+
+#[test]
 fn manifests_are_alone_in_a_folder_and_an_older_folder_gets_it() {
     let place = Place::new();
     place.run("create demo --stack fabric --orgs 1 --output-dir out");

@@ -1,9 +1,9 @@
 //! `kubectl chain plugin save`: packs installed plugins into one archive for air-gapped sites.
 
-use std::fs::File;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
+use chain_engine::backup::TargetFile;
 use clap::Args;
 
 use crate::commands::Context;
@@ -30,7 +30,7 @@ pub struct Save {
 
 impl Save {
     /// Writes the archive.
-    pub fn run(self, context: &Context) -> anyhow::Result<bool> {
+    pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let plugins = InstalledPlugins::of_user()?;
         let wanted = if self.installed.is_empty() {
             plugins.all()?
@@ -52,15 +52,9 @@ impl Save {
             packed.push((plugin, component));
         }
         let refuse = || format!("cannot write {}", self.file.display());
-        // Write to a temporary file and rename it, so that a partial archive is never visible.
-        let name = format!("{}.{}.tmp", self.file.display(), std::process::id());
-        let written = File::create(&name)
-            .and_then(|file| archive::write(file, &packed))
-            .and_then(|()| std::fs::rename(&name, &self.file));
-        if written.is_err() {
-            let _ = std::fs::remove_file(&name);
-        }
-        written.with_context(refuse)?;
+        let mut file = TargetFile::open(&self.file, context.output_stream(&self.file, true)?)?;
+        archive::write(&mut file, &packed).with_context(refuse)?;
+        file.commit()?;
         let names: Vec<&str> = packed.iter().map(|(plugin, _)| plugin.name()).collect();
         context
             .printer

@@ -25,7 +25,8 @@ pub(super) async fn run(
     context: &mut Context,
 ) -> anyhow::Result<bool> {
     let resolved = context.engine.resolve_stack(stack, asked.release.clone())?;
-    let offline = operations(resolved.all()).filter(|(_, operation)| operation.offline);
+    let offline = operations(resolved.all())
+        .filter(|(_, operation)| operation.offline && operation.hook.is_empty());
     let known: Vec<ServiceOperation<'_>> = offline.collect();
     let Some(name) = &asked.operation else {
         return Ok(output.operations(&known)? || list(&known, &context.printer)?);
@@ -37,11 +38,12 @@ pub(super) async fn run(
         ));
     };
     let request = Request {
-        operation: (service, operation),
-        subject: "chain",
-        args: arguments(&operation.args, words)?,
         files: input_files(&asked.files)?,
-        terminal: None,
+        ..Request::new(
+            (service, operation),
+            "chain",
+            arguments(&operation.args, words)?,
+        )
     };
     let report = context.engine.operate_offline(&resolved, request).await?;
     output.report(operation, "chain", report)

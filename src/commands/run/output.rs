@@ -1,12 +1,13 @@
 //! Prints the list of operations and the result of an operation, as text or in the format of `-o`.
 
+use chain_plugin_sdk::UNFINISHED;
 use chain_plugin_sdk::descriptor::Operation;
 use serde_json::{Value, json};
 
 use super::{offline, show, show_and_list_files, table};
 use crate::cli::format::Format;
 use crate::commands::Context;
-use crate::ui::{Printer, events};
+use crate::ui::Printer;
 use chain_engine::operate::ServiceOperation;
 use chain_render::operate::about;
 use chain_runtime::contract::operate::Report;
@@ -26,8 +27,7 @@ impl Output {
     pub(super) fn new(format: Option<Format>, context: &mut Context) -> Self {
         let stdout = context.printer.clone();
         if format.is_some() {
-            context.printer = stdout.redirected_to_stderr();
-            context.progress = events::to(&context.printer);
+            context.reserve_stdout();
         }
         Self {
             format,
@@ -65,6 +65,7 @@ impl Output {
         subject: &str,
         mut report: Report,
     ) -> anyhow::Result<bool> {
+        let is_finished = report.notes.iter().all(|note| note.code != UNFINISHED);
         let print = if operation.offline {
             offline::show
         } else {
@@ -74,7 +75,7 @@ impl Output {
             if let Some(text) = table::render(operation, &report) {
                 report.text = text;
             }
-            return print(&report, &self.printer);
+            return Ok(print(&report, &self.printer)? && is_finished);
         };
         let text = std::mem::take(&mut report.text);
         let table = std::mem::take(&mut report.table);
@@ -96,6 +97,6 @@ impl Output {
             "files": files,
         });
         format.print(&document, &self.stdout)?;
-        Ok(is_ok)
+        Ok(is_ok && is_finished)
     }
 }

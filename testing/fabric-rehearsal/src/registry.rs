@@ -258,6 +258,13 @@ impl Server {
         let absent = || refused(404, 63, "Failed to get User: sql: no rows in result set");
         match (http.method.as_str(), path.split_once('/')) {
             ("POST", None) if path == "register" => self.register(&body),
+            ("POST", None) if path == "revoke" => {
+                let name = body.get("id").and_then(Value::as_str).unwrap_or_default();
+                Ok(self
+                    .known
+                    .remove(name)
+                    .map_or_else(absent, |_| answered(200, &json!({"RevokedCerts": null}))))
+            }
             ("POST", None) if path == "affiliations?force=true" => {
                 let name = body.get("name").and_then(Value::as_str).unwrap_or_default();
                 if !self.affiliations.insert(name.to_owned()) {

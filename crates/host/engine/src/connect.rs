@@ -5,7 +5,7 @@
 
 mod files;
 mod forwarder;
-mod ready_pod;
+pub(crate) mod ready_pod;
 
 use std::borrow::Cow;
 use std::path::PathBuf;
@@ -183,7 +183,7 @@ impl Engine {
             let name = name.to_owned();
             return Err(ConnectError::SecretName { name, reason }.into());
         }
-        let arguments = secret::arguments(&chain.head.chain, name, &entry);
+        let arguments = secret::arguments(&chain.head, name, &entry);
         let hook::Described { answer, notes } = self.describe(chain, &arguments).await?;
         // Report the plugins' messages. Skip the warnings about environment variables that a plugin has not declared, because the
         // plan reports them later. In a Secret, such variables are not renamed.

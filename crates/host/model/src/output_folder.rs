@@ -142,8 +142,13 @@ pub struct OutputFolder {
 impl OutputFolder {
     /// Selects a folder without creating it. With `separate_secrets`, the secrets and the state go to `PATH.secrets`.
     pub fn new(path: &Path, separate_secrets: bool) -> Self {
-        let mut secrets = path.as_os_str().to_owned();
+        let mut secrets = path.components().collect::<PathBuf>().into_os_string();
         secrets.push(".secrets");
+        // Releases before 0.6.0 kept them inside the folder if its path ended with a slash.
+        let inside = path.join(".secrets");
+        if inside.join(STATE).is_dir() && !Path::new(&secrets).exists() {
+            secrets = inside.into();
+        }
         Self {
             path: path.to_owned(),
             secrets: separate_secrets.then(|| secrets.into()),
@@ -257,7 +262,7 @@ impl OutputFolder {
 }
 
 /// Writes files into a folder that holds no chain, and returns the paths that changed. `earlier` lists the files that the caller
-/// has written before. Fails if any other file exists with different content.
+/// has written before. Fails if any other file exists with different content. Git ignores the secret files.
 pub fn write_files(
     folder: &Path,
     files: &[File<'_>],
@@ -268,6 +273,7 @@ pub fn write_files(
     if let Some(file) = conflicts.find(|file| !earlier.contains(file.path.as_str())) {
         return Err(FileError::foreign(&disk, file));
     }
+    ignored::add_files(&disk, &files)?;
     let written = disk.write(&files, Existing::Replace)?.into_iter();
     Ok(written.map(|path| folder.join(path)).collect())
 }

@@ -111,7 +111,7 @@ fn values<'a>(arguments: &'a [Value], flag: &str) -> Vec<&'a str> {
 }
 
 /// Searches `value` recursively, and returns every JSON object that has a field named `key`.
-pub(crate) fn objects_with<'a>(value: &'a Value, key: &str) -> Vec<&'a Value> {
+pub fn objects_with<'a>(value: &'a Value, key: &str) -> Vec<&'a Value> {
     let children: Vec<&Value> = match value {
         Value::Object(fields) => fields.values().collect(),
         Value::Array(items) => items.iter().collect(),

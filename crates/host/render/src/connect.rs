@@ -4,6 +4,7 @@
 mod keys;
 mod prefix;
 pub mod secret;
+pub(crate) mod secret_users;
 mod validate;
 pub mod variables;
 

@@ -25,6 +25,7 @@ mod facts;
 pub mod file_kind;
 pub mod gitops;
 pub mod graph;
+pub mod growing_volumes;
 mod init_limits;
 pub mod local_folder;
 pub mod local_inputs;

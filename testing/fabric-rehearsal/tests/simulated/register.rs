@@ -2,7 +2,7 @@
 //! shown to the user is valid.
 
 use chain_rehearsal::TextAssertions as _;
-use chain_rehearsal::{Diagnostics, Report};
+use chain_rehearsal::{Blob, Diagnostics, Report};
 use fabric_rehearsal::driver::{Fault, Faults, run};
 use fabric_rehearsal::network::{Network, Orderers, Spec};
 use fabric_rehearsal::registry::Registry;
@@ -233,5 +233,40 @@ fn a_registration_is_good_for_tls_certificates_too() {
         let report = registers(&mut network, &mut registry, &alice(), &Faults::none()).unwrap();
         let way = "--caname tlsca.org1 --enrollment.profile tls";
         assert_eq!(report.text.contains(way), there, "{}", report.text);
+    }
+}
+
+#[test]
+fn a_revoked_identity_cannot_enroll_again() {
+    let mut network = network(json!({}));
+    let mut registry = Registry::new(&network).unwrap();
+    let name = "User1@org1";
+    let args = json!({"org": "org1", "name": name});
+    registers(&mut network, &mut registry, &args, &Faults::none()).unwrap();
+    let facts = network.facts("user/User1@org1", role::MSP).unwrap();
+    let files = [Blob {
+        name: "user.pem".to_owned(),
+        bytes: facts["certificate"].as_str().unwrap().into(),
+    }];
+    let revoke = |network: &mut Network, registry: &mut Registry| {
+        let args = json!({"name": "org1"});
+        run(
+            network,
+            registry,
+            "identity-revoke",
+            "chain",
+            &args,
+            &files,
+            &Faults::none(),
+        )
+        .unwrap()
+        .notes
+    };
+    registry.servers.get_mut(CA).unwrap().failing_requests = u32::MAX;
+    assert_eq!(revoke(&mut network, &mut registry)[0].code, "unfinished");
+    registry.servers.get_mut(CA).unwrap().failing_requests = 0;
+    for _ in 0..2 {
+        assert_eq!(revoke(&mut network, &mut registry), []);
+        assert!(!registry.servers[CA].known.contains_key(name));
     }
 }

@@ -351,6 +351,17 @@ fn load(flags: &ConnectFlags) -> Result<Target, ClusterError> {
         None => without_kubeconfig(flags)?.into(),
     };
     apply_flags(&mut target.config, flags)?;
+    // As in kubectl, send no credentials without TLS.
+    if target.config.cluster_url.scheme_str() == Some("http") {
+        let user = std::mem::take(&mut target.config.auth_info);
+        target.config.auth_info = kube::config::AuthInfo {
+            impersonate: user.impersonate,
+            impersonate_uid: user.impersonate_uid,
+            impersonate_groups: user.impersonate_groups,
+            impersonate_user_extra: user.impersonate_user_extra,
+            ..Default::default()
+        };
+    }
     // As in kubectl, `proxy-url` overrides the environment, including NO_PROXY.
     if target.proxy.is_none() {
         let server = &target.config.cluster_url;

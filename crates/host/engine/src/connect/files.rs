@@ -68,7 +68,7 @@ impl Folder {
         self.path.join(ENV_FILE)
     }
 
-    /// Writes the files and the shell script. Private files get mode 0600, and a new folder is hidden from Git. Fails if a file exists
+    /// Writes the files and the shell script. Private files get mode 0600. Git ignores them, and all of a new folder. Fails if a file exists
     /// with different content, unless an earlier call wrote that file.
     pub fn write(&self, answer: &Answer) -> Result<()> {
         let previous = std::fs::read_to_string(self.env_file()).unwrap_or_default();
@@ -99,7 +99,11 @@ impl Folder {
         );
         let mut files = vec![File::regular(ENV_FILE, script.as_bytes(), true)];
         if self.temporary.is_none() && !self.path.exists() {
-            files.push(File::regular(".gitignore", b"*\n", false));
+            write_files(
+                &self.path,
+                &[File::regular(".gitignore", b"*\n", false)],
+                &own,
+            )?;
         }
         let given = answer.files.iter();
         files.extend(

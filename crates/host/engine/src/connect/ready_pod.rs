@@ -9,7 +9,7 @@ use chain_runtime::contract::Subject;
 use crate::stored::live_nodes::is_ready;
 
 /// Returns the name of the node's pod, if the pod is ready and is not terminating.
-pub(super) async fn ready_pod(
+pub(crate) async fn ready_pod(
     connection: &Connection,
     chain: &str,
     node: &Subject,

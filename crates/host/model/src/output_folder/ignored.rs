@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use super::disk::Existing;
+use super::disk::{Disk, Existing};
 use super::{Content, File, FileError, OutputFolder, STATE, VAULTS};
 
 const NAME: &str = ".gitignore";
@@ -15,34 +15,48 @@ impl OutputFolder {
     /// Adds the state and the secret `files` to `.gitignore`. Call it before the first key is written. Returns the path of
     /// `.gitignore` if that file changed.
     pub fn ignore_secrets(&self, files: &[File<'_>]) -> Result<Option<PathBuf>, FileError> {
-        let disk = self.open(true)?;
-        let mut bytes = disk.read(NAME)?.unwrap_or_default();
-        let before = String::from_utf8_lossy(&bytes).into_owned();
-        let known: BTreeSet<&str> = before.lines().map(str::trim).collect();
-        let mut missing = match self.secrets {
+        let patterns = match self.secrets {
             Some(_) => BTreeSet::from(["*".to_owned()]),
             None => patterns(files),
         };
-        // Skip a pattern if `.gitignore` already lists the bare file name. Releases up to 0.3.0 wrote such lines.
-        let has_name = |pattern: &str| {
-            let parts = pattern.split_once("/**/");
-            parts.is_some_and(|(_, name)| known.contains(name))
-        };
-        missing.retain(|pattern| !known.contains(pattern.as_str()) && !has_name(pattern));
-        if missing.is_empty() || known.contains("*") {
-            return Ok(None);
-        }
-        if bytes.is_empty() {
-            bytes.extend(b"# Private keys: whoever has them has the chain.\n");
-        } else if !bytes.ends_with(b"\n") {
-            bytes.push(b'\n');
-        }
-        for pattern in missing {
-            bytes.extend(pattern.bytes().chain(*b"\n"));
-        }
-        disk.write(&[&File::regular(NAME, &bytes, false)], Existing::Replace)?;
-        Ok(Some(disk.path().join(NAME)))
+        add(&self.open(true)?, patterns)
     }
+}
+
+/// Adds the paths of the secret `files` to the `.gitignore` of a folder that holds no chain.
+pub(super) fn add_files(disk: &Disk, files: &[&File<'_>]) -> Result<Option<PathBuf>, FileError> {
+    let secret = files.iter().filter(|file| file.is_secret);
+    add(
+        disk,
+        secret
+            .map(|file| format!("/{}", escaped(&file.path)))
+            .collect(),
+    )
+}
+
+fn add(disk: &Disk, mut missing: BTreeSet<String>) -> Result<Option<PathBuf>, FileError> {
+    let mut bytes = disk.read(NAME)?.unwrap_or_default();
+    let before = String::from_utf8_lossy(&bytes).into_owned();
+    let known: BTreeSet<&str> = before.lines().map(str::trim).collect();
+    // Skip a pattern if `.gitignore` already lists the bare file name. Releases up to 0.3.0 wrote such lines.
+    let has_name = |pattern: &str| {
+        let parts = pattern.split_once("/**/");
+        parts.is_some_and(|(_, name)| known.contains(name))
+    };
+    missing.retain(|pattern| !known.contains(pattern.as_str()) && !has_name(pattern));
+    if missing.is_empty() || known.contains("*") {
+        return Ok(None);
+    }
+    if bytes.is_empty() {
+        bytes.extend(b"# Private keys: whoever has them has the chain.\n");
+    } else if !bytes.ends_with(b"\n") {
+        bytes.push(b'\n');
+    }
+    for pattern in missing {
+        bytes.extend(pattern.bytes().chain(*b"\n"));
+    }
+    disk.write(&[&File::regular(NAME, &bytes, false)], Existing::Replace)?;
+    Ok(Some(disk.path().join(NAME)))
 }
 
 /// Returns `.gitignore` patterns for the folders that contain only secrets, and for all other secret files.

@@ -37,19 +37,22 @@ pub fn file_key(path: &str) -> String {
 
 /// Returns the arguments for the `connect` hook call that produces a Secret's contents. Their field `dir` is the path at which pods
 /// must mount the Secret.
-pub fn arguments(chain: &str, name: &str, entry: &ConnectSecret) -> Arguments {
+pub fn arguments(head: &Head, name: &str, entry: &ConnectSecret) -> Arguments {
     Arguments {
         location: Location::Cluster,
-        user: entry.user.clone(),
+        user: entry
+            .user
+            .clone()
+            .or_else(|| head.connect_users().remove(name)),
         credentials: true,
-        dir: format!("/var/run/secrets/chain/{}", secret_name(chain, name)),
+        dir: format!("/var/run/secrets/chain/{}", secret_name(&head.chain, name)),
         ..Arguments::default()
     }
 }
 
 /// A Secret could not be rendered.
 #[derive(Debug, thiserror::Error)]
-#[error("spec.connectSecrets.{name}: {reason}{}", remove.as_ref().map(|command| compose!("{HINT}to remove the Secret, run: {command}")).unwrap_or_default())]
+#[error("spec.connectSecrets.{name}: {reason}{}", remove.as_ref().map(|command| compose!("{HINT}to remove the Secret, run: {command}{HINT}to give it another identity, set `connectSecrets.{name}.user`")).unwrap_or_default())]
 pub struct SecretError {
     name: String,
     reason: Box<ConnectError>,
@@ -57,7 +60,7 @@ pub struct SecretError {
     remove: Option<Box<Suggestion>>,
 }
 
-fn recorded(revision: Option<&Revision>) -> BTreeMap<String, ConnectSecret> {
+pub(super) fn recorded(revision: Option<&Revision>) -> BTreeMap<String, ConnectSecret> {
     let entries = revision.and_then(|revision| host_value(&revision.spec, "connectSecrets"));
     let entries = entries.and_then(|entries| serde_json::from_value(entries.clone()).ok());
     entries.unwrap_or_default()
@@ -116,7 +119,7 @@ pub(crate) async fn render<S: Store>(
     let (services, stack) = (&outcome.services, resolved.stack.plugin.name());
     let existing = recorded(last);
     for (name, entry) in entries {
-        let arguments = arguments(&resolved.chain, name, entry);
+        let arguments = arguments(head, name, entry);
         let described = if is_provided(services) {
             describe_with(services, &scope, settings.runtime, &arguments, Some(&keys)).await
         } else {

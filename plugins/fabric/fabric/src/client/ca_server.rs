@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 pub const ENROLL: &str = "/api/v1/enroll";
 /// The registration endpoint.
 pub const REGISTER: &str = "/api/v1/register";
+/// The revocation endpoint.
+pub const REVOKE: &str = "/api/v1/revoke";
 /// The endpoint that adds an affiliation. `force` also creates its parent affiliations.
 pub const ADD_AFFILIATION: &str = "/api/v1/affiliations?force=true";
 /// The server's error code for a name that is already registered.

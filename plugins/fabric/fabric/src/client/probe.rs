@@ -134,11 +134,21 @@ impl OperationContext {
 
     /// Whether the log of a node ends with a crash that only a repair can fix. False if the log cannot be read.
     pub async fn has_crashed(&self, node: &Node) -> bool {
-        // The main container is named `peer` or `orderer`, depending on the kind of node.
-        let (container, panic) = if node.is_peer() {
-            (kind::PEER, "unexpected Previous block hash")
+        let panic = if node.is_peer() {
+            "unexpected Previous block hash"
         } else {
-            (kind::ORDERER, "tocommit(")
+            "tocommit("
+        };
+        self.log_of(node).await.contains(panic)
+    }
+
+    /// Returns the end of a node's log, or "" if it cannot be read.
+    pub async fn log_of(&self, node: &Node) -> String {
+        // The main container is named `peer` or `orderer`, depending on the kind of node.
+        let container = if node.is_peer() {
+            kind::PEER
+        } else {
+            kind::ORDERER
         };
         let logs = Act::Logs(Logs {
             container: container.to_owned(),
@@ -146,6 +156,8 @@ impl OperationContext {
             limit: LOG_BYTES,
         });
         let answer = self.act(node, "", LOG_TIMEOUT_MS, logs).await;
-        answer.is_ok_and(|log| String::from_utf8_lossy(&log.body).contains(panic))
+        answer
+            .map(|log| String::from_utf8_lossy(&log.body).into_owned())
+            .unwrap_or_default()
     }
 }

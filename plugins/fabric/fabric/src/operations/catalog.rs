@@ -385,7 +385,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         changes: Some(Changes::Network),
         kind: "",
         args: revoke::args,
-        secrets: revoke::SECRETS,
+        secrets: &[item::KEY, item::CA_KEY, item::CA_PASSWORD],
         start: revoke::start,
     },
     Operation {

@@ -468,3 +468,30 @@ async fn a_socks_proxy_passes_http2_on() {
     assert_eq!(server.count(), (1, 1, 61));
     assert_eq!(seen.connections.load(Ordering::SeqCst), 1);
 }
+
+#[tokio::test]
+async fn no_token_goes_to_a_server_without_tls() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let kubeconfig = folder.path().join("config");
+    let text = format!(
+        "current-context: a\ncontexts: [{{name: a, context: {{cluster: c, user: u}}}}]\n\
+         clusters: [{{name: c, cluster: {{server: 'http://{}'}}}}]\nusers: [{{name: u, user: {{token: very-secret}}}}]\n",
+        listener.local_addr().unwrap()
+    );
+    std::fs::write(&kubeconfig, text).unwrap();
+    let seen = Arc::new(Seen::default());
+    let recorded = Arc::clone(&seen);
+    tokio::spawn(async move { over_http1(listener.accept().await.unwrap().0, &recorded).await });
+    let flags = ConnectFlags {
+        kubeconfig: Some(kubeconfig),
+        ..ConnectFlags::default()
+    };
+    let connection = Connection::open(&flags).await.unwrap();
+    connection
+        .get(&ApiKind::known("", "ConfigMap").unwrap(), "n", "x")
+        .await
+        .unwrap();
+    let requests = seen.requests.lock().unwrap();
+    assert!(!requests[0].1.contains_key("authorization"));
+}

@@ -136,6 +136,29 @@ impl CaSession {
             );
             return Err(refuse("name", "/name", message));
         }
+        Self::open(network, what, host, request)
+    }
+
+    /// Like [`Self::gather`], for [revocations](Self::revoke) at an organization's server.
+    pub fn of_org(
+        network: &Network,
+        what: &Request,
+        host: &dyn Host,
+        org: &str,
+    ) -> Result<Self, Diagnostics> {
+        let request = RegisterRequest {
+            org: Some(org.to_owned()),
+            ..RegisterRequest::default()
+        };
+        Self::open(network, what, host, request)
+    }
+
+    fn open(
+        network: &Network,
+        what: &Request,
+        host: &dyn Host,
+        request: RegisterRequest,
+    ) -> Result<Self, Diagnostics> {
         let server = server(network, request.org.as_deref(), &request.name)?;
         let org = network.org(server)?;
         let kept = |from: &str, subject: &str, name: &str| {
@@ -278,6 +301,36 @@ impl CaSession {
         }
         let table = json!({"org": self.org, "name": name, "registered": true, "secret": secret});
         Ok(report(text, &table))
+    }
+
+    /// Keeps identities from enrolling again, with their passwords or their certificates. Skips the names that are not registered, and the
+    /// administrator, whom later registrations need.
+    pub async fn revoke(
+        mut self,
+        runner: &StepRunner,
+        names: &[String],
+    ) -> Result<(), Diagnostics> {
+        let (registrar, admin) = (self.enroll(runner).await?, self.admin.clone());
+        for name in names.iter().filter(|name| **name != admin) {
+            self.request.name.clone_from(name);
+            let (says, body) = (
+                format!("revoking {name} at {}", self.name),
+                json!({"id": name}),
+            );
+            let (answer, _) = self
+                .signed(
+                    runner,
+                    &registrar,
+                    ("POST", ca_server::REVOKE),
+                    &says,
+                    Some(&body),
+                )
+                .await?;
+            if let Some(fault) = answer.err().filter(|fault| !fault.is_absent()) {
+                return Err(self.refused(&fault));
+            }
+        }
+        Ok(())
     }
 
     /// Creates the requested affiliation and its parents. A new server has no affiliations.

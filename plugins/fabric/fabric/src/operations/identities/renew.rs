@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{
-    Act, Diagnostic, Diagnostics, Host, Report, Request, Severity, Step, Subject, reference,
-    warning,
+    Act, Diagnostic, Diagnostics, Host, Report, Request, Severity, Step, Subject, UNFINISHED,
+    reference, warning,
 };
 use fabric_identity::certificate::Certificate;
 use fabric_service::facts::{NodeIdentity, OrgIdentity};
@@ -27,6 +27,9 @@ use crate::config::revoked::{IdentityState, RevokedIdentities, remember, remembe
 use crate::operations::identities::expired_ca::{self, Stage};
 use crate::operations::spec;
 use crate::report::report;
+
+/// The one reason for skipping an identity that leaves nothing to do.
+const REVOKED: &str = "the identity is revoked";
 
 /// The first version whose BFT orderers accept a renewed certificate without a channel update.
 const BFT_RENEWS_SINCE: [u32; 3] = [3, 1, 2];
@@ -223,8 +226,9 @@ impl Renewal {
                         }
                     }
                     if is_revoked {
-                        let why = "the identity is revoked".to_owned();
-                        renewal.skipped.push((subject.id.clone(), why));
+                        renewal
+                            .skipped
+                            .push((subject.id.clone(), REVOKED.to_owned()));
                         continue;
                     }
                     if is_being_rotated(subject, &identity, host) {
@@ -330,8 +334,10 @@ impl Renewal {
             format!("renewed with the same keys: {}", renewed.join(", "))
         };
         let skipped = self.skipped.iter();
-        let notes =
-            skipped.map(|(id, why)| warning("renew", "", format!("{id} was skipped: {why}")));
+        let notes = skipped.map(|(id, why)| {
+            let code = if why == REVOKED { "renew" } else { UNFINISHED };
+            warning(code, "", format!("{id} was skipped: {why}"))
+        });
         let external = self.external.iter().map(|org| {
             let command = hint::command(&context.network, &format!("run cert-request {org}"));
             let message =

@@ -7,7 +7,9 @@
 mod own_folders;
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
-use chain_plugin_sdk::{Blob, Diagnostic, Diagnostics, Host, Report, Request, Subject, warning};
+use chain_plugin_sdk::{
+    Blob, Diagnostic, Diagnostics, Host, Report, Request, Subject, UNFINISHED, warning,
+};
 use fabric_identity::certificate::Certificate;
 use fabric_identity::key::PrivateKey;
 use fabric_identity::revocation::RevocationList;
@@ -16,6 +18,7 @@ use fabric_service::fault::{at as fault_at, refuse, refuse_with};
 use fabric_service::{Network, extra, item, kind, role};
 use serde_json::{Value, json};
 
+use super::register::CaSession;
 use crate::client::context::first_signer;
 use crate::client::context::{OperationContext, fact, required_fact};
 use crate::client::hint;
@@ -32,7 +35,7 @@ use crate::report::report;
 
 /// The name of the operation.
 pub const NAME: &str = "identity-revoke";
-/// The secrets that the operation reads: the admin keys to update channels, and the CA key to sign the list.
+/// The secrets that a revocation in the channels reads: the admin keys to update channels, and the CA key to sign the list.
 pub const SECRETS: &[&str] = &[item::KEY, item::CA_KEY];
 /// The maximum number of names in an error message.
 const LISTED: usize = 12;
@@ -81,6 +84,17 @@ pub struct Revocation {
 pub fn start(inputs: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
     let (revocation, remaining) = Revocation::gather(&inputs.network, &inputs.what, inputs.host)?;
     let signer = first_signer(inputs.host, &revocation.msp_id, &remaining)?;
+    // A certificate from a file may belong to an identity that is registered at the organization's CA server.
+    let org = inputs.network.subject(&revocation.org)?;
+    let has_server = inputs.network.children(&org.id, kind::CA).next().is_some();
+    let server = (has_server && !inputs.what.files.is_empty())
+        .then(|| CaSession::of_org(&inputs.network, &inputs.what, inputs.host, &org.name))
+        .transpose()?;
+    let names: Vec<String> = revocation
+        .targets
+        .iter()
+        .map(|target| target.name.clone())
+        .collect();
     inputs.run(|mut run| async move {
         if let Some(org) = run
             .context
@@ -90,7 +104,20 @@ pub fn start(inputs: Start<'_>) -> Result<AsyncOperation, Diagnostics> {
         {
             org.admin = signer;
         }
-        revocation.run(&run.context).await
+        let mut report = revocation.run(&run.context).await?;
+        if let Some(server) = server
+            && let Err(faults) = server.revoke(run.context.runner()?, &names).await
+        {
+            report.notes.extend(faults.into_iter().map(|fault| {
+                let message = format!("the identity can still enroll again: {}", fault.message);
+                Diagnostic { hint: fault.hint, ..warning(UNFINISHED, "", message) }
+            }));
+        }
+        if !report.files.is_empty() {
+            let message = "the identity stays valid in these channels until their updates are signed and submitted";
+            report.notes.push(warning(UNFINISHED, "", message));
+        }
+        Ok(report)
     })
 }
 
@@ -162,7 +189,6 @@ impl Revocation {
             notes.extend(removed.is_none().then(|| still_listed(network, subject)));
             own_certificates(host, subject)?
         } else {
-            notes.extend(can_enroll_again(network, org));
             certificates_of_files(&what.files, &authority, &org.name)?
         };
         let (is_admin, remaining) = check_needed(network, host, org, &targets)?;
@@ -478,15 +504,4 @@ fn still_listed(network: &Network, subject: &Subject) -> Diagnostic {
     };
     let message = format!("{} is still in the spec: {what}", subject.name);
     warning("identity", "", message).hint(hint::remove_from_spec(network, subject))
-}
-
-/// Warns that an identity can enroll again with its password, if the organization has a CA server.
-fn can_enroll_again(network: &Network, org: &Subject) -> Option<Diagnostic> {
-    let server = network.children(&org.id, kind::CA).next()?;
-    let message = format!(
-        "{} does not know about the revocation, so anyone with the identity's password can enroll again",
-        server.name
-    );
-    let hint = "to prevent this, run `fabric-ca-client revoke -e NAME` against that CA server";
-    Some(warning("identity", "", message).hint(hint))
 }
