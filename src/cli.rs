@@ -11,6 +11,7 @@ pub(crate) mod force_unlock;
 pub mod format;
 pub(crate) mod input_file;
 pub mod number;
+pub mod output_file;
 pub mod passphrase;
 pub(crate) mod positionals;
 pub mod selector;

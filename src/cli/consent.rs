@@ -9,8 +9,9 @@ const GRANT: &str = "grant";
 const PREFIX: &str = "host.";
 
 /// The commands that stop or replace pods.
-const COMMANDS: [&str; 13] = [
+const COMMANDS: [&str; 14] = [
     "apply",
+    "create",
     "delete",
     "image",
     "join",

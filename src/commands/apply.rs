@@ -99,6 +99,7 @@ impl Apply {
         });
         let options = Options {
             wait: true,
+            skip_probe: true,
             timeout: settings.options.timeout,
             accept_plugins: settings.options.accept_plugins,
             ..Options::default()

@@ -27,7 +27,7 @@ use crate::cli::files;
 use crate::cli::spec_flags::{Overlay, lists};
 use crate::ui::events::change::print_preview;
 use crate::ui::events::local::print_written;
-use crate::ui::{Message, Printer, events};
+use crate::ui::{Printer, events};
 use chain_engine::Error;
 use chain_engine::transaction::exclusive;
 
@@ -238,7 +238,7 @@ fn identify(
 
 /// Prints the chain, writes it into a folder, or applies it.
 async fn execute(
-    request: ResolvedRequest,
+    mut request: ResolvedRequest,
     known_stored: Option<bool>,
     settings: &Settings,
     context: &Context,
@@ -263,12 +263,13 @@ async fn execute(
                 "--output-dir cannot be combined with -o: it writes files and prints their names"
             );
         }
-        let written = folder.write(&request, progress).await?;
+        let written = folder.write(&mut request, progress).await?;
         print_written(&folder.path, &written, printer)?;
         leave_to_exit(written);
         return Ok(());
     }
     let verb = request.options.verb;
+    let mut refusal = None;
     let (plan, comparison) = match dry_run {
         DryRun::None => {
             let can_connect = connect::is_provided(request.resolved.all());
@@ -282,7 +283,7 @@ async fn execute(
             }
             let outcome = engine.apply(plan, progress).await?;
             if let Some(format) = output {
-                print_objects(format, &outcome.objects, printer)?;
+                print_objects(format, &[], &outcome.objects, true, printer)?;
             } else if verb == Verb::Create && !settings.options.wait {
                 let status = suggest!("status", outcome.chain);
                 printer.note(&format!("to check its status, run: {status}"));
@@ -305,13 +306,8 @@ async fn execute(
             if !exists {
                 return preview_new_chain(&request, output, progress, printer).await;
             }
-            let (mut plan, refusal) = request.plan_dry_run(engine, progress).await?;
-            let refusals = Box::pin(plan.report_dry_run(progress)).await;
-            for refusal in refusal.into_iter().chain(refusals) {
-                let refusal = anyhow::Error::from(refusal)
-                    .context("without --dry-run, this command would fail");
-                printer.message(&Message::from_error(refusal.as_ref()).as_warning());
-            }
+            let (plan, error) = request.plan_dry_run(engine, progress).await?;
+            refusal = error;
             if plan.prepared().changed {
                 printer.note("permissions, quotas and immutable fields are not checked; to check them, use --dry-run=server");
             }
@@ -322,13 +318,26 @@ async fn execute(
         (Some(format), DryRun::Client) => {
             print_with_keys(format, plan.prepared(), plan.resolved(), printer)
         }
-        (Some(format), _) => print_objects(format, &plan.prepared().objects, printer),
+        (Some(format), _) => {
+            let prepared = plan.prepared();
+            print_objects(
+                format,
+                &[],
+                &prepared.objects,
+                prepared.stored.is_some(),
+                printer,
+            )
+        }
         (None, _) => Ok(print_preview(
             &plan.preview(comparison).await?,
             settings.style,
             printer,
         )?),
-    }
+    }?;
+    // The preview comes first, so that the user sees what was refused.
+    refusal.map_or(Ok(()), |refusal| {
+        Err(anyhow::Error::from(refusal).context("without --dry-run, this command would fail"))
+    })
 }
 
 /// Prints the objects of a new chain, or their names.
@@ -364,7 +373,7 @@ fn print_spec(resolved: &Resolved, printer: &Printer) -> anyhow::Result<()> {
     Ok(printer.data(yaml::value(&serde_json::to_value(file)?)?.as_bytes())?)
 }
 
-/// Prints all objects, and the Secrets with the keys that this run created.
+/// Prints the objects of a dry run, and the Secrets with the keys that it created.
 fn print_with_keys(
     format: Output,
     prepared: &Prepared,
@@ -372,19 +381,34 @@ fn print_with_keys(
     printer: &Printer,
 ) -> anyhow::Result<()> {
     let secrets = local::new_key_secrets(prepared, resolved)?;
-    print_objects(format, secrets.iter().chain(&prepared.objects), printer)
+    print_objects(
+        format,
+        &secrets,
+        &prepared.objects,
+        prepared.stored.is_some(),
+        printer,
+    )
 }
 
-fn print_objects<'a>(
+/// Prints `new_keys` and `objects`. If the chain `is_stored`, omits the Secrets among `objects`, because they hold keys that are in use.
+fn print_objects(
     format: Output,
-    objects: impl IntoIterator<Item = &'a Finished>,
+    new_keys: &[Finished],
+    objects: &[Finished],
+    is_stored: bool,
     printer: &Printer,
 ) -> anyhow::Result<()> {
-    let objects: Vec<&Finished> = objects.into_iter().collect();
-    let has_secrets = objects
+    let has_keys =
+        |object: &&Finished| format != Output::Name && object.of_kind("Secret").is_some();
+    let (omitted, shown): (Vec<&Finished>, Vec<&Finished>) = objects
         .iter()
-        .any(|object| object.of_kind("Secret").is_some());
-    if printer.out_is_terminal() && format != Output::Name && has_secrets {
+        .partition(|object| is_stored && has_keys(object));
+    if !omitted.is_empty() {
+        printer
+            .note("the output omits the Secrets that hold stored keys; to list them, use -o name");
+    }
+    let objects: Vec<&Finished> = new_keys.iter().chain(shown).collect();
+    if printer.out_is_terminal() && objects.iter().any(has_keys) {
         printer.warning(
             "the output contains private keys; use -o name to omit them, or --output-dir to write them to files",
         );

@@ -120,7 +120,7 @@ impl Diff {
             printer.note(&format!("plan: configuration: {line}"));
         }
         // A change that `apply` would refuse can still be shown.
-        for refusal in plan.refusals(progress).await {
+        if let Err(refusal) = plan.check_safety(progress).await {
             printer.message(&Message::from_error(&refusal).as_warning());
         }
         print_diff(&plan.diff().await?, printer)

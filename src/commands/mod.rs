@@ -42,9 +42,6 @@ pub mod run_schedule;
 pub mod scale;
 pub mod schema;
 pub mod set;
-#[doc(hidden)]
-#[path = "former_paths.rs"]
-pub mod shared;
 pub mod status;
 pub mod stop;
 pub mod take_over;
@@ -52,12 +49,16 @@ pub mod test;
 pub mod version;
 pub mod wait;
 
+use std::path::Path;
+
 use chain_cluster::{Connection, records};
+use chain_engine::backup::target_file::Stream;
 use chain_engine::stored::{ChainContext, home_connection};
 use chain_engine::{Engine, Progress, node_arguments};
 use chain_runtime::{Catalog, SharedPlugin};
 use clap::ArgMatches;
 
+use crate::cli::output_file;
 use crate::ui::{Level, Message, Printer};
 
 // Re-exports the entry point, so that its former import path keeps working.
@@ -86,6 +87,22 @@ impl Context {
         let prompt = || crate::ui::question::confirm_steps(&self.printer);
         intent.confirm.get_or_insert_with(prompt);
         intent
+    }
+
+    /// Sends all later output to stderr, and returns the printer of stdout. Use this if stdout carries a document or an archive.
+    fn reserve_stdout(&mut self) -> Printer {
+        let redirected = self.printer.redirected_to_stderr();
+        self.progress = crate::ui::events::to(&redirected);
+        std::mem::replace(&mut self.printer, redirected)
+    }
+
+    /// Opens `path` if it is `-`, a pipe or a device. All other output then goes to stderr, because the stream may be stdout.
+    fn output_stream(&mut self, path: &Path, is_binary: bool) -> anyhow::Result<Option<Stream>> {
+        let stream = output_file::stream(path, is_binary, &self.printer)?;
+        if stream.is_some() {
+            self.reserve_stdout();
+        }
+        Ok(stream)
     }
 
     /// Warns about each add-on that the command skips because the user has not accepted the build of its plugin.

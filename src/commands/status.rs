@@ -27,7 +27,7 @@ use chain_runtime::SharedPlugin;
 ///
 /// Compares the stored state of each chain with the cluster. Exits with 1 if a
 /// node is not ready, an object is missing, a change was interrupted, a certificate
-/// has expired, or too few voters take part. With --probe, it also exits with 1
+/// has expired, or too few nodes run for the chain to commit. With --probe, it also exits with 1
 /// if a node does not respond or the network cannot commit transactions.
 ///
 /// The status also shows how many voters may fail, and whether the chain survives
@@ -267,10 +267,11 @@ impl Status {
             .iter()
             .map(|chain| {
                 let mut value = serde_json::json!(chain);
-                if let Some((fields, survey)) =
-                    value.as_object_mut().zip(ui::survey::of(surveys, chain))
-                {
-                    fields.extend(ui::survey::fields(survey, self.probe));
+                if let Some(fields) = value.as_object_mut() {
+                    fields.extend(ui::survey::fields(
+                        ui::survey::of(surveys, chain),
+                        self.probe,
+                    ));
                 }
                 let nodes = value
                     .get_mut("nodes")

@@ -40,9 +40,6 @@ pub fn styled(printer: &Printer, style: Style) -> Progress {
             other,
             is_accepted,
         } => plugin_builds::show(chain, used, other, is_accepted, &printer),
-        Event::FolderBreaksQuorum { chain, problem } => {
-            local::warn_of_quorum_loss(chain, problem, &printer);
-        }
         Event::Status(event) => status::show(
             &event,
             &mut probe.lock().unwrap_or_else(PoisonError::into_inner),

@@ -47,6 +47,45 @@ impl Write for ErrorStream {
     }
 }
 
+/// The stdout of a printer.
+struct DataStream(Printer);
+
+impl Write for DataStream {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        lock(&self.0.shared.out).write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+/// Marks the broken pipe of the process's stdout, so that it differs from a broken connection.
+#[derive(Debug, thiserror::Error)]
+#[error("standard output is closed")]
+struct StdoutClosed;
+
+/// Adds [`StdoutClosed`] to a broken pipe.
+pub(super) fn of_stdout(error: io::Error) -> io::Error {
+    match error.kind() {
+        kind @ io::ErrorKind::BrokenPipe => io::Error::new(kind, StdoutClosed),
+        _ => error,
+    }
+}
+
+/// The process's stdout.
+struct Stdout(io::Stdout);
+
+impl Write for Stdout {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes).map_err(of_stdout)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush().map_err(of_stdout)
+    }
+}
+
 /// Locks a mutex and ignores poisoning, which is safe because the mutex only protects output.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -59,7 +98,7 @@ impl Printer {
         let (out_terminal, err_terminal) = (out.is_terminal(), err.is_terminal());
         let no_color = ColorChoice::no_color_in_environment();
         Self::with_streams(
-            Box::new(out),
+            Box::new(Stdout(out)),
             Box::new(err),
             (out_terminal, color.decide(out_terminal, no_color)),
             (err_terminal, color.decide(err_terminal, no_color)),
@@ -124,6 +163,11 @@ impl Printer {
     /// Writes raw data to stdout. The data may stay buffered until [`Printer::flush`] is called or the printer is dropped.
     pub fn data(&self, bytes: &[u8]) -> io::Result<()> {
         lock(&self.shared.out).write_all(bytes)
+    }
+
+    /// Returns a writer for [`Self::data`].
+    pub fn data_stream(&self) -> impl Write + Send + 'static {
+        DataStream(self.clone())
     }
 
     /// Calls `write` with stdout locked, so that no other task's output can interleave.
@@ -275,13 +319,14 @@ impl Write for Memory {
     }
 }
 
-/// Returns whether the error or one of its causes is a broken pipe. The program then exits with code 0.
+/// Returns whether the error or one of its causes is a broken pipe on stdout. The program then exits with code 0.
 pub fn is_broken_pipe(error: &(dyn Error + 'static)) -> bool {
     let mut next = Some(error);
     while let Some(error) = next {
         if error
             .downcast_ref::<io::Error>()
-            .is_some_and(|e| e.kind() == io::ErrorKind::BrokenPipe)
+            .and_then(io::Error::get_ref)
+            .is_some_and(<dyn Error + Send + Sync>::is::<StdoutClosed>)
         {
             return true;
         }
@@ -310,10 +355,9 @@ mod tests {
         #[derive(Debug, thiserror::Error)]
         #[error("cannot write the list")]
         struct Outer(#[source] io::Error);
-        let pipe = Outer(io::Error::from(io::ErrorKind::BrokenPipe));
+        let pipe = Outer(of_stdout(io::ErrorKind::BrokenPipe.into()));
         assert!(is_broken_pipe(&pipe));
-        assert!(!is_broken_pipe(&Outer(io::Error::from(
-            io::ErrorKind::NotFound
-        ))));
+        let connection = Outer(io::ErrorKind::BrokenPipe.into());
+        assert!(!is_broken_pipe(&connection));
     }
 }

@@ -20,9 +20,10 @@ pub(super) fn other_parties(survey: &Survey) -> Option<&OtherParties> {
     Some(&survey.parties).filter(|others| **others != OtherParties::default())
 }
 
-fn not_checked(survey: &Survey, is_probed: bool) -> Vec<&'static str> {
-    let has_voters = survey.tolerance.is_some();
-    let voters = (has_voters && !survey.has_evidence).then_some("voters");
+/// Lists the checks that did not run. A chain has no `survey` if its plugins or its state cannot be read.
+fn not_checked(survey: Option<&Survey>, is_probed: bool) -> Vec<&'static str> {
+    let voters = survey.is_none_or(|survey| survey.tolerance.is_some() && !survey.has_evidence);
+    let voters = voters.then_some("voters");
     let others = ["block production", "volume usage"].into_iter();
     voters
         .into_iter()
@@ -31,14 +32,14 @@ fn not_checked(survey: &Survey, is_probed: bool) -> Vec<&'static str> {
 }
 
 /// Returns the fields about network health that are added to a chain's JSON or YAML status.
-pub(crate) fn fields(survey: &Survey, is_probed: bool) -> Vec<(String, Value)> {
+pub(crate) fn fields(survey: Option<&Survey>, is_probed: bool) -> Vec<(String, Value)> {
     let omitted = not_checked(survey, is_probed);
     let fields = [
-        ("commits", Some(json!(survey.commits))),
+        ("commits", survey.map(|survey| json!(survey.commits))),
         ("notChecked", (!omitted.is_empty()).then(|| json!(omitted))),
         (
             "otherParties",
-            other_parties(survey).map(|others| json!(others)),
+            survey.and_then(other_parties).map(|others| json!(others)),
         ),
     ];
     let present = fields
@@ -53,13 +54,21 @@ pub(super) fn lines(chain: &ChainStatus, survey: Option<&Survey>, is_probed: boo
     if let Some(tolerance) = &chain.fault_tolerance {
         text = tolerance_lines(tolerance, survey);
     }
-    let Some(survey) = survey.filter(|_| chain.ready > 0 && !is_probed) else {
+    if chain.ready == 0 || is_probed {
         return text;
-    };
-    let warnings = survey.findings.iter().filter(|finding| {
-        finding.severity != Severity::Error
-            && [Code::VoterAbsent, Code::CertificateExpiry].contains(&finding.code)
-    });
+    }
+    let warnings = survey
+        .iter()
+        .flat_map(|survey| &survey.findings)
+        .filter(|finding| {
+            finding.severity != Severity::Error
+                && [
+                    Code::VoterAbsent,
+                    Code::CertificateExpiry,
+                    Code::SpecOutdated,
+                ]
+                .contains(&finding.code)
+        });
     for warning in warnings {
         let _ = writeln!(text, "{}", sanitize::one_line(&warning.message));
     }

@@ -55,7 +55,11 @@ impl Terminal for Stdio<'_> {
                 }
             });
             let copied = tokio::try_join!(
-                copy_and_flush(output, tokio::io::stdout()),
+                async {
+                    copy_and_flush(output, tokio::io::stdout())
+                        .await
+                        .map_err(super::printer::of_stdout)
+                },
                 copy_and_flush(errors, tokio::io::stderr())
             );
             feed.abort();

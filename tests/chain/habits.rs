@@ -259,7 +259,9 @@ async fn scale_changes_an_existing_chain_and_get_watches_it() {
         "chain/a condition met\n"
     );
     // `wait` must fail, because no node responds although the simulated pods are ready.
-    tool.fails("wait a --timeout=0", 1).assert_contains("node0");
+    let mut wait = tool.command("wait a --timeout=0");
+    let result = wait.env_remove("CHAIN_TEST_EMPTY_PODS").assert().code(1);
+    text(&result.get_output().stderr).assert_contains("node0");
 
     let mut watch = launcher::process(launcher::PROGRAM, tool.path(""))
         .args(["get", "-w", "-n", &admin.namespace])

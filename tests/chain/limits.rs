@@ -271,17 +271,19 @@ fn a_path_in_a_flag_is_relative_to_the_working_directory() {
 }
 
 #[test]
-fn a_folder_warns_when_a_change_breaks_quorum() {
+fn a_folder_refuses_only_a_change_that_breaks_quorum() {
     let offline = Offline::new();
-    let warnings = |arguments: &str| {
-        let line = format!("apply demo --stack evm --output-dir out {arguments}");
-        offline.run(&line, 0).1
+    let apply = |nodes: u32, code| {
+        offline
+            .run(
+                &format!("apply demo --stack evm --output-dir out --nodes {nodes}"),
+                code,
+            )
+            .1
     };
-    assert!(!warnings("--nodes 7").contains("quorum"));
-    assert!(!warnings("--nodes 6").contains("loses quorum"));
-    let warning = warnings("--nodes 2");
-    warning.assert_contains("loses quorum");
-    warning.assert_contains("this change leaves 2");
+    apply(7, 0);
+    apply(6, 0);
+    apply(2, 1).assert_contains("this change leaves 2");
 }
 
 #[tokio::test(flavor = "multi_thread")]

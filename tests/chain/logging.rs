@@ -8,8 +8,8 @@ use chain_rehearsal::TextAssertions as _;
 use super::*;
 
 /// The example key pair of the age specification.
-const IDENTITY: &str = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
-const RECIPIENT: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+const IDENTITY: &str = "AGE-SECRET-KEY-1KLHQNM0Q3NAF3F7UQH36WCQHWY7D070A5HJ3NXJ5HVK9N5N4URESTAKSRJ";
+const RECIPIENT: &str = "age14psj54ak3fq42hfvatn6hmzv7tch54snhfm0f78swgsxkfflfg8swl55qv";
 
 /// Returns the secret items of the chains in a namespace, by Secret and item name.
 pub async fn keys(admin: &Connection) -> BTreeMap<String, Vec<u8>> {

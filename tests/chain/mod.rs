@@ -8,6 +8,7 @@ mod connect;
 mod connections;
 mod crash;
 mod derived;
+mod exit_status;
 mod first_failures;
 mod gitops;
 mod habits;

@@ -87,7 +87,7 @@ fn a_default_image_follows_the_release_and_a_chosen_image_stays() {
 }
 
 #[test]
-fn a_folder_warns_about_one_way_versions_also_of_a_single_node() {
+fn a_folder_refuses_the_downgrade_of_a_single_node() {
     let user = User::new();
     user.run("create demo --output-dir out --stack evm --nodes 2");
     let file = "spec: {stack: evm, nodes: [node0, {services: {client: {image: 'hyperledger/besu:99.1.0'}}}]}";
@@ -95,7 +95,7 @@ fn a_folder_warns_about_one_way_versions_also_of_a_single_node() {
     user.fails(&format!("{APPLY} -f chain.yaml"), 0)
         .assert_contains("this upgrade cannot be undone");
     user.write("chain.yaml", b"spec: {stack: evm, nodes: 2}");
-    let warning = user.fails(&format!("{APPLY} -f chain.yaml"), 0);
-    warning.assert_contains("would not start on node1, because hyperledger/besu:99.1.0");
-    warning.assert_contains("nodes[].services.client.image");
+    let refusal = user.fails(&format!("{APPLY} -f chain.yaml"), 1);
+    refusal.assert_contains("would not start on node1, because hyperledger/besu:99.1.0");
+    refusal.assert_contains("nodes[].services.client.image");
 }

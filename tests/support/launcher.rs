@@ -20,7 +20,8 @@ pub fn process(program: impl AsRef<OsStr>, home: impl AsRef<Path>) -> Command {
     let mut command = Command::new(program);
     command
         .env("HOME", home)
-        .env("KUBECONFIG", home.join("none"));
+        .env("KUBECONFIG", home.join("none"))
+        .env("CHAIN_TEST_EMPTY_PODS", "1");
     for (name, _) in std::env::vars_os() {
         if name.as_encoded_bytes().starts_with(b"XDG_") {
             command.env_remove(name);

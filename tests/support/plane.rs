@@ -84,6 +84,16 @@ impl ControlPlane {
         self.kubeconfig.with_file_name("exec")
     }
 
+    /// Replaces a program in the pods of a namespace with a stub. Returns the file to which the stub appends its arguments.
+    pub fn stub(&self, namespace: &str, program: &str) -> PathBuf {
+        let path = self.exec_folder().join(namespace).join(program);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(&path, "#!/bin/sh\necho \"$@\" >>\"$0.calls\"\n").unwrap();
+        std::fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o755))
+            .unwrap();
+        path.with_extension("calls")
+    }
+
     /// Returns the folder that has one subfolder for each simulated pod. See `tests/controlplane/README.md` for the layout.
     pub fn pods_folder(&self) -> PathBuf {
         self.kubeconfig.with_file_name("pods")

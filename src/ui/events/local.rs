@@ -7,13 +7,6 @@ use chain_engine::local::Written;
 
 use crate::ui::{Level, Message, Printer};
 
-pub(super) fn warn_of_quorum_loss(chain: &str, problem: &str, printer: &Printer) {
-    let text =
-        format!("chain `{chain}` loses quorum and halts if you apply these manifests: {problem}");
-    let hint = "restore the nodes, or remove their votes from the running chain first; --allow-quorum-loss turns this warning off";
-    printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
-}
-
 /// Prints the files that changed.
 pub fn print_written(folder: &Path, written: &Written, printer: &Printer) -> io::Result<()> {
     if let Some(path) = written.gitignore.as_deref().map(Path::display) {

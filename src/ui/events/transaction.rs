@@ -13,6 +13,7 @@ pub(super) fn show(event: &TransactionEvent<'_>, printer: &Printer) {
             "starting {}, which an interrupted {command} left stopped",
             list(nodes)
         ),
+        TransactionEvent::Undone(operation, text) => format!("{operation} did not finish: {text}"),
         TransactionEvent::CleanupFailed(error) => {
             let text = format!(
                 "cannot clean up after an earlier command: {}",

@@ -9,11 +9,15 @@ import (
 	"time"
 )
 
+// waitForPods replaces `--wait`, which fails because the simulated nodes do not respond.
+const waitForPods = "chain wait bench --for=condition=NodesReady --timeout 20m"
+
 // status measures commands on a running chain of 100 nodes.
 func status(b bench) []figure {
 	b = b.withPlane()
 	defer b.stopPlane()
-	b.run(createChain + "--nodes 100 --wait")
+	b.run(createChain + "--nodes 100")
+	b.run(waitForPods)
 	b.restControllers()
 	const work, line, pods = "`status` of 100 nodes", "chain status bench", "kubectl get pods,statefulsets"
 	besideGet := func(user bench, work string, rounds int, run func() sample) figure {

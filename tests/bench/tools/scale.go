@@ -30,7 +30,7 @@ func (b bench) atSize(nodes int) []figure {
 	create := fmt.Sprint(createChain, "--nodes ", nodes)
 	created := timeOf(creating, 1, func() string { return create })
 	b.signalControllers(syscall.SIGCONT)
-	b.run("chain apply bench --wait --timeout 20m")
+	b.run(waitForPods)
 	b.restControllers()
 	const status = "chain status bench"
 	stopped := 0

@@ -48,13 +48,6 @@ pub enum Event<'a> {
         /// Whether the chain switches to the default build.
         is_accepted: bool,
     },
-    /// The chain would halt if the manifests in its folder were applied.
-    FolderBreaksQuorum {
-        /// The name of the chain.
-        chain: &'a str,
-        /// A message that describes which quorum would be lost.
-        problem: &'a str,
-    },
 }
 
 impl<'a> From<crate::change::ChangeEvent<'a>> for Event<'a> {

@@ -77,9 +77,6 @@ impl Engine {
     }
 }
 
-/// The result of [`program`], by namespace and name of the chain.
-pub type Programs = std::collections::BTreeMap<(String, String), Option<String>>;
-
 /// Returns the name and version of the software that a chain runs, as a plugin name followed by an image tag. In the stack's options
 /// schema, the keyword `x-chain-program` names the service role to report. Returns `None` if the schema lacks that keyword.
 pub fn program(resolved: &chain_render::Resolved) -> Option<String> {

@@ -54,6 +54,8 @@ pub enum TransactionEvent<'a> {
     /// Nodes that an earlier command left stopped are being started again. The fields are the names of the nodes and the name of that
     /// command.
     Resuming(&'a [&'a str], &'a str),
+    /// An unfinished operation was undone. The fields are its name and its plugin's report.
+    Undone(&'a str, &'a str),
     /// The cleanup failed. The command continues, and the next command tries again.
     CleanupFailed(&'a Error),
 }

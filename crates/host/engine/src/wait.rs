@@ -8,13 +8,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 pub use self::condition::Condition;
-use crate::operate::{OperationError, OperationEvent, health};
-use crate::status::{ChainStatus, SeenChains, Selection, StatusError, StatusEvent, can_be_probed};
+use crate::operate::{OperationError, health};
+use crate::status::network::halts_by_stopped_nodes;
+use crate::status::{SeenChains, Selection, StatusError, StatusEvent, can_be_probed};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress};
 use chain_cluster::Connection;
 use chain_cluster::rights::Right;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_process::clock::test_override;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -39,17 +40,6 @@ impl Engine {
         &self,
         connection: &Connection,
         request: &Request,
-        progress: &Progress,
-    ) -> crate::Result<BTreeSet<String>> {
-        self.wait_with(connection, request, true, progress).await
-    }
-
-    /// Like [`Engine::wait`], but can skip the final probe. If `needs_responses` is false, does not require every node to respond.
-    pub(crate) async fn wait_with(
-        &self,
-        connection: &Connection,
-        request: &Request,
-        needs_responses: bool,
         progress: &Progress,
     ) -> crate::Result<BTreeSet<String>> {
         let (selection, condition, timeout) =
@@ -96,42 +86,50 @@ impl Engine {
         if *condition == Condition::Ready {
             for (home, head) in seen.heads.iter().filter(|(_, head)| can_be_probed(head)) {
                 let chain = ChainContext::current(self, home, &head.chain).await?;
+                refuse_stopped_nodes(&chain).await?;
                 Box::pin(health::wait(&chain, remaining(), progress)).await?;
-                let status = seen
-                    .chains
-                    .iter()
-                    .find(|status| status.name == head.chain && status.namespace == home.namespace);
-                if let Some(status) = status.filter(|_| needs_responses) {
-                    Box::pin(self.wait_for_probe(&chain, status, start + timeout, progress))
-                        .await?;
-                }
+                Box::pin(self.wait_for_commits(&chain, start + timeout, progress)).await?;
             }
         }
         Ok(names)
     }
 
-    /// Waits until `status --probe` would succeed. Skips the checks for which the user lacks permission.
-    async fn wait_for_probe(
+    /// Waits until the nodes respond and the chain can commit, as `status --probe` checks it. This is the last step of `wait` and of every
+    /// `--wait`.
+    pub(crate) async fn wait_for_commits(
         &self,
         chain: &ChainContext,
-        status: &ChainStatus,
         deadline: Instant,
         progress: &Progress,
     ) -> crate::Result<()> {
+        refuse_stopped_nodes(chain).await?;
+        let (name, home) = (&chain.head.chain, chain.clusters.of("")?);
+        let (selection, silent) = (Selection::named(Some(name)), Progress::default());
         let mut reported = BTreeSet::new();
         loop {
-            let mut probe = self.probe(chain, status, &Progress::default()).await?;
-            if probe.is_unreachable && !may_forward_ports(chain).await? {
-                probe.node_faults.clear();
-                progress.emit(OperationEvent::HealthWarning(Diagnostic { severity: Severity::Warning, code: "health".to_owned(), path: String::new(),
-message: "the nodes were not queried, because you lack the permission pods/portforward".to_owned(), hint: None }));
+            let (mut problems, mut is_unreachable) = (Vec::new(), false);
+            for status in &self.status(home, &selection, &silent).await?.chains {
+                let probe = self.probe(chain, status, &silent).await?;
+                is_unreachable = probe.is_unreachable;
+                problems = [probe.network_faults, probe.node_faults].concat();
             }
-            let problems = [probe.network_faults, probe.node_faults].concat();
-            let Some(first) = problems.first() else {
+            // Most tests have pods without a process.
+            let is_simulated = is_unreachable && test_override("CHAIN_TEST_EMPTY_PODS") == Some(1);
+            let Some(first) = problems.first().filter(|_| !is_simulated) else {
                 return Ok(());
             };
-            if Instant::now() >= deadline {
-                let chain = status.name.clone();
+            let is_forbidden = is_unreachable && !may_forward_ports(chain).await?;
+            if is_forbidden || Instant::now() >= deadline {
+                let chain = name.clone();
+                if is_unreachable {
+                    let cause = if is_forbidden {
+                        "you lack the permission pods/portforward"
+                    } else {
+                        &first.message
+                    };
+                    let cause = cause.to_owned();
+                    return Err(OperationError::NoResponse { chain, cause }.into());
+                }
                 return Err(OperationError::Unhealthy { chain, problems }.into());
             }
             if reported.insert(first.message.clone()) {
@@ -140,6 +138,16 @@ message: "the nodes were not queried, because you lack the permission pods/portf
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+/// Fails if the chain cannot commit without its stopped nodes, because no wait would end that.
+async fn refuse_stopped_nodes(chain: &ChainContext) -> crate::Result<()> {
+    let problems = Box::pin(halts_by_stopped_nodes(chain)).await?;
+    if problems.is_empty() {
+        return Ok(());
+    }
+    let chain = chain.head.chain.clone();
+    Err(OperationError::Unhealthy { chain, problems }.into())
 }
 
 /// Returns whether the user may query the chain's first node.

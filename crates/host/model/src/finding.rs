@@ -66,6 +66,7 @@ pub enum Code {
     RevisionUnfinished,
     RotationUnfinished,
     Schedule,
+    SpecOutdated,
     Storage,
     UpgradePending,
     ValueTaken,

@@ -62,7 +62,7 @@ fn adjusted(offset: i64, request: RangeInclusive<i64>, date_ms: i64) -> i64 {
     offset.min(most).max(date_ms.saturating_sub(*request.end()))
 }
 
-/// Reads a number of milliseconds from an environment variable. Only a test build (a build with crash points) reads the variable.
+/// Reads a number from an environment variable. Only a test build (a build with crash points) reads the variable.
 pub fn test_override(variable: &str) -> Option<u64> {
     if !crate::crash::IS_TEST_BUILD {
         return None;

@@ -30,6 +30,8 @@ const KEYS: &[&str] = &[
     "x-chain-addresses",
     "x-chain-hidden",
     "x-chain-irreversible",
+    "x-chain-undo",
+    chain_render::growing_volumes::KEYWORD,
     chain_render::arguments::KEYWORD,
     "x-chain-program",
     chain_runtime::DEFAULT_NODES,

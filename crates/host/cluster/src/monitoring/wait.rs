@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::connect::Connection;
 use crate::error::ClusterError;
-use crate::labels::{WORKLOAD, meta};
+use crate::labels::meta;
 use crate::monitoring::wakeup::Wakeup;
 use crate::object_api::ApiKind;
 use crate::readiness;
@@ -133,20 +133,30 @@ pub async fn wait(
     }
 }
 
-/// Returns why a workload is not ready, based on its pods and events. Returns `None` if they cannot be read.
-async fn explain(connection: &Connection, namespace: &str, workload: &Value) -> Option<String> {
+/// Lists the pods that a workload's `matchLabels` select.
+async fn pods_of(
+    connection: &Connection,
+    namespace: &str,
+    workload: &Value,
+) -> Result<Vec<Value>, ClusterError> {
     let selector = workload
-        .pointer("/spec/selector/matchLabels")?
-        .as_object()?;
+        .pointer("/spec/selector/matchLabels")
+        .and_then(Value::as_object);
+    let Some((selector, kind)) = selector.zip(ApiKind::known("", "Pod")) else {
+        return Ok(Vec::new());
+    };
     let labels = selector.iter();
     let labels = labels.filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
-    let labels = labels.collect::<Vec<_>>().join(",");
     let query = ListQuery {
-        labels: &labels,
+        labels: &labels.collect::<Vec<_>>().join(","),
         ..ListQuery::default()
     };
-    let kind = ApiKind::known("", "Pod")?;
-    let pods = connection.list(&kind, namespace, query).await.ok()?;
+    connection.list(&kind, namespace, query).await
+}
+
+/// Returns why a workload is not ready, based on its pods and events. Returns `None` if they cannot be read.
+async fn explain(connection: &Connection, namespace: &str, workload: &Value) -> Option<String> {
+    let pods = pods_of(connection, namespace, workload).await.ok()?;
     let events = list_events(connection, namespace, &pods).await;
     readiness::not_ready_reason(workload, &pods, &events)
 }
@@ -196,20 +206,18 @@ fn pod_is_ready(pod: &Value) -> WaitState {
     WaitState::NotMet((!message.is_empty()).then(|| message.to_owned()))
 }
 
-/// Returns the name of a ready pod of a workload, if there is one.
+/// Returns the name of a ready pod of a Deployment, if there is one. The Deployment may belong to another tool.
 pub async fn ready_pod(
     connection: &Connection,
     namespace: &str,
-    workload: &str,
+    name: &str,
 ) -> Result<Option<String>, ClusterError> {
-    let Some(kind) = ApiKind::known("", "Pod") else {
-        return Ok(None);
-    };
-    let query = ListQuery {
-        labels: &format!("{WORKLOAD}={workload}"),
-        ..ListQuery::default()
-    };
-    let pods = connection.list(&kind, namespace, query).await?;
+    let kind = connection.kind_of("apps/v1", "Deployment").await?;
+    let deployment = connection
+        .get(&kind, namespace, name)
+        .await?
+        .unwrap_or_default();
+    let pods = pods_of(connection, namespace, &deployment).await?;
     let ready = pods
         .iter()
         .find(|pod| matches!(pod_is_ready(pod), WaitState::Met));

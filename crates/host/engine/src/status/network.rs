@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use chain_cluster::status::ChainStatus;
 use chain_model::finding::{Code, Finding, Remedy};
-use chain_verdict::Change;
+use chain_model::state::Head;
+use chain_model::state::head::name_of_id;
+use chain_verdict::{Change, Outcome};
 
 use crate::network_graph::id_of;
 use crate::network_view::NetworkView;
@@ -37,13 +39,13 @@ pub(crate) fn is_stopped(stored: &ChainContext) -> bool {
     stored.running().is_ok_and(|running| running.is_empty()) && stored.nodes().next().is_some()
 }
 
-/// Returns the error for a chain that [is stopped](is_stopped).
-pub(super) fn stopped_chain(stored: &ChainContext) -> Option<Finding> {
-    if !is_stopped(stored) || !stored.head.journal().unconfirmed.is_empty() {
+/// Returns the error for a chain whose nodes are all stopped, unless an unfinished restore explains that.
+pub(super) fn stopped_chain(head: &Head, home: &str) -> Option<Finding> {
+    if head.journal().restore.is_some() {
         return None;
     }
-    let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
-    let replaced = stored.head.replaced_hint(home);
+    let chain = &head.chain;
+    let replaced = head.replaced_hint(home);
     let remedy = if replaced.is_some() {
         Remedy::Manual
     } else {
@@ -54,7 +56,27 @@ pub(super) fn stopped_chain(stored: &ChainContext) -> Option<Finding> {
     Some(fault.resolved_by(remedy, chain, home))
 }
 
-/// Returns an error for each consensus group that has lost its quorum because the user stopped voters.
+/// Returns the errors if the stored state shows that the chain cannot commit without its stopped nodes.
+pub(crate) async fn halts_by_stopped_nodes(chain: &ChainContext) -> crate::Result<Vec<Finding>> {
+    if is_stopped(chain) {
+        return Ok(Vec::from_iter(stopped_chain(
+            &chain.head,
+            &chain.resolved.namespace,
+        )));
+    }
+    if chain.stopped()?.is_empty() {
+        return Ok(Vec::new());
+    }
+    let view = Box::pin(NetworkHooks::new(chain)?.view(&[])).await?;
+    // The stored list of voters is not reliable if other parties can change it.
+    if view.is_shared {
+        return Ok(Vec::new());
+    }
+    Ok(stopped_quorum_faults(chain, &view).await)
+}
+
+/// Returns an error for each consensus group that has lost its quorum because the user stopped voters. Without such a group, returns an
+/// error for each other need, such as an endorsement policy, that the stopped nodes leave unmet.
 ///
 /// Returns nothing if the whole chain is stopped, because it then needs no quorum. Also returns nothing while a command has paused nodes,
 /// because separate findings report these nodes.
@@ -83,6 +105,25 @@ pub(crate) async fn stopped_quorum_faults(
                     .error(None)
                     .resolved_by(Remedy::Start { nodes }, chain, home),
             );
+        }
+    }
+    if faults.is_empty() {
+        for shortage in view.judge(&change).shortages {
+            let stopped = shortage
+                .members
+                .iter()
+                .filter(|id| change.stopping.contains(*id));
+            let nodes: Vec<String> = stopped.map(|id| name_of_id(id).to_owned()).collect();
+            // A pause lasts as long as the nodes are stopped.
+            if shortage.outcome != Outcome::Unknown && !nodes.is_empty() {
+                let message = format!(
+                    "too few nodes run for {}; stopped: {}",
+                    shortage.need.name(),
+                    nodes.join(", ")
+                );
+                let fault = Code::NoQuorum.error(message, None);
+                faults.push(fault.resolved_by(Remedy::Start { nodes }, chain, home));
+            }
         }
     }
     if faults.is_empty()

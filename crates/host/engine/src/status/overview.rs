@@ -8,10 +8,11 @@ use chain_model::finding::Severity;
 use chain_model::state::Head;
 use futures::{StreamExt as _, stream};
 
+use super::network::stopped_chain;
 use super::survey::Observation;
-use super::{Programs, SeenChains, Selection, Survey};
+use super::{SeenChains, Selection, Survey};
 use crate::guard::one_way;
-use crate::network_view::{NetworkView, PartiesByChain};
+use crate::network_view::NetworkView;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::placement::Layout;
 use crate::stored::ChainContext;
@@ -21,32 +22,6 @@ use crate::{Engine, Progress, Result};
 pub type Surveys = BTreeMap<(String, String), Survey>;
 
 impl Engine {
-    /// Like [`Engine::survey`], but returns only the status of each chain.
-    pub async fn status_with_tolerance(
-        &self,
-        connection: &Connection,
-        selection: &Selection,
-        progress: &Progress,
-    ) -> Result<SeenChains> {
-        Ok(self.survey(connection, selection, progress).await?.0)
-    }
-
-    /// Like [`Engine::status_with_tolerance`], but also returns each chain's other parties, and the name and version of the software that
-    /// the chain runs.
-    pub async fn status_with_parties(
-        &self,
-        connection: &Connection,
-        selection: &Selection,
-        progress: &Progress,
-    ) -> Result<(SeenChains, PartiesByChain, Programs)> {
-        let (seen, surveys) = self.survey(connection, selection, progress).await?;
-        let parts = surveys.into_iter();
-        let (parties, programs) = parts
-            .map(|(key, survey)| ((key.clone(), survey.parties), (key, survey.program)))
-            .unzip();
-        Ok((seen, parties, programs))
-    }
-
     /// Like [`Engine::status`], but also checks each chain's fault tolerance and network errors, and returns a health summary for each
     /// chain. These checks need the chain's plugins and access to its nodes. If a check cannot run, the rest of the status is still
     /// returned.
@@ -81,6 +56,13 @@ impl Engine {
             let early = early.take_if(|(chain, ..)| chain.head == *head);
             Some(async move {
                 Box::pin(self.correct_rollback_hints(home, head, status)).await;
+                let mut nodes = status.nodes.iter().filter(|node| !node.is_addon).peekable();
+                if nodes.peek().is_some()
+                    && nodes.all(|node| node.is_stopped)
+                    && head.journal().nodes().next().is_none()
+                {
+                    status.faults.extend(stopped_chain(head, &home.namespace));
+                }
                 let found = match early {
                     None if status.ready > 0 || !head.journal().rotations.is_empty() => {
                         Box::pin(self.stored_view(home, head.clone())).await

@@ -15,6 +15,7 @@ use chain_cluster::ClusterStore;
 use chain_cluster::connect::{ConnectFlags, Connection};
 use chain_cluster::status::{ChainStatus, NamespaceObjects, StatusReader};
 use chain_cluster::{ClusterError, home_of, list_other_namespaces, records};
+use chain_model::finding::{Code, Finding};
 use chain_model::state::Store as _;
 use chain_model::state::{Head, HomeReference};
 use chain_process::suggestion::suggest;
@@ -96,6 +97,24 @@ async fn read_from_home(
     }
 }
 
+/// Returns the error for nodes whose chain has no state, unless `reference` leads to a primary namespace that cannot be read.
+async fn missing_state(
+    connection: &Connection,
+    chain: &str,
+    reference: Option<&HomeReference>,
+) -> Option<Finding> {
+    let mut home = &connection.namespace;
+    if let Some(reference) = reference {
+        home_of(connection, reference)
+            .await
+            .err()
+            .filter(|error| matches!(error, ClusterError::HomeMissing { .. }))?;
+        home = &reference.home.namespace;
+    }
+    let message = format!("the state ConfigMap chain-{chain} is missing from namespace {home}");
+    Some(Code::ObjectMissing.error(message, Head::lost_state_hint(chain, home)))
+}
+
 /// Returns the status of each chain that has a state record or workloads in the connection's namespace. If the caller has already read the
 /// objects of that namespace, it passes them in the argument `here`.
 pub(super) async fn read_status(
@@ -174,6 +193,13 @@ impl Selection {
         if name.is_none_or(|name| !seen.contains(name)) {
             let mut here = read_status(flags, connection, &own, name, Some(here)).await?;
             here.retain(|chain| !seen.contains(&chain.name));
+            for chain in here.iter_mut().filter(|chain| chain.phase.is_none()) {
+                let mut references = found.home_references.iter().map(|(_, reference)| reference);
+                let reference = references.find(|reference| reference.chain == chain.name);
+                chain
+                    .faults
+                    .extend(missing_state(connection, &chain.name, reference).await);
+            }
             chains.extend(here);
         }
         heads.extend(own.into_iter().map(|head| (connection.clone(), head)));

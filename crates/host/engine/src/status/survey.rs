@@ -172,6 +172,13 @@ impl Survey {
             broken,
             ..Self::default()
         };
+        if chain.head.has_outdated_spec() {
+            let message = "the surviving objects differ from the restored spec".to_owned();
+            let hint = chain.head.outdated_spec_hint(&chain.resolved.namespace);
+            survey
+                .findings
+                .push(Code::SpecOutdated.warning(message, hint));
+        }
         // If the chain seems halted, check whether a takeover from another deployment tool is unfinished. The nodes that have not moved yet
         // look stopped, although they are running. Run this check only when needed, because it costs one request per node.
         if survey.commits.state == CommitState::No

@@ -119,11 +119,13 @@ fn arguments(
             before: options,
             ready,
             allow_quorum_loss: false,
+            offline: false,
         }),
         CHOOSE_OPTIONS => json!(change::ChooseArguments {
             before: options.clone(),
             applied: options,
             allow_quorum_loss: false,
+            offline: false,
         }),
         HEALTH => json!(health::Arguments {
             running: Some(ready),

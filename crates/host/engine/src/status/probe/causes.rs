@@ -34,7 +34,12 @@ pub(super) fn merge(
     let node_of = |id: &str| status.nodes.iter().find(|node| id_of(node) == id);
     let (mut faults, mut warnings): (Vec<Finding>, Vec<Finding>) =
         (volumes.findings.iter().cloned()).partition(|found| found.severity == Severity::Error);
-    faults.extend(network::stopped_chain(stored));
+    if network::is_stopped(stored) {
+        faults.extend(network::stopped_chain(
+            &stored.head,
+            &stored.resolved.namespace,
+        ));
+    }
     let mut diagnosed = BTreeSet::new();
     for mut note in checked.notes {
         let node = node_of(&note.path).map(|node| &node.name);
