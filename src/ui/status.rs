@@ -321,11 +321,13 @@ mod tests {
         NODE    READY   STATUS             RESTARTS   AGE     HEIGHT
         node0   1/2     Running            4          3m12s   12
         node1   1/2     CrashLoopBackOff   4          3m12s   <none>
+        not checked without --probe: voters, block production, volume usage
         node1: container b: CrashLoopBackOff
 
         chain/d in team: cita-cloud v4.0.0, formed, 1/1 nodes ready
         NODE    READY   STATUS    RESTARTS   AGE
         node0   1/2     Running   4          3m12s
+        not checked without --probe: voters, block production, volume usage
         ");
     }
 
@@ -356,6 +358,7 @@ mod tests {
         assert_eq!(
             lines[5..],
             [
+                "not checked without --probe: voters, block production, volume usage",
                 "node0, node1, node2: container a: Error (see *)",
                 "not there: service/c-0",
                 "more",

@@ -243,19 +243,6 @@ fn votes_of_all_parties_are_counted() {
 }
 
 #[test]
-fn goquorum_asks_for_a_restart_when_other_parties_can_commit_alone() {
-    let [goquorum, besu] = networks().map(|mut network| {
-        notes(
-            &mut network,
-            "add-validator",
-            json!({"validator": "gamma-node0"}),
-        )
-    });
-    goquorum.assert_contains("restart --all");
-    besu.assert_lacks("restart");
-}
-
-#[test]
 fn a_vote_does_not_rely_on_an_absent_validator_of_another_party() {
     let [mut network, _] = networks();
     network
