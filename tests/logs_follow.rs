@@ -455,8 +455,9 @@ async fn the_commands_print_what_was_read() {
     .await
     .unwrap();
     let (printer, seen) = Printer::capture(false);
+    // The nodes have no state ConfigMap, so `status` fails after it has listed them.
     assert!(
-        show(None)
+        !show(None)
             .run(&ConnectFlags::default(), &connection, &printer)
             .await
             .unwrap()

@@ -126,7 +126,8 @@ fn a_channel_that_is_newer_than_the_backup_is_named_and_never_created_again() {
         .assert_contains("set `block: later.block`");
     let imported = current.replace("- name: later", "- block: later-0.block\n    name: later");
     world.user.write_file("current.yaml", &imported);
-    world.succeed("apply -f current.yaml --wait").unwrap();
+    // An imported channel changes the settings of the surviving peers, which needs a confirmation.
+    world.succeed("apply -f current.yaml --wait -y").unwrap();
     world
         .succeed("test")
         .unwrap()
