@@ -365,8 +365,9 @@ async fn a_node_with_a_truncated_copy_stays_stopped() {
     let pod = pods.join("q-node1-volumes");
     replace_tar(&pod, r#"command -p tar "$@" | head -c 515"#);
     home.run("backup q -o q.age -R backup.pub");
-    home.fails("backup verify q.age -i key.txt")
-        .assert_contains("the data of node1: its copy is truncated");
+    let (code, _, warning) = home.output("backup verify q.age -i key.txt");
+    assert_eq!(code, Some(0));
+    warning.assert_contains("the copy of node/node1 is truncated");
     home.run("delete q -y --purge");
     for pod in ["q-node0-0", "q-node2-0", "q-node3-0"] {
         wait_until_gone(&home.admin, pod).await;

@@ -41,6 +41,7 @@ impl Verify {
             contents,
             volume_bytes,
             gaps,
+            truncated,
             expiries,
         } = verify(&self.file, &unlock)?;
         for expiry in &expiries {
@@ -48,6 +49,11 @@ impl Verify {
             printer.message(
                 &Message::new(Level::Warning, sanitize::one_line(expiry)).hint(Some(hint)),
             );
+        }
+        for node in &truncated {
+            printer.warning(&sanitize::one_line(&format!(
+                "the copy of {node} is truncated, so that node must get its data from the other nodes; take a new backup"
+            )));
         }
         let mut catalog = Catalog::default();
         let mut lines = Vec::new();

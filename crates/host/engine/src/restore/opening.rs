@@ -151,13 +151,19 @@ pub struct Verified {
     pub volume_bytes: u64,
     /// The keys and volumes that the backup lacks.
     pub gaps: Gaps,
+    /// The nodes whose copies an earlier release has truncated, and that can get their data from the whole copy of another node.
+    pub truncated: BTreeSet<String>,
     /// Messages about node and CA certificates that have expired or will expire soon.
     pub expiries: Vec<String>,
 }
 
 /// Decrypts and decompresses a whole backup, and checks that it has the chain's state. Needs no cluster.
 pub fn verify(path: &Path, unlock: &Unlock) -> Result<Verified> {
-    let saved = read(path, unlock)?;
+    let mut saved = read(path, unlock)?;
+    let mut truncated = BTreeSet::new();
+    if saved.copied.len() > saved.truncated.len() {
+        truncated = std::mem::take(&mut saved.truncated);
+    }
     let head = saved.records.check()?;
     let mut revisions = saved.records.revisions.iter();
     let latest = revisions.find(|revision| revision.number == head.revision);
@@ -165,6 +171,7 @@ pub fn verify(path: &Path, unlock: &Unlock) -> Result<Verified> {
     Ok(Verified {
         plugins: saved.records.builds(head.revision),
         gaps: Gaps::new(head, saved.unsaved_volumes()),
+        truncated,
         expiries: public.map_or_else(Vec::new, |public| certificates::of_backup(head, public)),
         volume_bytes: saved.volume_bytes,
         contents: saved.contents,
