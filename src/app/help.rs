@@ -24,7 +24,7 @@ const OPTIONS_HINT: &str =
     "Run `kubectl chain options` for global flags, such as -n and --context.";
 
 /// Rarely used flags. The short help of `create`, `apply`, `diff` and `join` lists only their names.
-const ADVANCED_FLAGS: [&str; 19] = [
+const ADVANCED_FLAGS: [&str; 20] = [
     "accept-plugin",
     "adopt",
     "allow-quorum-loss",
@@ -37,6 +37,7 @@ const ADVANCED_FLAGS: [&str; 19] = [
     "locked",
     "no-prune",
     "no-secrets",
+    "old-defaults",
     "platform",
     "routes-gateway",
     "routes-listener",

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chain_engine::change::Options;
 use chain_engine::local::Folder;
-use chain_render::chain_update::Verb;
+use chain_render::chain_update::{OldDefaults, Verb};
 use clap::{Args, ValueEnum};
 
 use super::spec_flags::SpecFlags;
@@ -141,6 +141,7 @@ impl Change {
             force_conflicts: self.force_conflicts,
             allow_quorum_loss: self.allow_quorum_loss,
             no_prune: self.no_prune,
+            old_defaults: OldDefaults::Follow,
             grants: self.grant,
             accept_plugins: self.accept_plugin,
             ..Options::default()

@@ -3,17 +3,17 @@
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use super::Context;
 use super::change::{self, Input};
 use super::rollback::roll_back;
 use crate::cli::change::{Change, DryRun, Settings};
 use crate::cli::spec_flags::Overlay;
-use crate::ui::Message;
+use crate::ui::{Message, Printer, question, sanitize};
 use chain_engine::change::{FailedRevision, Options};
 use chain_engine::transaction::exclusive;
-use chain_render::chain_update::Verb;
+use chain_render::chain_update::{ChainUpdateError, OldDefaults, Verb};
 
 /// Create or update a chain
 ///
@@ -44,9 +44,54 @@ pub struct Apply {
     /// Return to the previous configuration if nodes fail; implies --wait
     #[arg(help_heading = "Options", long, conflicts_with = "output_dir")]
     pub rollback_on_failure: bool,
+    /// Close or keep what an earlier release opened by default
+    #[arg(help_heading = "Options", long, value_enum, value_name = "ANSWER")]
+    pub old_defaults: Option<Answer>,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub change: Change,
+}
+
+/// The values of `--old-defaults`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Answer {
+    /// Change them to today's defaults
+    Close,
+    /// Leave them open
+    Keep,
+}
+
+impl From<Answer> for OldDefaults {
+    fn from(answer: Answer) -> Self {
+        match answer {
+            Answer::Close => Self::Close,
+            Answer::Keep => Self::Keep,
+        }
+    }
+}
+
+/// Asks the user about the old defaults that `error` lists. Returns `None` for any other error, or if no answer is given.
+fn ask(error: &anyhow::Error, printer: &Printer) -> anyhow::Result<Option<Answer>> {
+    let cause = error.chain().find_map(|cause| cause.downcast_ref());
+    let Some(ChainUpdateError::OldDefaults { chain, values }) =
+        cause.filter(|_| question::is_interactive(printer))
+    else {
+        return Ok(None);
+    };
+    printer.note(&format!(
+        "chain `{chain}` has old defaults that leave it open:"
+    ));
+    for value in values {
+        printer.note(&format!("  {}", sanitize::one_line(value)));
+    }
+    let text = "Closing them can restart nodes and lock out applications. Type `close` or `keep`:";
+    loop {
+        let typed = question::ask(printer, text, "")?;
+        let answer = Answer::from_str(&typed, true).ok();
+        if answer.is_some() || typed.is_empty() {
+            return Ok(answer);
+        }
+    }
 }
 
 impl Apply {
@@ -58,12 +103,21 @@ impl Apply {
     async fn apply_or_roll_back(self, context: &mut Context) -> anyhow::Result<bool> {
         let (flags, mut settings) = self.change.into_settings(Verb::Apply);
         settings.options.wait |= self.rollback_on_failure;
-        let input = Input {
-            name: self.name,
-            files: self.filename,
-            flags: Overlay::new(flags, &context.matches),
+        settings.options.old_defaults = self.old_defaults.map_or(OldDefaults::Ask, Into::into);
+        let input = |context: &Context| Input {
+            name: self.name.clone(),
+            files: self.filename.clone(),
+            flags: Overlay::new(flags.clone(), &context.matches),
         };
-        let error = match change::run(input, &settings, context).await {
+        let result = loop {
+            let result = change::run(input(context), &settings, context).await;
+            let Err(error) = &result else { break result };
+            let Some(answer) = ask(error, &context.printer)? else {
+                break result;
+            };
+            settings.options.old_defaults = answer.into();
+        };
+        let error = match result {
             Err(error) if self.rollback_on_failure => error,
             result => return result,
         };
@@ -102,6 +156,11 @@ impl Apply {
             skip_probe: true,
             timeout: settings.options.timeout,
             accept_plugins: settings.options.accept_plugins,
+            // The closed values may have caused the failure.
+            old_defaults: match settings.options.old_defaults {
+                OldDefaults::Close => OldDefaults::Keep,
+                _ => OldDefaults::Follow,
+            },
             ..Options::default()
         };
         let settings = Settings::new(options, DryRun::None);

@@ -85,6 +85,7 @@ impl Diff {
             grants: self.grant,
             accept_plugins: self.accept_plugin,
             allow_gitops: true,
+            old_defaults: chain_render::chain_update::OldDefaults::Follow,
             ..Options::default()
         };
         let settings = Settings::new(options, DryRun::Server);

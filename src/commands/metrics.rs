@@ -20,6 +20,7 @@ use chain_model::state::{Inventory, labels};
 use chain_render::manifest::yaml;
 use chain_render::metrics::metrics;
 use chain_render::operate::OperationScope;
+use chain_render::profile::access::Access;
 use chain_render::secrets::Consents;
 
 /// The API group and version of the Prometheus Operator.
@@ -48,6 +49,10 @@ pub struct Metrics {
     /// Add a label to all objects; may be repeated
     #[arg(long = "label", value_name = "KEY=VALUE")]
     pub labels: Vec<String>,
+    /// Open the metrics ports only to this namespace; may be repeated. For
+    /// Fabric, the default is the namespaces in which Prometheus runs
+    #[arg(long = "from-namespace", value_name = "NAMESPACE")]
+    pub from_namespaces: Vec<String>,
     /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
@@ -72,6 +77,8 @@ struct Watched<'a> {
     inventory: Inventory,
     /// The labels to set on every generated object.
     labels: BTreeMap<String, String>,
+    /// The namespaces that may reach the metrics ports. If the set is empty, all namespaces may.
+    scrapers: BTreeSet<String>,
 }
 
 impl Watched<'_> {
@@ -128,7 +135,18 @@ impl Metrics {
         let pods = stored.head.subjects.values();
         let pods =
             pods.filter(|subject| subject.pod && !subject.retired && subject.cluster.is_empty());
+        let mut scrapers = BTreeSet::from_iter(self.from_namespaces.clone());
+        if scrapers.is_empty()
+            && Access::of(&stored.resolved.stack.plugin.descriptor)?.writable_metrics
+        {
+            scrapers = policies::prometheus_namespaces(&connection).await?;
+            let names = Vec::from_iter(scrapers.clone()).join(", ");
+            context.printer.note(&format!(
+                "the metrics ports also accept changes, so they open only to {names}; if Prometheus runs in another namespace, add --from-namespace"
+            ));
+        }
         let watched = Watched {
+            scrapers,
             name: &stored.head.chain,
             uid: &stored.head.uid,
             namespaces: pods.map(|subject| subject.namespace.as_str()).collect(),
@@ -210,6 +228,7 @@ fn sample() -> Watched<'static> {
     });
     Watched {
         inventory: inventory.into(),
+        scrapers: BTreeSet::new(),
         name: "demo",
         uid: "0a1b2c3d-0a1b-4a1b-8a1b-0a1b2c3d4e5f",
         namespaces: BTreeSet::from(["org1", "org2"]),

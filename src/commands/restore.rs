@@ -114,7 +114,7 @@ impl Restore {
             ));
         }
         let warnings = outcome
-            .differences
+            .warnings
             .iter()
             .map(|finding| (Level::Warning, finding));
         for (level, finding) in warnings.chain(

@@ -14,6 +14,7 @@ use chain_engine::change::Options;
 use chain_engine::revision::{self, EarlierRevision};
 use chain_engine::stored::home_connection;
 use chain_engine::transaction::exclusive;
+use chain_render::chain_update::OldDefaults;
 
 /// Roll back a chain to an earlier configuration
 ///
@@ -69,6 +70,7 @@ impl Rollback {
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
             accept_plugins: self.accept_plugin,
+            old_defaults: OldDefaults::Follow,
             ..Options::default()
         };
         let settings = Settings::new(options, self.dry_run);

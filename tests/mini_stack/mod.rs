@@ -178,6 +178,7 @@ fn setting<'a>(
         party: None,
         clusters: &NO_CLUSTERS,
         placeholder_addresses: false,
+        old_defaults: chain_render::chain_update::OldDefaults::Ignore,
         by: "test".to_owned(),
     }
 }

@@ -10,6 +10,7 @@ use chain_cluster::labels::{CHAIN, KIND, label, meta};
 use chain_cluster::live::LiveObjects;
 use chain_cluster::network_policy::{in_namespace, is_for_metrics, isolates};
 use chain_cluster::object_api::ApiKind;
+use chain_cluster::request::ListQuery;
 use chain_cluster::{ClusterError, Connection};
 use chain_model::object::{override_with, set};
 use chain_plugin_sdk::metrics::Endpoint;
@@ -19,6 +20,30 @@ use super::Watched;
 
 const API_VERSION: &str = "networking.k8s.io/v1";
 const POLICY: &str = "NetworkPolicy";
+
+/// The namespace in which the Prometheus Operator's manifests install Prometheus.
+const USUAL_NAMESPACE: &str = "monitoring";
+
+/// Returns the namespaces that have Prometheus pods. Returns the usual namespace if the user can see no such pod.
+pub async fn prometheus_namespaces(
+    connection: &Connection,
+) -> Result<BTreeSet<String>, ClusterError> {
+    let query = ListQuery {
+        labels: "app.kubernetes.io/name in (prometheus, prometheus-agent)",
+        metadata_only: true,
+        ..ListQuery::default()
+    };
+    let kind = connection.kind_of("v1", "Pod").await?;
+    let pods = match connection.list(&kind, "", query).await {
+        Err(error) if error.is_forbidden() => Vec::new(),
+        pods => pods?,
+    };
+    if pods.is_empty() {
+        return Ok([USUAL_NAMESPACE.to_owned()].into());
+    }
+    let namespaces = pods.iter().map(|pod| meta(pod, "namespace").to_owned());
+    Ok(namespaces.collect())
+}
 
 /// Returns the policies for a namespace, or `None` if the user may not list its policies and workloads.
 pub async fn read(
@@ -56,6 +81,11 @@ fn objects(
             .or_default()
             .insert(endpoint.number);
     }
+    let scrapers = if chain.scrapers.is_empty() {
+        json!({})
+    } else {
+        json!({"matchExpressions": [{"key": "kubernetes.io/metadata.name", "operator": "In", "values": chain.scrapers}]})
+    };
     let mut policies = Vec::new();
     for (kind, ports) in ports {
         let ports: Value = ports
@@ -92,7 +122,7 @@ fn objects(
                 &format!("{}-metrics-{kind}{suffix}", chain.name),
             );
             set(&mut policy, &["metadata"], "ownerReferences", json!(owners));
-            let ingress = json!([{"from": [{"namespaceSelector": {}}], "ports": ports}]);
+            let ingress = json!([{"from": [{"namespaceSelector": scrapers}], "ports": ports}]);
             set(
                 &mut policy,
                 &[],

@@ -339,6 +339,7 @@ impl Applied {
             party,
             clusters: &BTreeMap::new(),
             placeholder_addresses: false,
+            old_defaults: chain_render::chain_update::OldDefaults::Ignore,
         };
         let mut prepared = prepare(&store, &resolved, Verb::Apply, &settings).await?;
         prepared.records(&resolved)?.store(&store, lock).await?;

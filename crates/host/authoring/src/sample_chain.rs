@@ -88,6 +88,7 @@ impl SampleChain {
             party: None,
             clusters: &resolved.clusters(),
             placeholder_addresses: true,
+            old_defaults: chain_render::chain_update::OldDefaults::Ignore,
         };
         let store = MemoryStore::new(&resolved.chain);
         prepare(&store, resolved, Verb::Create, &settings).await?;

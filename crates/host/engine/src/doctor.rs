@@ -182,6 +182,7 @@ impl Engine {
         let outdated = Box::pin(crate::export::record::check(stored)).await;
         findings.extend(or_error(outdated));
         findings.extend(features::check(stored));
+        findings.extend(or_error(profile::open_ports(stored)));
         if let Some(name) = profile {
             findings.extend(or_error(profile::check(stored, name)));
         }

@@ -118,8 +118,8 @@ pub struct Outcome {
     pub other_copies: Vec<OtherCopy>,
     /// Whether a part of the chain had survived, and was left unchanged.
     pub is_partial: bool,
-    /// A warning that names the surviving objects that differ from the restored spec.
-    pub differences: Option<Finding>,
+    /// The surviving objects that differ from the restored spec, and the old defaults that leave the chain open.
+    pub warnings: Vec<Finding>,
     /// What the chain still lacks, because the backup does not have it or a node needs a repair.
     pub problems: Vec<Finding>,
 }

@@ -54,6 +54,7 @@ pub enum Code {
     NodeUnresponsive,
     ObjectMissing,
     ObjectTerminating,
+    OpenPort,
     Permissions,
     Placement,
     Platform,

@@ -18,6 +18,7 @@ mod external_keys;
 mod head;
 mod hosts;
 mod known;
+mod old_defaults;
 mod own_secrets;
 pub(crate) mod replacement;
 mod returning;
@@ -57,6 +58,7 @@ pub use defaults::keep_previous;
 pub use differs::differs;
 pub use error::ChainUpdateError;
 pub use head::record_clusters;
+pub use old_defaults::OldDefaults;
 
 /// The maximum number of key Secrets to read or write concurrently.
 const MAX_CONCURRENT: usize = 64;
@@ -92,6 +94,8 @@ pub struct RunSettings<'a> {
     pub clusters: &'a BTreeMap<String, ClusterRecord>,
     /// Whether to use a placeholder for cross-cluster addresses that are not yet known. See [`cluster_addresses`].
     pub placeholder_addresses: bool,
+    /// What to do with the open values that equal an old default.
+    pub old_defaults: OldDefaults,
 }
 
 /// The complete result of a run, computed before anything is written.
@@ -172,6 +176,7 @@ pub async fn prepare_from<S: Store>(
         budget: Budget::default(),
     };
     let (resolved, mut notes) = run.complete_spec(resolved, &head, &public)?;
+    let (resolved, answer) = run.close_old_defaults(resolved, &head, &mut notes)?;
     let resolved = &*resolved;
     let replacements = run.check_spec(resolved, &head, &public, &mut notes)?;
     let members =
@@ -207,6 +212,9 @@ pub async fn prepare_from<S: Store>(
         members.spec,
         output.inventory,
     )?;
+    if let Some(answer) = answer {
+        head.record_old_defaults_answer(answer, revision.number);
+    }
     if let Some(last) = last.as_ref().filter(|last| last.lock != revision.lock) {
         // Leave built-in plugins out of the list of changed plugins. They change only with an upgrade of this program, which is
         // reported in a separate line.

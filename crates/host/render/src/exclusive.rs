@@ -27,6 +27,9 @@ pub const NODE_PORT: &str = "nodeport";
 /// The JSON pointer of the first node port in the spec.
 pub const FIRST_PORT: &str = "/expose/port";
 
+/// The JSON pointer of the type of the published Services in the spec.
+pub const SERVICE_TYPE: &str = "/expose/type";
+
 /// The largest offset that the host adds to a default number, such as a chain ID, when another chain already uses that number.
 const SPREAD: u64 = 1_000_000;
 
@@ -190,10 +193,24 @@ impl Resolved {
         })
     }
 
+    /// Returns `Some` if the request sets the option at the JSON pointer `place`. The value is true if a flag sets it.
+    pub(crate) fn listing(&self, place: &str) -> Option<bool> {
+        let (key, option) = split_place(place)?;
+        let mut services = self.services.iter();
+        let service = match key {
+            "" => &self.stack,
+            _ => services.find(|service| service.key() == key)?,
+        };
+        let listed = &service.options.listed;
+        listed.get(&format!("options/{option}")).copied()
+    }
+
     /// Sets the spec field at the JSON pointer `place` to `value`, as if the user had set it. A null `value` removes the option.
     pub fn choose(&mut self, place: &str, value: &Value) {
         if place == FIRST_PORT {
             self.spec.expose.port = value.as_u64().and_then(|port| u16::try_from(port).ok());
+        } else if place == SERVICE_TYPE {
+            self.spec.expose.kind = value.as_str().map(str::to_owned);
         } else if let Some((key, option)) = split_place(place) {
             let mut services: Vec<&mut ResolvedService> = Vec::new();
             if key.is_empty() {
@@ -204,10 +221,15 @@ impl Resolved {
                         .iter_mut()
                         .filter(|service| service.key() == key),
                 );
+                let nodes = self.spec.node_entries();
+                let inherits = |index: usize| {
+                    let own = nodes.get(index).and_then(|node| node.services.get(key));
+                    own.is_none_or(|own| !own.options.contains_key(option))
+                };
                 let of_nodes = self.overrides.iter_mut();
                 services.extend(
                     of_nodes
-                        .filter(|((_, of), _)| of == key)
+                        .filter(|((index, of), _)| of == key && inherits(*index))
                         .map(|(_, service)| service),
                 );
             }

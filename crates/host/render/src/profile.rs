@@ -4,6 +4,7 @@
 //! [`fill`] writes a profile's values into a spec before the spec is resolved. The values are then stored like any other setting. Reading,
 //! restoring and rolling back a chain therefore do not depend on the rules. [`check`] compares a stored spec with the same rules.
 
+pub mod access;
 mod deviations;
 pub(crate) mod spec_tree;
 #[cfg(test)]
@@ -65,7 +66,7 @@ pub struct Rule {
 impl Rule {
     /// Returns whether the rule sets `expose.type`. Changing the Service type changes the nodes' external addresses.
     pub fn changes_addresses(&self) -> bool {
-        self.path == "/expose/type"
+        self.path == crate::exclusive::SERVICE_TYPE
     }
 }
 

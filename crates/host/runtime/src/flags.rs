@@ -73,12 +73,13 @@ pub const RESERVED: [&str; 57] = [
 /// The names of host flags that were added after the first release. Older plugins may already have flags with these names, so the host does
 /// not reject them. On a command that has no such host flag, the name still means the plugin's flag. The plugin's flag also gets a
 /// [longer alias](longer), which works on all commands.
-pub const TAKEN_LATER: [&str; 9] = [
+pub const TAKEN_LATER: [&str; 10] = [
     "accept-plugin",
     "addon",
     "addon-option",
     "allow-quorum-loss",
     "locked",
+    "old-defaults",
     "remove-addon",
     "revision",
     "rollback-on-failure",

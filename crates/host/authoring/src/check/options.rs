@@ -9,6 +9,7 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::rotate;
 use chain_render::inheritance::{self, Inheritance};
 use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties, validator};
+use chain_render::profile::access::{self, Access};
 use chain_render::{advisories, exclusive};
 use chain_runtime::flags;
 
@@ -41,6 +42,7 @@ const KEYS: &[&str] = &[
     NAME_TAKEN,
     PREVIOUS_DEFAULT,
     chain_render::profile::KEYWORD,
+    access::KEYWORD,
     chain_render::parties::rules::KEYWORD,
     chain_render::resolve::SELECTS,
     "x-chain-compared",
@@ -65,6 +67,10 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
             format!("invalid profile: {error}"),
             None,
         );
+    }
+    if let Err(error) = Access::of(subject.descriptor()) {
+        let path = format!("/options/{}", access::KEYWORD);
+        check.fault(path, format!("invalid access rules: {error}"), None);
     }
     check_keys(&mut check, subject.descriptor());
     if let Err(error) = Inheritance::parse(subject.descriptor()) {

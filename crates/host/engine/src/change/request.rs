@@ -9,7 +9,9 @@ use chain_cluster::namespace_of;
 use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_model::state::{ClusterRecord, RevisionCommand, Store, StoredHead};
 use chain_operate::secrets::Consents;
-use chain_render::chain_update::{ChainUpdateError, Prepared, RunSettings, Verb, prepare_from};
+use chain_render::chain_update::{
+    ChainUpdateError, OldDefaults, Prepared, RunSettings, Verb, prepare_from,
+};
 use chain_render::parties::PartyChange;
 use chain_render::run::Renewal;
 use chain_render::{Inputs, Resolved, resolve_pinned};
@@ -77,6 +79,8 @@ pub struct Options {
     /// Fail if the change would also roll out unrelated changes. These can come from a failed revision, from an unfinished revision,
     /// or from a new version of this program.
     pub refuse_pending: bool,
+    /// What to do with the open values that equal an old default.
+    pub old_defaults: OldDefaults,
     /// Permissions for this request, each as `PLUGIN=PERMISSION`.
     pub grants: Vec<String>,
     /// The plugins for which the user accepts a different build. The chain switches from its recorded build to the build in the
@@ -110,6 +114,7 @@ impl Default for Options {
             only_missing: false,
             only_stops: false,
             refuse_pending: false,
+            old_defaults: OldDefaults::Ignore,
             grants: Vec::new(),
             accept_plugins: Vec::new(),
             party: None,
@@ -293,6 +298,7 @@ impl ResolvedRequest {
             party: self.options.party.as_ref(),
             clusters: options.clusters,
             placeholder_addresses: options.placeholder_addresses,
+            old_defaults: self.options.old_defaults,
         };
         let mut prepared =
             Box::pin(prepare_from(stored, store, &self.resolved, verb, &settings)).await?;

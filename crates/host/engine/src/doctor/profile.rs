@@ -1,9 +1,11 @@
-//! Checks a chain against a profile, which is a named set of recommended settings. For the profile `production`, also checks that
+//! Checks a chain against the access rules of its stack, and against a profile, which is a named set of recommended settings. For the profile `production`, also checks that
 //! backups and certificate renewals are scheduled.
 
 use chain_model::finding::{Code, Finding};
 use chain_process::suggestion::suggest;
 use chain_process::text::{LINE, compose};
+use chain_render::Resolved;
+use chain_render::profile::access::Access;
 use chain_render::profile::{self, Fix};
 use chain_render::schedules::{PUBLISHED_IMAGE, is_renewal};
 
@@ -14,19 +16,48 @@ use crate::stored::ChainContext;
 /// adds its own checks.
 const PRODUCTION: &str = "production";
 
+/// Returns the commands that change a setting to the value of a rule of `profile`.
+fn remedy(resolved: &Resolved, fix: Fix, profile: &str) -> String {
+    let apply = suggest!("apply", resolved.chain).in_namespace(&resolved.namespace);
+    match fix {
+        Fix::Flag(flag) => apply.with([flag]).to_string(),
+        Fix::Profile => apply.with(["--profile", profile]).to_string(),
+        Fix::Edit(change) => compose!(
+            "{} > exported-chain.yaml{LINE}# edit exported-chain.yaml: {change}{LINE}{}",
+            suggest!("get", resolved.chain, "-o", "yaml").in_namespace(&resolved.namespace),
+            apply.with(["-f", "exported-chain.yaml"]),
+        ),
+        Fix::Manual(advice) => advice,
+    }
+}
+
+/// Returns an error for each setting that lets a stranger spend, vote or administer.
+pub(super) fn open_ports(chain: &ChainContext) -> Result<Vec<Finding>> {
+    let (resolved, spec) = (&chain.resolved, &chain.revision.spec);
+    let access = Access::of(&resolved.stack.plugin.descriptor)?;
+    let old = chain.old_defaults()?;
+    let close = || Fix::Flag("--old-defaults=close".to_owned());
+    let findings = access
+        .errors(spec.clone(), resolved)
+        .into_iter()
+        .map(|open| {
+            let message = open.to_string();
+            // Until the user has answered, `apply` refuses a single flag if other old defaults remain.
+            let fix = match open.fix {
+                _ if old.iter().any(|value| value.path == open.path) => close(),
+                fix => fix,
+            };
+            Code::OpenPort.error(message, remedy(resolved, fix, PRODUCTION))
+        });
+    Ok(findings.collect())
+}
+
 /// Returns a warning for each setting that deviates from the profile `name`. Fails if the stack plugin's profile definitions are
 /// malformed.
 pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
     let resolved = &chain.resolved;
     let stack = &resolved.stack.plugin.descriptor;
-    let apply = suggest!("apply", resolved.chain).in_namespace(&resolved.namespace);
-    let edit = |change: &str| {
-        compose!(
-            "{} > exported-chain.yaml{LINE}# edit exported-chain.yaml: {change}{LINE}{}",
-            suggest!("get", resolved.chain, "-o", "yaml").in_namespace(&resolved.namespace),
-            apply.clone().with(["-f", "exported-chain.yaml"]),
-        )
-    };
+    let edit = |change: &str| remedy(resolved, Fix::Edit(change.to_owned()), name);
     let mut findings = Vec::new();
     let mut profiles = profile::declared(stack)?;
     if !profiles.contains_key(name) {
@@ -55,12 +86,7 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
         resolved,
         &chain.topology.subjects,
     ) {
-        let hint = match deviation.fix {
-            Fix::Flag(flag) => apply.clone().with([flag]).to_string(),
-            Fix::Profile => apply.clone().with(["--profile", name]).to_string(),
-            Fix::Edit(change) => edit(&change),
-            Fix::Manual(advice) => advice,
-        };
+        let hint = remedy(resolved, deviation.fix, name);
         findings.push(Code::Profile.warning(deviation.message, hint));
     }
     if name != PRODUCTION {

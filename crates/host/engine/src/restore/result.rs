@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use chain_cluster::vaults::{KnownSecrets, restore_hint};
 use chain_model::finding::{Code, Finding};
 use chain_model::state::head::name_of_id;
+use chain_process::suggestion::suggest;
 use chain_process::text::{LINE, compose};
 
 use super::checks::Stage;
@@ -25,7 +26,7 @@ pub(super) async fn read(engine: &Engine, plan: Plan, has_applied: bool) -> Resu
         let message = format!("{lost}, and was not restored from this backup");
         problems.push(Code::KeysMissing.error(message, restore_hint(&[lost])));
     }
-    let mut differences = None;
+    let mut warnings = Vec::new();
     if has_applied {
         problems.extend(Finding::of_lost_volumes(&head, &home));
         let current = Box::pin(ChainContext::current(engine, connection, &chain)).await?;
@@ -44,7 +45,16 @@ pub(super) async fn read(engine: &Engine, plan: Plan, has_applied: bool) -> Resu
             problems.push(Finding::needing_repair(message, node, &chain, &home));
         }
         if plan.is_partial {
-            differences = Box::pin(compare(engine, &current, &plan)).await?;
+            warnings.extend(Box::pin(compare(engine, &current, &plan)).await?);
+        }
+        let open = current.old_defaults()?;
+        if !open.is_empty() {
+            let message = compose!(
+                "the backup has old defaults that leave the chain open:{}",
+                LINE.before_each("  ", open)
+            );
+            let close = suggest!("apply", chain, "--old-defaults=close").in_namespace(&home);
+            warnings.push(Code::OpenPort.warning(message, format!("to close them, run: {close}")));
         }
     }
     Ok(Outcome {
@@ -52,7 +62,7 @@ pub(super) async fn read(engine: &Engine, plan: Plan, has_applied: bool) -> Resu
         namespace: home,
         other_copies: plan.other_copies,
         is_partial: plan.is_partial,
-        differences,
+        warnings,
         problems,
     })
 }

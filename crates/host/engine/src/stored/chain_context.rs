@@ -12,10 +12,12 @@ use chain_cluster::{ClusterStore, Clusters, Connection};
 use chain_model::finding::{Code, Finding};
 use chain_model::spec::OutsidePlugin;
 use chain_model::spec::{ChainFile, LoadedSpec};
+use chain_model::state::marks::OldDefaultsAnswer;
 use chain_model::state::{Head, ObjectMetadata, PublicData, Revision, Store as _};
 use chain_process::suggestion::suggest;
 use chain_process::text::{HINT, compose};
 use chain_render::expand::{expand, topology};
+use chain_render::profile::access::{Access, OpenValue};
 use chain_render::resolve::outside::check_record;
 use chain_render::stopped::stopped;
 use chain_render::{Inputs, Resolved, ResolvedService, parties, resolve_pinned};
@@ -304,6 +306,18 @@ impl ChainContext {
     /// where `PARENT` is the name of the subject's parent. A short name, such as `peer0` for `peer0.org1`, works if it is unique.
     pub fn subject(&self, kind: &str, name: &str) -> Option<&Subject> {
         named(&self.topology.subjects, kind, name)
+    }
+
+    /// Returns the open values that equal an old default, unless the user has closed the chain, or has created it with these values.
+    pub(crate) fn old_defaults(&self) -> Result<Vec<OpenValue>> {
+        let answer = self.head.old_defaults_answer(self.revision.number);
+        if answer.is_some_and(|answer| answer != OldDefaultsAnswer::Keep) {
+            return Ok(Vec::new());
+        }
+        let access = Access::of(&self.resolved.stack.plugin.descriptor)?;
+        let mut open = access.old_defaults(self.revision.spec.clone(), &self.resolved);
+        open.retain(|value| value.closed.is_some());
+        Ok(open)
     }
 
     /// Returns the IDs of the subjects that are deliberately stopped or paused. Fails if the stored spec names a subject that does not

@@ -39,6 +39,8 @@ const CONNECT_USERS: &str = "chain.dev/connect-users";
 /// The name of the state entry in which version 0.1.0 stores the pod name of its latest scheduled job. The lock alone does not show that
 /// such a job is running, because that version releases the lock while it copies a node's data.
 const SCHEDULED_POD: &str = "chain.dev/scheduled-pod";
+/// The name of the state entry that holds an [`OldDefaultsAnswer`], and the revision that carried it out.
+const OLD_DEFAULTS: &str = "chain.dev/old-defaults";
 /// The subject ID of the chain itself.
 pub(super) const CHAIN: &str = "chain";
 
@@ -52,7 +54,31 @@ pub struct OtherCopies<Place: Ord> {
     pub restored_to: BTreeSet<Place>,
 }
 
+/// What the user has decided about the values that an earlier release opened by default.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum OldDefaultsAnswer {
+    /// The chain was created with closed defaults, so the user has chosen every open value.
+    Unneeded,
+    /// The values were closed.
+    Close,
+    /// The values stay open.
+    Keep,
+}
+
 impl Head {
+    /// Returns the answer about old defaults. An answer does not count if its command ended before it stored its revision, which shows
+    /// in the number of the `newest` revision.
+    pub fn old_defaults_answer(&self, newest: u32) -> Option<OldDefaultsAnswer> {
+        let (answer, revision): (_, u32) = self.parsed_mark(CHAIN, OLD_DEFAULTS)?;
+        (revision <= newest).then_some(answer)
+    }
+
+    /// Records the answer about old defaults, and the revision that carries it out.
+    pub fn record_old_defaults_answer(&mut self, answer: OldDefaultsAnswer, revision: u32) {
+        self.set_mark(CHAIN, OLD_DEFAULTS, Some(json!((answer, revision))));
+    }
+
     /// Returns the IDs of the subjects that a backup has stopped and not yet restarted.
     pub fn stopped_for_backup(&self) -> Vec<String> {
         let marked = self.subjects.iter();

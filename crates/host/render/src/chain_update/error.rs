@@ -144,6 +144,21 @@ pub enum ChainUpdateError {
     /// Anyone could decrypt the backups of the named schedule.
     #[error("schedules.{0}.backup.recipients: {PUBLISHED_REASON}{HINT}{PUBLISHED_HINT}")]
     PublishedRecipient(String),
+    /// The user has not yet decided whether to close the values that an earlier release opened by default.
+    #[error(
+        "chain `{chain}` has old defaults that leave it open:{}{HINT}to close them, add `--old-defaults close`; nodes may restart, and \
+         applications that rely on them lose access{HINT}to leave them open, add `--old-defaults keep`",
+        LINE.before_each("  ", values)
+    )]
+    OldDefaults {
+        /// The chain's name.
+        chain: String,
+        /// Each open value, with its risk.
+        values: Vec<String>,
+    },
+    /// The stack's keyword `x-chain-access` is malformed.
+    #[error("the stack declares invalid access rules")]
+    AccessRules(#[source] serde_json::Error),
     /// The state record changed while the plan was being computed.
     #[error("chain `{chain}` is being changed by another command{HINT}run the same command again")]
     HeadConflict {

@@ -42,19 +42,10 @@ pub fn check(
     resolved: &Resolved,
     subjects: &[Subject],
 ) -> Vec<Deviation> {
-    let tree = SpecTree::of_stored(stored, resolved);
+    let tree = SpecTree::of_stored(stored.clone(), resolved);
     let mut deviations = Vec::new();
     for rule in rules.iter().filter(|rule| !rule.create_only) {
-        let mut paths = tree.paths(rule);
-        if !paths.is_empty() && rule.hint.is_none() {
-            let of_nodes = tree.expand(&format!("/nodes/*{}", rule.path));
-            paths.extend(
-                of_nodes
-                    .into_iter()
-                    .filter(|path| tree.given(path).is_some()),
-            );
-        }
-        for path in paths {
+        for path in tree.paths_with_nodes(rule) {
             let (mut actual, mut target) = (tree.value(&path), unquoted(&rule.value));
             if let Some(kind) = &rule.count {
                 let Some((least, most)) = count(subjects, kind, rule.per_parent) else {
@@ -112,7 +103,13 @@ fn count(subjects: &[Subject], kind: &str, per_parent: bool) -> Option<(u32, u32
     Some((*groups.values().min()?, *groups.values().max()?))
 }
 
-fn fix(rule: &Rule, path: &str, target: &str, tree: &SpecTree, resolved: &Resolved) -> Fix {
+pub(super) fn fix(
+    rule: &Rule,
+    path: &str,
+    target: &str,
+    tree: &SpecTree,
+    resolved: &Resolved,
+) -> Fix {
     let edit = format!("set {} to {target}", key(path));
     if let Some(hint) = &rule.hint {
         return Fix::Manual(hint.clone());

@@ -64,15 +64,15 @@ impl SpecTree {
         }
     }
 
-    pub fn of_stored(spec: &Value, resolved: &Resolved) -> Self {
+    pub fn of_stored(spec: Value, resolved: &Resolved) -> Self {
         let single = resolved.all().filter(|service| {
-            !service.is_addon() && list(spec, &["services", service.role.as_str()]).is_empty()
+            !service.is_addon() && list(&spec, &["services", service.role.as_str()]).is_empty()
         });
         Self {
-            spec: spec.clone(),
             plugins: single
                 .map(|service| (service.role.clone(), service.plugin.clone()))
                 .collect(),
+            spec,
             is_stored: true,
         }
     }
@@ -163,6 +163,16 @@ impl SpecTree {
         } else {
             Vec::new()
         }
+    }
+
+    /// Like [`Self::paths`], but also returns the paths at which single nodes override the setting.
+    pub fn paths_with_nodes(&self, rule: &Rule) -> Vec<String> {
+        let mut paths = self.paths(rule);
+        if !paths.is_empty() && rule.hint.is_none() {
+            let of_nodes = self.expand(&format!("/nodes/*{}", rule.path)).into_iter();
+            paths.extend(of_nodes.filter(|path| self.given(path).is_some()));
+        }
+        paths
     }
 
     /// Expands a path pattern into paths, by replacing each `*` with every index of the list at that position. If the spec has a single map

@@ -41,6 +41,7 @@ pub fn settings<'a>(
         party: None,
         clusters,
         placeholder_addresses: false,
+        old_defaults: chain_render::chain_update::OldDefaults::Ignore,
     }
 }
 
