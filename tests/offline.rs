@@ -8,6 +8,7 @@
     missing_docs
 )]
 
+mod access;
 mod create_offline;
 mod hostile_guests;
 mod mini_stack;

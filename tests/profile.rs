@@ -122,7 +122,7 @@ fn a_pod_label_opens_no_operations_port_of_fabric() {
 }
 
 #[test]
-fn only_a_new_production_chain_keeps_rpc_inside_the_cluster() {
+fn a_new_production_chain_keeps_rpc_inside_the_cluster() {
     let home = tempdir().unwrap();
     for (flags, expected) in [
         ("--stack evm", &["p2p"][..]),
@@ -147,13 +147,4 @@ fn only_a_new_production_chain_keeps_rpc_inside_the_cluster() {
         names.sort_unstable();
         assert_eq!(names, expected, "{flags}");
     }
-    run(
-        &home,
-        "create demo --stack evm --nodes 1 --expose-type LoadBalancer --output-dir out",
-    );
-    assert_spec(
-        &home,
-        "apply demo --profile production --output-dir out",
-        &json!({"/options/exposePeersOnly": null}),
-    );
 }

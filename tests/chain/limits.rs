@@ -312,8 +312,8 @@ async fn the_note_about_the_node_port_names_the_port_that_the_chain_gets() {
     let _usual = ports::USUAL_PORTS.lock().await;
     let admin = plane().namespace("limits-port").await;
     let tool = Tool::new(&admin.namespace);
-    tool.run("create first --nodes 1");
-    let output = tool.output("create second --nodes 1");
+    tool.run("create first --nodes 1 --publish-executor");
+    let output = tool.output("create second --nodes 1 --publish-executor");
     let services = of_chain(&admin, "", "Service").await;
     let port = &services["second-node-port"]["spec"]["ports"][0]["nodePort"];
     tool.run("delete first --purge -y");

@@ -40,11 +40,11 @@ async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
     );
     let (first, second) = (Tool::new(&one.namespace), Tool::new(&two.namespace));
     let alone = !node_ports(&one).await.contains(&USUAL);
-    first.run("create first --nodes 1");
+    first.run("create first --nodes 1 --publish-executor");
     let had = first_port(&one, "first").await;
     assert!(!alone || had == USUAL, "alone in its cluster: {had}");
 
-    let made = second.output("create second --nodes 1");
+    let made = second.output("create second --nodes 1 --publish-executor");
     let said = text(&made.stderr);
     assert!(made.status.success(), "{said}");
     let port = first_port(&two, "second").await;
@@ -70,7 +70,7 @@ async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
     for line in [
         format!("apply -f {}", file.display()),
         format!("apply -f {} --dry-run=server", file.display()),
-        "create second --nodes 1".to_owned(),
+        "create second --nodes 1 --publish-executor".to_owned(),
     ] {
         let said = second.run(&line);
         assert!(
@@ -81,17 +81,20 @@ async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
 
     // A deleted chain's ports stay reserved.
     first.run("delete first -y");
-    second.run("create third --nodes 1");
+    second.run("create third --nodes 1 --publish-executor");
     assert!(![had, port].contains(&first_port(&two, "third").await));
-    first.run("create first --nodes 1");
+    first.run("create first --nodes 1 --publish-executor");
     assert_eq!(first_port(&one, "first").await, had);
     second.run("delete second -y");
-    second.run("create second --nodes 1");
+    second.run("create second --nodes 1 --publish-executor");
     assert_eq!(first_port(&two, "second").await, port);
 
     // An explicit port that is taken is refused, and the hint names the flag that the user typed.
     for flag in ["--expose-port", "--node-port"] {
-        let said = first.fails(&format!("create fourth --nodes 1 {flag} {port}"), 1);
+        let said = first.fails(
+            &format!("create fourth --nodes 1 --publish-executor {flag} {port}"),
+            1,
+        );
         said.assert_contains("of chain \"second\"");
         let hint = said
             .lines()
@@ -118,15 +121,15 @@ async fn an_editor_of_one_namespace_finds_ports_without_seeing_the_others() {
     );
     plane().user(&two, "edith", "edit").await;
     let (first, second) = (Tool::new(&one.namespace), Tool::new(&two.namespace));
-    first.run("create first --nodes 1");
-    second.run("create second --nodes 1 --as edith");
+    first.run("create first --nodes 1 --publish-executor");
+    second.run("create second --nodes 1 --publish-executor --as edith");
     let (had, port) = (
         first_port(&one, "first").await,
         first_port(&two, "second").await,
     );
     assert_ne!(had, port);
     let said = second.fails(
-        &format!("create third --nodes 1 --expose-port {had} --as edith"),
+        &format!("create third --nodes 1 --publish-executor --expose-port {had} --as edith"),
         1,
     );
     said.assert_contains("that you cannot list");
@@ -152,7 +155,7 @@ async fn two_that_are_made_at_once_share_neither_ports_nor_an_id() {
         plane().namespace("prod").await,
     ];
     let tools = [0, 1].map(|at: usize| Tool::new(&places[at].namespace));
-    both(&tools, "create twin --nodes 3");
+    both(&tools, "create twin --nodes 3 --publish-executor");
     let ports = [
         first_port(&places[0], "twin").await,
         first_port(&places[1], "twin").await,

@@ -22,7 +22,7 @@ async fn a_second_user_applies_the_profile_and_rolls_it_back() {
         )
     };
     let resolved = [
-        "apply demo --client-unlock=false",
+        "apply demo --minimal-backups=true",
         "apply demo --profile production",
     ];
     let remaining = [

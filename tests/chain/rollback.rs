@@ -77,3 +77,14 @@ async fn a_bad_image_is_marked_and_rolled_back() {
     tool.run("get bad -o yaml").assert_lacks("nosuch");
     tool.run("status");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_names_the_port_that_it_publishes() {
+    let admin = plane().namespace("rollback-publishes").await;
+    let tool = Tool::new(&admin.namespace);
+    tool.run("create demo --stack evm --nodes 1 --expose-type NodePort --publish-rpc");
+    tool.run("apply demo --publish-rpc=false");
+    let output = tool.output("rollback demo");
+    tool.run("delete demo --purge -y");
+    text(&output.stderr).assert_contains("opening: spec.options.publishRpc is true");
+}

@@ -106,7 +106,7 @@ fn a_besu_configuration_file_adds_to_the_chain_file() {
     let place = Place::new();
     write_spec(
         &place,
-        "nodes: 1, services: {client: {options: {logging: warn}, env: [{name: BESU_MAX_PEERS, value: 7}]}}",
+        "nodes: 1, services: {client: {options: {logging: warn, permissioned: false}, env: [{name: BESU_MAX_PEERS, value: 7}]}}",
     );
     let create = format!("{CREATE} -f config.toml");
     place.write(

@@ -32,7 +32,9 @@ fn chains_of_format_1_keep_every_key_and_their_genesis() {
         let before = made_once();
         assert!(before.len() > 3, "{name}: {:?}", before.keys());
         place.run(&format!("create {line} --output-dir {name}"));
-        place.run(&format!("apply {name} --output-dir {name}"));
+        place.run(&format!(
+            "apply {name} --output-dir {name} --old-defaults keep"
+        ));
         let after = made_once();
         assert!(
             before == after,

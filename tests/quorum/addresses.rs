@@ -85,7 +85,8 @@ async fn a_party_is_known_by_its_id_and_its_bundles_have_an_order() {
 async fn besu_refuses_a_removed_party_until_it_joins_again() {
     let alpha = Operator::new(plane(), "ban-a").await;
     let beta = Operator::new(plane(), "ban-b").await;
-    alpha.run("create ban --stack evm --nodes 1 --expose-type NodePort --expose-peers-only");
+    alpha
+        .run("create ban --stack evm --nodes 1 --expose-type NodePort --client-permissioned=false");
     beta.write_file(
         "alpha.yaml",
         &alpha.run("export --party alpha --host 192.0.2.1"),

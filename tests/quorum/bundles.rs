@@ -114,7 +114,7 @@ async fn exported_ports_survive_rollback_and_restore() {
     // after the spec stops setting them.
     alpha.write_file(
         "chain.yaml",
-        "spec: {stack: evm, nodes: 1, expose: {type: NodePort}}",
+        "spec: {stack: evm, nodes: 1, expose: {type: NodePort}, options: {exposePeersOnly: false}}",
     );
     alpha.run("create ports -f chain.yaml --expose-port 30076");
     alpha.run("apply ports -f chain.yaml");

@@ -163,7 +163,7 @@ fn folders_of_keys_that_are_there_are_kept() {
     ] {
         let keys = Keys::new(&file, &folders, account);
         let (made, said) = keys.create("qubernetes.yaml");
-        said.assert_contains("unlocked with an empty password");
+        said.assert_contains("have an empty password");
         assert_eq!(keys.kept(&made), [true, true], "{account}");
         let chain = keys.command("convert qubernetes.yaml").stdout;
         let key = std::fs::read_to_string(keys.home.path().join(folders[0]).join("nodekey"));

@@ -107,7 +107,9 @@ async fn addresses_are_those_that_balancers_gave() {
         Operator::new(plane(), "beside").await,
     );
     let flags = "--stack quorum --consensus istanbul --privacy tessera --nodes 2";
-    one.run(&format!("create scale {flags} --expose-type LoadBalancer"));
+    one.run(&format!(
+        "create scale {flags} --expose-type LoadBalancer --publish-rpc --publish-privacy"
+    ));
     // The load balancer has no address yet. Node ports exist, but the user did not ask to use them.
     let said = one.fails("export scale --party one");
     said.assert_contains("port p2p of node/node0");
@@ -173,7 +175,7 @@ async fn an_ingress_gives_addresses_with_and_without_tls() {
             "spec": {
                 "stack": "quorum",
                 "options": {"ingress": "one-to-one", "ingressHost": "chain.example",
-                    "ingressTlsSecret": "front", "ingressPrivacy": true},
+                    "ingressTlsSecret": "front", "ingressPrivacy": true, "publishRpc": true},
                 "services": {"consensus": {"plugin": "qbft"}, "privacy": {"plugin": "tessera"}},
                 "nodes": serde_json::from_str::<Value>(nodes).unwrap(),
                 "expose": {"type": expose},
@@ -347,7 +349,7 @@ async fn parties_of_qbft_join_and_endpoints_tell_what_the_server_assigned() {
     );
     let file = hosted("qbft", "alpha.example", "  expose: {type: NodePort}\n");
     alpha.write_file("chain.yaml", &file);
-    alpha.run("create -f chain.yaml");
+    alpha.run("create -f chain.yaml --publish-rpc");
     let told = alpha.run("run endpoints");
     for port in ["rpc", "ws", "p2p", "tm"] {
         let number = node_port(&alpha, "node1", port).await;

@@ -34,6 +34,7 @@ func (r *run) kubernetesNodes() (names []string) {
 func (r *run) failoverEndpoint() client.Endpoint {
 	var settings struct{ Endpoints []struct{ Service string } }
 	r.decode(&settings, binary, "connect", chainName)
+	r.admitOutsideClients()
 	endpoint, err := r.cluster.Service(settings.Endpoints[0].Service)
 	r.check(err)
 	return endpoint

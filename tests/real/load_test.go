@@ -76,6 +76,7 @@ func (r *run) directTarget() burstTarget {
 	if r.protocol == "fabric" {
 		return r.serviceTarget()
 	}
+	r.admitOutsideClients()
 	endpoint, err := r.cluster.Service(r.pod(r.voter(0)).Workload + ":8545")
 	r.check(err)
 	return burstTarget{r, endpoint}

@@ -1,6 +1,7 @@
 package real
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"log"
@@ -14,11 +15,10 @@ import (
 )
 
 func init() {
-	evm := map[string][]int{"node": {8545, 8546, 8555}}
 	fabric := map[string][]int{"orderer": {7050}, "peer": {7051}}
-	// Besides its APIs, CITA-Cloud publishes the read-only metrics of each service.
-	cita := map[string][]int{"node": {50002, 50004, 60000, 60001, 60002, 60003, 60004}}
-	register(scenario{name: "ports", steps: scanPorts(evm)}, "besu", "goquorum-qbft", "goquorum-raft")
+	// CITA-Cloud opens the read-only metrics of each service.
+	cita := map[string][]int{"node": {60000, 60001, 60002, 60003, 60004}}
+	register(scenario{name: "ports", steps: scanPorts(nil)}, "besu", "goquorum-qbft", "goquorum-raft")
 	register(scenario{name: "ports", steps: scanPorts(fabric)}, "fabric-2.5", "fabric-3.1", "fabric-couchdb")
 	register(scenario{name: "ports", steps: scanPorts(cita)}, "cita-6.7")
 }
@@ -84,12 +84,37 @@ func (r *run) expectAdminRefused(foreign func(string) string, vote string) {
 		}
 	}
 	address := "0x" + strings.Repeat("1", 40)
+	r.must("apply", chainName, "--clients-from=anywhere", "--wait", timeoutFlag())
 	expect(true, "eth_blockNumber")
 	expect(true, "admin_peers")
 	expect(false, vote, address)
+	if r.protocol != "besu" {
+		expect(false, "eth_sendTransaction", object{"from": address})
+		expect(false, "personal_listAccounts")
+	}
 	r.must("apply", chainName, "--rpc-admin", "--wait", timeoutFlag())
 	expect(true, vote, address)
-	r.awaitFinding("warning", "plugin/open-admin-apis", "")
+	r.awaitFinding("error", "open-port", "")
+	r.must("apply", chainName, "--rpc-admin=false", "--clients-from=auto", "--wait", timeoutFlag())
+}
+
+// admitOutsideClients opens the client ports until the scenario ends, because the tests do not run in the chain's namespace.
+func (r *run) admitOutsideClients() {
+	if r.cluster.Command(interrupted, "kubectl", "get", "networkpolicy", chainName+"-nodes").Run() != nil {
+		return
+	}
+	policy, err := json.Marshal(object{
+		"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": object{"name": "test-clients"},
+		"spec": object{
+			"podSelector": object{"matchLabels": object{"chain.dev/chain": chainName}},
+			"ingress":     []object{{"ports": []object{{"port": 8545}, {"port": 8546}, {"port": 8555}, {"port": 50004}}}},
+		},
+	})
+	r.check(err)
+	apply := r.cluster.Command(interrupted, "kubectl", "apply", "-f", "-")
+	apply.Stdin = bytes.NewReader(policy)
+	r.succeed(execute(apply))
+	r.t.Cleanup(func() { r.kubectl("delete", "networkpolicy", "test-clients", "--ignore-not-found") })
 }
 
 // foreignPod starts a pod with the chain's label in a new namespace, and returns a function that runs a script there.

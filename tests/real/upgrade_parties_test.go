@@ -55,10 +55,9 @@ func upgradePartyByParty(r *run) {
 	r.shareBundle(beta)
 }
 
-// upgradeTool applies a chain of the earlier release, and checks that no change remains.
+// upgradeTool applies and closes a chain of the earlier release, and checks that no change remains.
 func (r *run) upgradeTool() {
-	r.expectFailure(r.try("diff", chainName), "an earlier release applied the chain", "StatefulSet")
-	r.must("apply", chainName, "--wait", timeoutFlag())
+	r.must("apply", chainName, "--old-defaults=close", "--wait", timeoutFlag())
 	r.must("diff", chainName)
 	r.awaitHealthy()
 }

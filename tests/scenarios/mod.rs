@@ -11,6 +11,7 @@ mod invariants;
 mod lost_keys;
 mod network;
 mod nodes;
+mod old_defaults;
 mod permissions;
 mod placement;
 mod process;

@@ -50,7 +50,8 @@ fn run_as(world: &mut World, user: &str, lines: &str) {
         // Allow the notes about Secrets, because the viewer role deliberately lacks the permission to list them.
         let output = output
             .replace("no permission to list: secrets\n", "")
-            .replace("no permission to list Secrets", "");
+            .replace("no permission to list Secrets", "")
+            .replace("permissioned", "");
         for complaint in ["permission", "forbidden", "not allowed"] {
             output.assert_lacks(complaint);
         }

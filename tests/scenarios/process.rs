@@ -65,6 +65,11 @@ fn implied_flags(world: &World, command: &Command, timeout: &str) -> String {
         ["plugin", ..] | [_, "-f", ..] => String::new(),
         _ => format!("--chain {name}"),
     };
+    // A user at a terminal would get this question.
+    let is_answered = command.0.contains("--old-defaults");
+    if command.verb() == "apply" && world.chain.renders_differently() && !is_answered {
+        flags += " --old-defaults close";
+    }
     let waiting =
         "create apply scale set rollback stop start restart backup restore repair rotate test";
     if waiting.split(' ').any(|verb| verb == command.verb()) && !command.has("--timeout") {

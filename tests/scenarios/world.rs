@@ -48,7 +48,7 @@ pub struct World {
     pub log: String,
     /// How often each command had each result, and how often each failure was injected.
     pub counts: BTreeMap<String, usize>,
-    chain: &'static Chain,
+    pub chain: &'static Chain,
     nodes: Arc<tokio::sync::Mutex<Nodes>>,
     simulation: JoinHandle<()>,
     unfinished: Vec<Command>,

@@ -82,7 +82,9 @@ impl Store {
                 let waiting = u64::try_from(waiting).unwrap_or_default();
                 json!(format!("{:#x}", self.count(&text) + waiting))
             }
-            "eth_sendTransaction" => return Some(self.send(asked, first)),
+            "eth_sendTransaction" | "personal_sendTransaction" => {
+                return Some(self.send(asked, first));
+            }
             "eth_getTransactionReceipt" => self.receipts.get(&text).cloned().unwrap_or_default(),
             "eth_call" => {
                 let to = first.get("to").and_then(Value::as_str).unwrap_or_default();

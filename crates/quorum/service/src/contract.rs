@@ -5,7 +5,10 @@
 //! interruption or a lost response, the test therefore finds the existing contract instead of deploying a second one.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, join_all};
-use chain_plugin_sdk::{Act, Diagnostics, Failure, Host, Report, Request, Response, Topology};
+use chain_plugin_sdk::{
+    Act, Diagnostics, Failure, Host, Report, Request, Response, Topology, reference,
+};
+use quorum_formats::account::Password;
 use quorum_formats::address::Address;
 use quorum_formats::contract::{
     INITIAL_VALUE, created, deployment, get_data, set_data, transaction, value,
@@ -19,7 +22,10 @@ use crate::facts::{PrivacyNode, known};
 use crate::fault::{at as fault_at, refuse, refuse_with};
 use crate::operation::{report, step};
 use crate::rpc::{Client, RpcError, RpcResult};
-use crate::{Nodes, PRIVACY, rpc, timeout};
+use crate::{CLIENT, Nodes, PRIVACY, rpc, timeout};
+
+/// The name of the item that holds the password of a node's account.
+pub const PASSWORD: &str = "password";
 
 /// The value that is written after the deployment.
 const SECOND_VALUE: u64 = INITIAL_VALUE + 1;
@@ -44,6 +50,8 @@ struct PendingDeployment {
 pub(crate) struct Contract {
     /// The node that deploys.
     node: String,
+    /// The password of the node's account. Without it, the account must be unlocked.
+    password: Option<Password>,
     /// This party's nodes. The boolean is true if the node must be able to read the contract.
     readers: Vec<(String, bool)>,
     /// The public keys of the other recipients of a private contract. Empty for a public contract.
@@ -118,6 +126,8 @@ impl Contract {
         });
         Ok(Self {
             node: node.to_owned(),
+            password: (host.kept(&reference(CLIENT, node, PASSWORD)))
+                .map(|file| Password::parse(&String::from_utf8_lossy(&file))),
             readers: readers.collect(),
             private_for,
             is_stored: pending.is_some(),
@@ -210,7 +220,7 @@ impl Contract {
         let accounts = ask("looking up the account", "eth_accounts", json!([])).await?;
         let first = accounts.get(0).and_then(Value::as_str);
         let Some(account) = first.and_then(|text| text.parse::<Address>().ok()) else {
-            let hint = "enable the account with `--client-unlock`";
+            let hint = "to test the chain with its funded account, run: kubectl chain test";
             return Err(refuse_with("contract", "", "the node has no account", hint));
         };
         let params = json!([account.to_string(), "pending"]);
@@ -232,11 +242,15 @@ impl Contract {
         says: &str,
         transaction: Value,
     ) -> Result<Option<Map<String, Value>>, Diagnostics> {
-        let (node, params) = (&self.node, Value::Array(vec![transaction]));
-        let params = match client
-            .call(node, says, "eth_sendTransaction", &params)
-            .await
-        {
+        let node = &self.node;
+        let (method, params) = match &self.password {
+            Some(password) => {
+                let password = String::from_utf8_lossy(password.as_bytes());
+                ("personal_sendTransaction", json!([transaction, password]))
+            }
+            None => ("eth_sendTransaction", json!([transaction])),
+        };
+        let params = match client.call(node, says, method, &params).await {
             Ok(Value::String(hash)) => json!([hash]),
             Ok(other) => {
                 let message = format!("the node returned an invalid transaction hash: {other}");
@@ -251,7 +265,8 @@ impl Contract {
                 return Ok(None);
             }
             Err(RpcError::Refused(message)) => {
-                let hint = "check that the account is unlocked (`--client-unlock`) and that the privacy manager is running";
+                let hint =
+                    "check that the account has funds, and that the privacy manager is running";
                 return Err(refuse_with("contract", "", message, hint));
             }
         };

@@ -5,7 +5,9 @@
 //! unready while the node is behind, and closes keep-alive connections before the node stops.
 
 use chain_plugin_sdk::descriptor::{Image, Port};
-use chain_plugin_sdk::{CallContext, Change, Delivery, RenderedBuilder, Subject};
+use chain_plugin_sdk::{
+    CallContext, Change, Delivery, Diagnostic, RenderedBuilder, Subject, warning,
+};
 use serde_json::{Value, json};
 
 use crate::nodes::min_peers;
@@ -30,6 +32,38 @@ const FILES: [(&str, &str); 4] = [
     ("readiness.js", include_str!("rpc_proxy/readiness.js")),
     ("start.sh", include_str!("rpc_proxy/start.sh")),
 ];
+
+/// The filter of a node that refuses the methods that sign with its account. It has its own file, because an edit of `filter.js` would
+/// restart the nodes of every chain.
+const FILTER_WITHOUT_SIGNING: &str = concat!(
+    include_str!("rpc_proxy/signing.js"),
+    include_str!("rpc_proxy/filter.js")
+);
+
+/// The namespaces that administer a node, vote, or sign with its account.
+const ADMIN_APIS: [&str; 12] = [
+    "admin",
+    "clique",
+    "debug",
+    "ibft",
+    "istanbul",
+    "miner",
+    "perm",
+    "personal",
+    "plugins",
+    "qbft",
+    "quorumPermission",
+    "raft",
+];
+
+/// Whether the proxy forwards the methods that sign with the node's account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Signing {
+    /// The client has no account, or the user has asked for these methods.
+    Forwarded,
+    /// The proxy refuses the methods.
+    Refused,
+}
 
 /// How many seconds the client keeps serving requests after its pod starts to terminate. In this time, Services remove the pod, and open
 /// connections reach the proxy's `keepalive_time`. The kubelet stops the proxy only after the client has exited.
@@ -79,6 +113,25 @@ pub fn apis(extra: &Extra) -> Option<String> {
     is_enabled(extra).then(|| names.join(","))
 }
 
+/// Returns whether WebSocket must not serve a namespace. WebSocket bypasses the proxy, so it may serve an administrative namespace only
+/// with `rpcAdmin`, or if `rpcApis` lists it.
+pub fn is_closed_on_websocket(extra: &Extra, namespace: &str) -> bool {
+    let is_it = |name: &str| name.eq_ignore_ascii_case(namespace.trim());
+    guards_node(extra)
+        && ADMIN_APIS.into_iter().any(is_it)
+        && !apis(extra).is_some_and(|listed| listed.split(',').any(is_it))
+}
+
+/// Returns the warning about the namespaces that the user's settings name, but that WebSocket does not serve.
+pub fn websocket_warning(closed: &[String]) -> Option<Diagnostic> {
+    (!closed.is_empty()).then(|| {
+        let names = closed.join(", ");
+        let message = format!("WebSocket does not serve {names}, because `rpcAdmin` is off");
+        warning("websocket-apis", "/extraArgs", message)
+            .hint("to serve a namespace to all applications, add it to `rpcApis`")
+    })
+}
+
 /// Adds the proxy's files to the client's output for the chain, if the proxy is enabled.
 pub fn add_files(builder: RenderedBuilder, nodes: &Nodes) -> RenderedBuilder {
     let files = FILES.iter().filter(|_| is_enabled(&nodes.extra));
@@ -94,6 +147,7 @@ pub fn add_containers(
     nodes: &Nodes,
     node: &Subject,
     at: &CallContext<'_>,
+    signing: Signing,
 ) -> RenderedBuilder {
     if let Some(fields) = client.as_object_mut().filter(|_| is_enabled(&nodes.extra)) {
         let drain = json!({"preStop": {"sleep": {"seconds": DRAIN_SECONDS}}});
@@ -104,7 +158,7 @@ pub fn add_containers(
             ports.extend(container::ports(&[port()]));
         }
     }
-    add_sidecar(builder.container(&client), nodes, node, at)
+    add_sidecar(builder.container(&client), nodes, node, at, signing)
 }
 
 /// Adds the proxy to the pod of a node, if it is enabled.
@@ -113,6 +167,7 @@ pub fn add_sidecar(
     nodes: &Nodes,
     node: &Subject,
     at: &CallContext<'_>,
+    signing: Signing,
 ) -> RenderedBuilder {
     let Some(apis) = apis(&nodes.extra) else {
         return builder;
@@ -152,8 +207,15 @@ pub fn add_sidecar(
         "volumes": [{"name": NAME, "emptyDir": {}}],
     }}));
     FILES.iter().fold(builder, |builder, (name, _)| {
-        let file = at.own_of(CHAIN, &format!("{NAME}-{name}"));
-        let path = format!("{FOLDER}/{name}");
+        let (stored, path) = (format!("{NAME}-{name}"), format!("{FOLDER}/{name}"));
+        let (builder, file) = if signing == Signing::Refused && *name == "filter.js" {
+            (
+                builder.file(&stored, FILTER_WITHOUT_SIGNING),
+                at.own(&stored),
+            )
+        } else {
+            (builder, at.own_of(CHAIN, &stored))
+        };
         builder.bind(NAME, &path, file, Delivery::Mounted, Change::Roll)
     })
 }
@@ -178,6 +240,7 @@ mod tests {
             &nodes,
             node,
             &host.at(&call),
+            Signing::Forwarded,
         );
         let fragments = builder.build().fragments.into_iter();
         let pods = fragments.map(|fragment| serde_json::from_str::<Value>(&fragment.body).unwrap());

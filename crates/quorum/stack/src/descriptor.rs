@@ -1,5 +1,6 @@
 //! The descriptor of a stack plugin: roles, kinds, volumes, the disruption group, operations.
 
+mod access;
 mod profile;
 
 use chain_plugin_sdk::descriptor::{
@@ -69,7 +70,10 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
         stack: profile.name.to_owned(),
         series: vec![profile.release.to_owned()],
         options: with_data_formats(
-            schema::merge([schema::of::<options::Options>(), profile::schema()]),
+            plugin_pods::access::declare(
+                schema::merge([schema::of::<options::Options>(), profile::schema()]),
+                access::rules(),
+            ),
             &["besu", "goquorum", "tessera", "constellation"],
         ),
         on: [(Phase::Render, render)].into(),

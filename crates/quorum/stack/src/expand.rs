@@ -28,6 +28,7 @@ struct NewSubjects<'a> {
     next: &'a BTreeMap<String, u32>,
     now_ms: u64,
     exposure: Exposure,
+    options: Options,
 }
 
 /// Lists everything that the spec defines (the subjects): the chain itself, its nodes, and the explorer and monitor pods. Their files go
@@ -46,7 +47,8 @@ pub fn expand(
         existing,
         next,
         now_ms,
-        exposure: Exposure::of(&spec.expose)?.with(&options),
+        exposure: Exposure::of(&spec.expose)?,
+        options,
     };
     for (index, entry) in spec.nodes.iter().enumerate() {
         options::check_node(&entry.options, index)?;
@@ -163,7 +165,7 @@ impl<'a> NewSubjects<'a> {
         let endpoints = ports.map(|port| {
             let assigned = self.exposure.node_port(place.ordinal, &port.name);
             let outside = match (self.exposure.kind, assigned) {
-                _ if self.exposure.hides(port) => None,
+                _ if !self.options.publishes(port) => None,
                 (ServiceType::NodePort, assigned) => assigned,
                 _ => Some(port.number),
             };

@@ -5,12 +5,9 @@
 //! server checks that the numbers are in the cluster's `NodePort` range.
 
 use chain_plugin_sdk::Diagnostics;
-use chain_plugin_sdk::descriptor::Port;
 use quorum_service::fault::{refuse, refuse_with};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-use crate::options::Options;
 
 /// How many `NodePorts` are reserved for one node.
 const PORTS_PER_NODE: u32 = 8;
@@ -40,9 +37,6 @@ pub struct Exposure {
     pub kind: ServiceType,
     /// The base port, from which the `NodePort` range of each node is computed.
     pub port: Option<u16>,
-    /// The option `exposePeersOnly`.
-    #[serde(skip)]
-    peers_only: bool,
 }
 
 fn or_default<'de, D: serde::Deserializer<'de>>(from: D) -> Result<ServiceType, D::Error> {
@@ -70,19 +64,6 @@ impl Exposure {
             )),
             _ => Ok(exposure),
         }
-    }
-
-    /// Returns these settings with the value of the stack option `exposePeersOnly` applied.
-    pub fn with(self, options: &Options) -> Self {
-        Self {
-            peers_only: options.expose_peers_only,
-            ..self
-        }
-    }
-
-    /// Whether `exposePeersOnly` keeps a port inside the cluster.
-    pub fn hides(&self, port: &Port) -> bool {
-        self.peers_only && port.reach != "peers"
     }
 
     /// Returns the `NodePort` for `port` of the node with this ordinal, or `None` if the cluster assigns it.

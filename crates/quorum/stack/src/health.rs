@@ -25,8 +25,6 @@ use quorum_service::rotation::GOQUORUM;
 use quorum_service::{identity, restart_validators};
 use serde_json::json;
 
-use crate::rpc_service;
-
 /// The name of the operation.
 pub const NAME: &str = "health";
 
@@ -62,12 +60,7 @@ pub fn start(
     let args: Arguments = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
     let probe = ChainProbe::new(topology, host)?;
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
-        let mut notes = check(&runner, &probe, &args).await;
-        notes.extend(
-            rpc_service::unfiltered_warning(&probe.nodes)
-                .or_else(|| rpc_service::admin_warning(&probe.nodes)),
-        );
-        Ok(summary(notes))
+        Ok(summary(check(&runner, &probe, &args).await))
     }))
 }
 

@@ -128,7 +128,8 @@ fn paths(nodes: &Nodes, node: &Subject, options: &Options, prefix: &str) -> Vec<
     routed_ports(nodes, options).map(entry).collect()
 }
 
-fn routed_ports<'a>(nodes: &'a Nodes, options: &Options) -> impl Iterator<Item = &'a Port> {
+/// Returns the ports to which an Ingress leads, if the chain has one.
+pub fn routed_ports<'a>(nodes: &'a Nodes, options: &Options) -> impl Iterator<Item = &'a Port> {
     let port = |purpose: &str| nodes.extra.port(CLIENT, purpose);
     let ws = port("ws").filter(|_| options.ingress_ws);
     port("rpc").into_iter().chain(ws)

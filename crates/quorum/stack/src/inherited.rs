@@ -145,7 +145,9 @@ pub fn render(
     }
     Ok(match (proxy_port(nodes), subject.kind.as_str()) {
         (Some(_), CHAIN) => rpc_proxy::add_files(builder, nodes),
-        (Some(_), "node") => rpc_proxy::add_sidecar(builder, nodes, subject, at),
+        (Some(_), "node") => {
+            rpc_proxy::add_sidecar(builder, nodes, subject, at, rpc_proxy::Signing::Forwarded)
+        }
         _ => builder,
     })
 }

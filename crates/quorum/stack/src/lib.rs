@@ -58,7 +58,7 @@ impl Network {
         let nodes = Nodes::new(topology);
         let options = Options::of(&nodes.extra.options)?;
         Ok(Self {
-            exposure: Exposure::of(&nodes.extra.expose)?.with(&options),
+            exposure: Exposure::of(&nodes.extra.expose)?,
             options,
             nodes,
         })
@@ -104,7 +104,13 @@ impl Network {
         }
         let mut builder = builder.pod(&json!({"metadata": {"labels": labels}}));
         let discovery = subject.kind == "node" && Peering::of(at.host, subject).discovery;
-        builder = objects::services(builder, &self.nodes, subject, &self.exposure, discovery);
+        builder = objects::services(
+            builder,
+            &self.nodes,
+            subject,
+            (&self.exposure, &self.options),
+            discovery,
+        );
         if subject.kind == "node"
             && let Some(ingress) = ingress::of_node(&self.nodes, subject, &self.options)
         {
@@ -115,8 +121,14 @@ impl Network {
 
     fn chain(&self, builder: RenderedBuilder, host: &dyn Host) -> Rendered {
         let mut builder = rpc_service::add(builder, &self.nodes);
+        if self.options.publish_rpc && self.exposure.kind == exposure::ServiceType::ClusterIp {
+            let message = "`publishRpc` has no effect without `expose`";
+            let note = chain_plugin_sdk::warning("expose", "/options/publishRpc", message);
+            builder = builder
+                .note(note.hint("add `--expose-type NodePort` or `--expose-type LoadBalancer`"));
+        }
         if self.options.network_policy {
-            let policy = policy::policy(&self.nodes, host);
+            let policy = policy::policy(&self.nodes, (&self.exposure, &self.options), host);
             let mut clusters = self.nodes.clusters();
             // The explorer and the monitor run in the chain's primary cluster.
             clusters.insert("");

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::expand::AUXILIARY_KINDS;
 use crate::exposure::{Exposure, ServiceType};
+use crate::options::Options;
 use crate::{names, rpc_service};
 
 /// The label that the host puts on all pods of a chain. Every selector must include it.
@@ -52,7 +53,7 @@ pub fn services(
     mut builder: RenderedBuilder,
     nodes: &Nodes,
     subject: &Subject,
-    exposure: &Exposure,
+    (exposure, options): (&Exposure, &Options),
     discovery: bool,
 ) -> RenderedBuilder {
     let name = names::workload_of(subject);
@@ -83,7 +84,7 @@ pub fn services(
     }
     let mut facing = Vec::new();
     for port in
-        ports(nodes, subject).filter(|port| port.purpose != "metrics" && !exposure.hides(port))
+        ports(nodes, subject).filter(|port| port.purpose != "metrics" && options.publishes(port))
     {
         let assigned = (subject.kind == "node")
             .then(|| exposure.node_port(subject.ordinal, &port.name))

@@ -1,7 +1,9 @@
 //! The options of the stack and of individual nodes.
 
 use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
+use plugin_pods::access::ClientsFrom;
 use quorum_service::fault::{refuse, refuse_with};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -61,9 +63,25 @@ pub struct Options {
     /// allow only traffic between nodes, to DNS, and to the client-facing ports; external peers and bootnodes stay reachable
     #[default = true]
     pub network_policy: bool,
-    /// publish only the peer ports through the Services of `expose`, and keep JSON-RPC inside the cluster
-    #[schemars(extend("default" = null))]
+    /// who may reach JSON-RPC and the other client ports; `auto` admits the namespace, and anyone on the published ports
+    #[schemars(extend("x-chain-previous-default" = "anywhere"))]
+    pub clients_from: ClientsFrom,
+    /// make `expose` publish only the peer ports and the ports that a `publish` option names; false publishes all ports
+    #[default = true]
+    #[schemars(extend("x-chain-previous-default" = false))]
     pub expose_peers_only: bool,
+    /// make `expose` also publish JSON-RPC, WebSocket and GraphQL, without authentication
+    #[schemars(extend("default" = null))]
+    pub publish_rpc: bool,
+    /// make `expose` also publish Tessera's third-party API, without authentication
+    #[schemars(extend("default" = null))]
+    pub publish_privacy: bool,
+    /// make `expose` also publish the explorer, without authentication
+    #[schemars(extend("default" = null))]
+    pub publish_explorer: bool,
+    /// make `expose` also publish the monitor, without authentication
+    #[schemars(extend("default" = null))]
+    pub publish_monitor: bool,
     /// connect nodes by their external addresses; for Raft across parties, where new members read the initial members' addresses
     /// from the chain
     #[schemars(extend("x-chain-fixed" = true))]
@@ -75,6 +93,17 @@ pub struct Options {
 }
 
 impl Options {
+    /// Returns whether the Services of `expose` include a port.
+    pub fn publishes(&self, port: &Port) -> bool {
+        let is_requested = match port.purpose.as_str() {
+            "third-party" => self.publish_privacy,
+            "explorer" => self.publish_explorer,
+            "monitor" => self.publish_monitor,
+            _ => self.publish_rpc && port.reach == "clients",
+        };
+        is_requested || port.reach == "peers" || !self.expose_peers_only
+    }
+
     /// Parses the options and rejects invalid combinations.
     pub fn of(value: &Value) -> Result<Self, Diagnostics> {
         let options: Self = if value.is_null() {

@@ -1,5 +1,5 @@
-//! The `NetworkPolicy` of the chain. It lets the chain's pods reach each other, DNS, and the control plane of a service mesh. It also lets
-//! anyone reach the ports that are meant for applications.
+//! The `NetworkPolicy` of the chain. It lets the chain's pods reach each other, DNS, and the control plane of a service mesh. The option
+//! `clientsFrom` decides who reaches the ports that are meant for applications.
 //!
 //! The policy restricts egress too, so it must allow DNS explicitly. Without that rule, no peer's host name would resolve.
 
@@ -10,11 +10,13 @@ use quorum_service::bootnodes::Peering;
 use quorum_service::{Nodes, P2P};
 use serde_json::{Value, json};
 
+use crate::exposure::{Exposure, ServiceType};
 use crate::objects::selector;
-use crate::rpc_service;
+use crate::options::{Ingress, Options};
+use crate::{ingress, rpc_service};
 
 /// Builds the chain's `NetworkPolicy`.
-pub fn policy(nodes: &Nodes, host: &dyn Host) -> Value {
+pub fn policy(nodes: &Nodes, (exposure, options): (&Exposure, &Options), host: &dyn Host) -> Value {
     let chain = &nodes.topology.chain;
     let of_chain = json!({"podSelector": {"matchLabels": selector(chain, None)}});
     let all = || {
@@ -41,9 +43,18 @@ pub fn policy(nodes: &Nodes, host: &dyn Host) -> Value {
         .map(rule)
         .collect();
     let mut ingress = vec![json!({"from": [of_chain], "ports": among})];
-    if !clients.is_empty() {
-        ingress.push(json!({"ports": clients}));
-    }
+    let is_routed = |port: &Port| {
+        options.ingress != Ingress::None
+            && ingress::routed_ports(nodes, options).any(|routed| routed == port)
+    };
+    let is_exposed =
+        |port: &Port| exposure.kind != ServiceType::ClusterIp && options.publishes(port);
+    let published: Vec<Value> = all()
+        .filter(|port| port.reach == "clients" && (is_exposed(port) || is_routed(port)))
+        .map(|port| rule(rpc_service::public_port(nodes, port)))
+        .collect();
+    let own = selector(chain, None);
+    ingress.extend(options.clients_from.rules(&clients, &published, &own));
     let mut egress = vec![
         json!({"to": [of_chain], "ports": among}),
         // The DNS pods of OpenShift listen on port 5353.

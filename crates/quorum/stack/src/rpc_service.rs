@@ -1,12 +1,10 @@
 //! How applications reach JSON-RPC: the Service `<chain>-rpc` in front of all ready nodes, and the port of the RPC proxy.
 
 use chain_plugin_sdk::descriptor::Port;
-use chain_plugin_sdk::{Diagnostic, RenderedBuilder, warning};
+use chain_plugin_sdk::{RenderedBuilder, warning};
 use quorum_service::{CLIENT, Nodes, PRIVACY, rpc_proxy};
 use serde_json::{Value, json};
 
-use crate::exposure::{Exposure, ServiceType};
-use crate::options::{Ingress, Options};
 use crate::{names, objects};
 
 /// The suffix of the Service name `<chain>-rpc`. Ingress hosts and paths for this Service use the suffix where they would otherwise use a
@@ -73,36 +71,5 @@ pub fn add(builder: RenderedBuilder, nodes: &Nodes) -> RenderedBuilder {
     let clusters = nodes.clusters().into_iter();
     clusters.fold(builder, |builder, cluster| {
         builder.object_in(cluster, &service)
-    })
-}
-
-/// Returns a warning if the chain publishes the client's unfiltered JSON-RPC port, although it could use the RPC proxy.
-pub fn unfiltered_warning(nodes: &Nodes) -> Option<Diagnostic> {
-    nodes.extra.port(CLIENT, rpc_proxy::NAME)?;
-    let options = Options::of(&nodes.extra.options).ok()?;
-    let publisher = match Exposure::of(&nodes.extra.expose).ok()?.kind {
-        _ if rpc_proxy::is_enabled(&nodes.extra) => return None,
-        ServiceType::NodePort if !options.expose_peers_only => "NodePorts",
-        ServiceType::LoadBalancer if !options.expose_peers_only => "load balancers",
-        _ if options.ingress == Ingress::None => return None,
-        _ => "an Ingress",
-    };
-    let message = format!(
-        "the admin, debug and consensus APIs are published through {publisher} without authentication, because `rpcProxy` is off"
-    );
-    let hint = format!(
-        "to publish only the application APIs, which restarts the nodes one at a time, run: {} --rpc-proxy",
-        nodes.chain_command("apply")
-    );
-    Some(warning("published-apis", "/options/rpcProxy", message).hint(hint))
-}
-
-/// A warning if every pod in the cluster can administer the nodes, although the client supports the proxy.
-pub fn admin_warning(nodes: &Nodes) -> Option<Diagnostic> {
-    nodes.extra.port(CLIENT, rpc_proxy::NAME)?;
-    (!rpc_proxy::guards_node(&nodes.extra)).then(|| {
-        let message = "any pod in the cluster can administer the nodes and vote on validators, through port 8545 of each node";
-        let hint = format!("to refuse these methods, which restarts the nodes one at a time, run: {} --rpc-proxy --rpc-admin=false", nodes.chain_command("apply"));
-        warning("open-admin-apis", "/options/rpcAdmin", message).hint(hint)
     })
 }

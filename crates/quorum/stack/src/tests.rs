@@ -198,7 +198,12 @@ fn a_service_faces_outside_only_if_it_is_wanted_and_never_with_metrics() {
     );
 
     let expose = json!({"type": "NodePort", "port": 31000});
-    let exposed = rendered(&spec(2), &json!({}), &expose, "node/node1");
+    let exposed = rendered(
+        &spec(2),
+        &json!({"publishRpc": true}),
+        &expose,
+        "node/node1",
+    );
     let services = of_kind(&exposed, "Service");
     assert_eq!(
         services[0],
@@ -307,7 +312,12 @@ fn endpoints_are_told_with_what_the_cluster_has() {
 
 #[test]
 fn the_policy_lets_dns_out_and_only_clients_ports_in_from_anywhere() {
-    let objects = rendered(&spec(2), &json!({}), &json!({}), "chain");
+    let objects = rendered(
+        &spec(2),
+        &json!({"clientsFrom": "anywhere"}),
+        &json!({}),
+        "chain",
+    );
     let policy = of_kind(&objects, "NetworkPolicy")[0];
     let spec = &policy["spec"];
     assert_eq!(spec["policyTypes"], json!(["Ingress", "Egress"]));

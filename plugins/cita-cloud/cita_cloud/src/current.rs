@@ -73,7 +73,7 @@ pub fn render_chain(
             "spec": {"type": "ClusterIP", "selector": selector(chain, None), "ports": ports},
         })
     });
-    let policy = policy(nodes, extra)?;
+    let policy = policy(nodes, extra, exposure)?;
     let mut builder = RenderedBuilder::new().file(SCRIPT_FILE, SCRIPT);
     for cluster in nodes.clusters() {
         if let Some(port) = rpc {
@@ -128,6 +128,7 @@ pub fn render_node(
         return Ok(builder.build());
     }
     let (name, ports) = (names::executor(workload), extra.client_ports("executor"));
+    let exposure = &exposure.for_executors(&extra.options);
     Ok(expose(builder, nodes, node, exposure, &name, &selector, ports)?.build())
 }
 
@@ -152,16 +153,12 @@ fn config(at: &CallContext<'_>, domain: &str) -> Result<String, Diagnostics> {
 
 /// Renders the `NetworkPolicy`. Nodes may reach each other, clients may reach the client ports, and any pod may reach the metrics.
 /// All other ports are closed, because the gRPC APIs between a pod's services are unauthenticated.
-fn policy(nodes: &Nodes, extra: &Extra) -> Result<Value, Diagnostics> {
+fn policy(nodes: &Nodes, extra: &Extra, exposure: &Exposure) -> Result<Value, Diagnostics> {
     let chain = nodes.chain()?;
     let name = &nodes.topology.chain;
     let rule = |number: u16, protocol: &str| json!({"port": number, "protocol": protocol});
     let of = |port: &chain_plugin_sdk::descriptor::Port| rule(port.number, protocol(port));
     let peers: Vec<Value> = extra.peer_ports().map(of).collect();
-    let mut clients: Vec<Value> = extra.client_ports("controller").map(of).collect();
-    if extra.options.expose_executor {
-        clients.extend(extra.client_ports("executor").map(of));
-    }
     let services = Service::ALL.into_iter().take(CONFIGURED_ROLES.len());
     let metrics: Vec<Value> = services
         .map(|service| rule(metrics_port(service), "TCP"))
@@ -176,9 +173,13 @@ fn policy(nodes: &Nodes, extra: &Extra) -> Result<Value, Diagnostics> {
         json!({"ports": peers})
     };
     let mut ingress = vec![among_nodes];
-    if !clients.is_empty() {
-        ingress.push(extra.options.clients_from.rule(&clients, &all));
-    }
+    let is_published = exposure.kind != crate::exposure::ServiceType::ClusterIp;
+    ingress.extend(crate::objects::client_ingress(
+        extra,
+        &[],
+        is_published,
+        &all,
+    ));
     ingress.push(json!({"from": [{"namespaceSelector": {}}], "ports": metrics}));
     ingress.extend(istio_ingress(&all));
     Ok(json!({

@@ -1,5 +1,6 @@
 //! The stack's descriptor: its roles, kinds, volumes, rollout group and container.
 
+mod access;
 mod profile;
 
 use chain_plugin_sdk::descriptor::{
@@ -39,7 +40,7 @@ pub fn descriptor() -> Descriptor {
             .collect(),
         options: with_data_formats(
             schema::merge([
-                schema::of::<options::Options>(),
+                plugin_pods::access::declare(schema::of::<options::Options>(), access::rules()),
                 schema::of::<crate::device::Options>(),
                 profile::schema(),
             ]),

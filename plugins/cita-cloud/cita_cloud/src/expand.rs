@@ -54,8 +54,10 @@ pub fn expand(
         Some(last) if !counts_nodes => last.ordinal.saturating_add(1),
         _ => u32::try_from(places.len()).unwrap_or(u32::MAX),
     };
-    let mut exposure = exposure::decide(&spec.expose, &options, count)?;
     let clusters: BTreeSet<_> = places.iter().map(|place| &place.entry.cluster).collect();
+    let blocks = port_block::all(spec, options.port_blocks.as_deref(), None)?;
+    let is_spread = !is_current && (clusters.len() > 1 || blocks.iter().any(Option::is_some));
+    let mut exposure = exposure::decide(&spec.expose, &options, count, is_spread)?;
     let blocks = port_block::all(spec, options.port_blocks.as_deref(), exposure.range(count))?;
     if is_current && options.expose_peers_only {
         let message =
@@ -65,8 +67,8 @@ pub fn expand(
             error("expose", "/options/exposePeersOnly", message).hint(hint),
         ]);
     }
-    exposure.peers = exposure.peer_type.is_some()
-        || (clusters.len() > 1 && exposure.kind != ServiceType::ClusterIp);
+    exposure.peers = (options.expose_peers_only || clusters.len() > 1)
+        && exposure.for_peers().kind != ServiceType::ClusterIp;
     if is_current && exposure.peers {
         let message = "release 6.7 cannot use addresses that clusters assign later, because each node's certificate must include its hostname";
         let hint = "set `host` on each node or cluster to an address that reaches the node's UDP port 40000, and use `--expose-type ClusterIP`";

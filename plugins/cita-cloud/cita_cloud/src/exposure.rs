@@ -7,7 +7,7 @@
 //! does not check ports that the user sets, because only the API server knows the cluster's actual range.
 
 use chain_plugin_sdk::serde_json::{self, Value};
-use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, Subject, error, warning};
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, error, warning};
 use cita_cloud_service::{Nodes, RELEASE, raft_numbers};
 use serde::{Deserialize, Serialize};
 
@@ -52,8 +52,14 @@ pub struct Exposure {
     pub peer_type: Option<ServiceType>,
 }
 
-/// Decides how to expose a chain with `nodes` nodes. `expose` is the spec's `{type, port}` object.
-pub fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure, Diagnostics> {
+/// Decides how to expose a chain with `nodes` nodes. `expose` is the spec's `{type, port}` object. `is_spread` is true if
+/// the nodes reach each other through published ports.
+pub fn decide(
+    expose: &Value,
+    options: &Options,
+    nodes: u32,
+    is_spread: bool,
+) -> Result<Exposure, Diagnostics> {
     let asked = match expose.get("type") {
         None | Some(Value::Null) => None,
         Some(kind) => Some(
@@ -66,14 +72,22 @@ pub fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure,
         ),
     };
     let (base, path) = base(expose, options)?;
+    let is_implied = asked.is_none() && !options.publish_executor;
+    let peers_only = options.expose_peers_only || (is_implied && is_spread);
+    let has_port = base != NODE_PORT || expose.get("port").is_some_and(|port| !port.is_null());
+    let default = if is_implied && !peers_only && !has_port {
+        ServiceType::ClusterIp
+    } else {
+        ServiceType::NodePort
+    };
     let mut exposure = Exposure {
-        kind: asked.unwrap_or(ServiceType::NodePort),
+        kind: asked.unwrap_or(default),
         base,
         peers: false,
         overflow: None,
         peer_type: None,
     };
-    if options.expose_peers_only && exposure.kind != ServiceType::ClusterIp {
+    if peers_only && exposure.kind != ServiceType::ClusterIp {
         exposure.peer_type = Some(std::mem::replace(
             &mut exposure.kind,
             ServiceType::ClusterIp,
@@ -83,7 +97,7 @@ pub fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure,
         return Ok(exposure);
     }
     let last = u32::from(base)
-        + if options.expose_executor {
+        + if options.expose_executor && options.publish_executor {
             PORTS_PER_NODE.saturating_mul(nodes)
         } else {
             0
@@ -98,7 +112,7 @@ pub fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure,
         let message =
             format!("{nodes} nodes need NodePorts {base} to {last}, but the highest port is 65535");
         let hint =
-            "use a lower port, or set `exposeExecutor: false` or `expose: {type: ClusterIP}`";
+            "use a lower port, or set `publishExecutor: false` or `expose: {type: ClusterIP}`";
         return Err(vec![error("node-port", path, message).hint(hint)]);
     }
     exposure.kind = ServiceType::ClusterIp;
@@ -185,6 +199,15 @@ impl Exposure {
         exposure
     }
 
+    /// Returns the exposure settings for the executors' Services.
+    pub fn for_executors(&self, options: &Options) -> Self {
+        let mut exposure = self.clone();
+        if !options.publish_executor {
+            exposure.kind = ServiceType::ClusterIp;
+        }
+        exposure
+    }
+
     /// Returns the `NodePort` of the chain's single RPC Service.
     pub fn rpc(&self) -> Option<u16> {
         (self.kind == ServiceType::NodePort).then_some(self.base)
@@ -215,24 +238,14 @@ impl Exposure {
             .filter(|_| self.kind == ServiceType::NodePort)
     }
 
-    /// Returns a note if the chain is not reachable from outside the cluster.
+    /// Returns a warning if the chain is not published because its ports do not fit.
     pub fn note(&self) -> Option<Diagnostic> {
-        if let Some(last) = self.overflow {
-            let message = format!(
-                "the chain is reachable only inside the cluster: it needs NodePorts {} to {last}, but the NodePort range ends at 32767",
-                self.base
-            );
-            let hint = "set `exposeExecutor: false` to use a single NodePort, for the RPC";
-            return Some(warning("expose", "/expose", message).hint(hint));
-        }
-        (self.for_peers().kind == ServiceType::ClusterIp).then(|| Diagnostic {
-            severity: Severity::Info,
-            ..warning(
-                "expose",
-                "/expose",
-                "the chain is reachable only inside the cluster",
-            )
-        })
+        let message = format!(
+            "the chain is reachable only inside the cluster: it needs NodePorts {} to {}, but the NodePort range ends at 32767",
+            self.base, self.overflow?
+        );
+        let hint = "set `publishExecutor: false` and `expose: {type: NodePort}` to use a single NodePort, for the RPC";
+        Some(warning("expose", "/expose", message).hint(hint))
     }
 }
 
@@ -243,6 +256,41 @@ mod tests {
 
     const VECTORS: &str = include_str!("../../../../tests/fixtures/cita-cloud/vectors.json");
 
+    fn published() -> Options {
+        Options {
+            publish_executor: true,
+            ..Options::default()
+        }
+    }
+
+    fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure, Diagnostics> {
+        super::decide(expose, options, nodes, false)
+    }
+
+    #[test]
+    fn only_requested_ports_are_published() {
+        let kinds = |expose: Value, is_spread: bool| {
+            let options = Options::default();
+            let exposure = super::decide(&expose, &options, 3, is_spread).unwrap();
+            [
+                exposure.kind,
+                exposure.for_peers().kind,
+                exposure.for_executors(&options).kind,
+            ]
+        };
+        let (inside, outside) = (ServiceType::ClusterIp, ServiceType::NodePort);
+        assert_eq!(kinds(Value::Null, false), [inside, inside, inside]);
+        assert_eq!(kinds(Value::Null, true), [inside, outside, inside]);
+        assert_eq!(
+            kinds(json!({"port": 31000}), false),
+            [outside, outside, inside]
+        );
+        assert_eq!(
+            kinds(json!({"type": "NodePort"}), true),
+            [outside, outside, inside]
+        );
+    }
+
     #[test]
     fn vector_node_port_arithmetic() {
         let vectors: Value = serde_json::from_str(VECTORS).unwrap();
@@ -250,7 +298,7 @@ mod tests {
             .as_array()
             .unwrap()
             .clone();
-        let exposure = decide(&json!({}), &Options::default(), 3).unwrap();
+        let exposure = decide(&json!({}), &published(), 3).unwrap();
         for (number, ports) in nodes.iter().enumerate() {
             let number = u32::try_from(number).unwrap();
             for name in ["process", "exporter", "chaincode", "eventhub", "call"] {
@@ -265,18 +313,18 @@ mod tests {
 
     #[test]
     fn a_block_that_does_not_fit_is_not_exposed_and_a_note_says_so() {
-        let fits = decide(&Value::Null, &Options::default(), 552).unwrap();
+        let fits = decide(&Value::Null, &published(), 552).unwrap();
         assert_eq!(
             (fits.kind, fits.of_node(551, "call")),
             (ServiceType::NodePort, Some(32764))
         );
-        let too_many = decide(&Value::Null, &Options::default(), 553).unwrap();
+        let too_many = decide(&Value::Null, &published(), 553).unwrap();
         assert_eq!(too_many.kind, ServiceType::ClusterIp);
         assert_eq!((too_many.rpc(), too_many.of_node(0, "call")), (None, None));
         assert!(too_many.note().unwrap().message.contains("30004 to 32769"));
         let options = Options {
             expose_executor: false,
-            ..Options::default()
+            ..published()
         };
         assert_eq!(
             decide(&Value::Null, &options, 10_000).unwrap().kind,
@@ -286,13 +334,7 @@ mod tests {
 
     #[test]
     fn what_was_asked_for_in_words_is_refused_rather_than_changed() {
-        let asked = |port: u64| {
-            decide(
-                &json!({"type": "NodePort", "port": port}),
-                &Options::default(),
-                3,
-            )
-        };
+        let asked = |port: u64| decide(&json!({"type": "NodePort", "port": port}), &published(), 3);
         for (port, said) in [
             (0, "invalid port"),
             (65_530, "65530 to 65545"),
@@ -311,7 +353,7 @@ mod tests {
     fn the_port_is_said_in_one_place() {
         let options = Options {
             node_port: 31000,
-            ..Options::default()
+            ..published()
         };
         assert_eq!(decide(&json!({}), &options, 1).unwrap().base, 31000);
         assert_eq!(
@@ -323,13 +365,8 @@ mod tests {
 
     #[test]
     fn a_cluster_ip_needs_no_ports() {
-        let inside = decide(
-            &json!({"type": "ClusterIP", "port": 1}),
-            &Options::default(),
-            3,
-        )
-        .unwrap();
+        let inside = decide(&json!({"type": "ClusterIP", "port": 1}), &published(), 3).unwrap();
         assert_eq!((inside.rpc(), inside.of_node(1, "call")), (None, None));
-        assert!(decide(&json!({"type": "Ingress"}), &Options::default(), 3).is_err());
+        assert!(decide(&json!({"type": "Ingress"}), &published(), 3).is_err());
     }
 }

@@ -92,6 +92,7 @@ pub fn of_chain(
     let chain = nodes.chain()?;
     let name = &nodes.topology.chain;
     let has_blocks = nodes.own().all(|node| port_block::of(node).is_some());
+    let published = exposure.kind != ServiceType::ClusterIp;
     let exposure = &exposure.beside_block(&extra.options, has_blocks);
     let mut node_port = exposure.rpc();
     let rpc = node_port;
@@ -100,7 +101,7 @@ pub fn of_chain(
         .map(|port| service_port(port, node_port.take()))
         .collect();
     let service = facing_outside(&names::rpc(name), exposure, &selector(name, None), &ports);
-    let policy = policy(nodes, extra, chain);
+    let policy = policy(nodes, extra, chain, published);
     let mut builder = builder;
     // Services and network policies apply only within one cluster, so each cluster needs a copy.
     for cluster in nodes.clusters() {
@@ -151,14 +152,7 @@ pub fn of_node(
     }));
     let block = port_block::of(node);
     let builder = if let Some(first) = block {
-        with_all_ports(
-            builder,
-            node,
-            first,
-            extra,
-            &exposure.for_peers(),
-            &selector,
-        )
+        with_all_ports(builder, node, first, extra, exposure, &selector)
     } else {
         builder
     };
@@ -185,6 +179,7 @@ pub fn of_node(
         return Ok(builder);
     }
     let (name, ports) = (names::executor(workload), extra.client_ports("executor"));
+    let exposure = &exposure.for_executors(&extra.options);
     expose(builder, nodes, node, exposure, &name, &selector, ports)
 }
 
@@ -225,9 +220,11 @@ fn with_all_ports(
     let options = &extra.options;
     let mut ports: Vec<Port> = extra.peer_ports().cloned().collect();
     ports.push(container::port(sync::PORT, SYNC_PORT, "peers", "p2p"));
-    if !options.expose_peers_only {
+    let peers_only = options.expose_peers_only || exposure.peer_type.is_some();
+    let exposure = &exposure.for_peers();
+    if !peers_only {
         ports.extend(extra.client_ports("controller").cloned());
-        if options.expose_executor {
+        if options.expose_executor && options.publish_executor {
             ports.extend(extra.client_ports("executor").cloned());
         }
         ports.extend(tools::monitor_ports(options));
@@ -263,17 +260,13 @@ fn with_monitor(
 }
 
 /// Renders the `NetworkPolicy`, which lets nodes reach each other and clients reach the client ports.
-fn policy(nodes: &Nodes, extra: &Extra, chain: &Subject) -> Value {
+fn policy(nodes: &Nodes, extra: &Extra, chain: &Subject, is_published: bool) -> Value {
     let name = &nodes.topology.chain;
     let rule = |port: &Port| json!({"port": port.number, "protocol": protocol(port)});
     let mut peers: Vec<Value> = extra.peer_ports().map(rule).collect();
     peers.push(json!({"port": SYNC_PORT, "protocol": "TCP"}));
-    let mut clients: Vec<Value> = extra.client_ports("controller").map(rule).collect();
-    if extra.options.expose_executor {
-        clients.extend(extra.client_ports("executor").map(rule));
-    }
-    clients.extend(tools::monitor_ports(&extra.options).iter().map(rule));
-    clients.extend(tools::debug_port(&extra.options).iter().map(rule));
+    let tools = tools::monitor_ports(&extra.options).into_iter();
+    let tools: Vec<Port> = tools.chain(tools::debug_port(&extra.options)).collect();
     let here = nodes.all().all(|node| {
         !node.foreign
             && node.cluster == chain.cluster
@@ -285,10 +278,12 @@ fn policy(nodes: &Nodes, extra: &Extra, chain: &Subject) -> Value {
     } else {
         json!({"ports": peers})
     }];
-    if !clients.is_empty() {
-        let from = extra.options.clients_from;
-        ingress.push(from.rule(&clients, &selector(name, None)));
-    }
+    ingress.extend(client_ingress(
+        extra,
+        &tools,
+        is_published,
+        &selector(name, None),
+    ));
     ingress.extend(istio_ingress(&selector(name, None)));
     json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
@@ -299,6 +294,31 @@ fn policy(nodes: &Nodes, extra: &Extra, chain: &Subject) -> Value {
             "ingress": ingress,
         },
     })
+}
+
+/// Returns the `NetworkPolicy` ingress rules for the RPC, the executors, and the ports of `tools`. `nodes` holds the labels of the
+/// chain's pods.
+pub fn client_ingress(
+    extra: &Extra,
+    tools: &[Port],
+    is_published: bool,
+    nodes: &Value,
+) -> Vec<Value> {
+    let options = &extra.options;
+    let ports = |with_executor: bool| -> Vec<Value> {
+        let executor = extra.client_ports("executor");
+        let executor = executor.filter(|_| with_executor && options.expose_executor);
+        let all = extra
+            .client_ports("controller")
+            .chain(executor)
+            .chain(tools);
+        all.map(|port| json!({"port": port.number, "protocol": protocol(port)}))
+            .collect()
+    };
+    let published = is_published.then(|| ports(options.publish_executor));
+    options
+        .clients_from
+        .rules(&ports(true), &published.unwrap_or_default(), nodes)
 }
 
 /// Returns the `NetworkPolicy` ingress rules that the service meshes Istio (ambient mode) and Linkerd need. `nodes` holds the labels of the

@@ -2,10 +2,11 @@
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
-use chain_plugin_sdk::serde_json::{self, Value, json};
+use chain_plugin_sdk::serde_json;
 use chain_plugin_sdk::spec::ServiceSpec;
 use chain_plugin_sdk::{Diagnostics, Topology, error};
-use serde::{Deserialize, Deserializer, Serialize};
+use plugin_pods::access::ClientsFrom;
+use serde::{Deserialize, Deserializer};
 
 /// The default for the first `NodePort`.
 pub const NODE_PORT: u16 = 30004;
@@ -39,8 +40,11 @@ pub struct Options {
     /// before 6.7: publish only the peer ports through the Services of `expose`, and keep the RPC inside the cluster
     #[schemars(extend("default" = null, "x-chain-exposes-peers" = true))]
     pub expose_peers_only: bool,
-    /// which clients the NetworkPolicy allows to reach the RPC and executors: any client, pods in the namespace, or the chain's own
-    /// pods; `kubectl port-forward` always works
+    /// also publish the executors, where any caller can change a node's state; without `expose`, selects the NodePorts of runner_k8s
+    #[schemars(extend("x-chain-previous-default" = true))]
+    pub publish_executor: bool,
+    /// who may reach the RPC and the executors; `auto` admits the namespace, and anyone on the published ports
+    #[schemars(extend("x-chain-previous-default" = "anywhere"))]
     pub clients_from: ClientsFrom,
     /// first external port of each node, comma-separated; a node uses nine consecutive ports at its `host` (network, sync, rpc,
     /// call, process, exporter, chaincode, eventhub, debug); a node's `portBlock` option takes precedence (default: assigned by the
@@ -62,32 +66,6 @@ pub struct Options {
     /// name the pod and Service of node0 CHAIN-node0 instead of CHAIN-0, to match certificates from cloud-config
     #[schemars(extend("x-chain-fixed" = true, "default" = null))]
     pub whole_node_names: bool,
-}
-
-/// The sources from which the `NetworkPolicy` allows access to the client ports.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum ClientsFrom {
-    /// From everywhere.
-    #[default]
-    Anywhere,
-    /// From pods in the namespace of the node.
-    Namespace,
-    /// From the chain's own pods.
-    Chain,
-}
-
-impl ClientsFrom {
-    /// Returns the ingress rule for `ports`. `chain` holds the labels that select the chain's pods.
-    pub fn rule(self, ports: &[Value], chain: &Value) -> Value {
-        match self {
-            Self::Anywhere => json!({"ports": ports}),
-            Self::Namespace => json!({"from": [{"podSelector": {}}], "ports": ports}),
-            Self::Chain => {
-                json!({"from": [{"podSelector": {"matchLabels": chain}}], "ports": ports})
-            }
-        }
-    }
 }
 
 /// The parsed `extra` field of the topology.

@@ -60,6 +60,14 @@ pub fn spec(nodes: usize) -> ExpandSpec {
     }
 }
 
+/// Returns a spec with the `NodePorts` of `runner_k8s`.
+fn published(nodes: usize) -> ExpandSpec {
+    ExpandSpec {
+        options: json!({"publishExecutor": true}),
+        ..spec(nodes)
+    }
+}
+
 fn topology(spec: &ExpandSpec) -> Topology {
     let subjects = expand(spec, &[], &BTreeMap::new(), BORN).unwrap();
     Topology {
@@ -136,7 +144,7 @@ fn the_services_are_the_originals_but_for_the_gui() {
     ))
     .unwrap();
     let golden = &golden["golden_seed_runner_k8s"]["scenarios"]["local"]["k8s"]["test-chain.yaml"];
-    let chain = spec(3);
+    let chain = published(3);
     let mut ours = objects(&render(&chain, "chain"));
     for node in 0..3 {
         ours.extend(objects(&render(&chain, &format!("node/node{node}"))));
@@ -361,7 +369,7 @@ fn the_network_policy_opens_what_others_need_and_no_more() {
         "test-chain"
     );
     assert_eq!(ports(&ingress[1]), [50004, 50002]);
-    assert!(ingress[1].get("from").is_none());
+    assert_eq!(ingress[1]["from"], json!([{"podSelector": {}}]));
     let mut quiet = spec(3);
     quiet.options = json!({"exposeExecutor": false});
     let quiet = policy(&quiet);
@@ -385,11 +393,11 @@ fn the_network_policy_opens_what_others_need_and_no_more() {
 
 #[test]
 fn a_chain_too_large_for_node_ports_says_so_and_is_reached_inside() {
-    let rendered = render(&spec(1), "chain");
+    let rendered = render(&published(1), "chain");
     assert_eq!(rendered.notes, []);
     assert_eq!(rendered.claims, ["nodeport//30004"]);
     // To exceed the `NodePort` range, use a high first port. The alternative, 553 nodes, is too slow because each node needs an identity.
-    let mut high = spec(2);
+    let mut high = published(2);
     high.expose = json!({"port": 32760});
     let rendered = render(&high, "chain");
     assert!(rendered.notes[0].message.contains("32760 to 32770"));

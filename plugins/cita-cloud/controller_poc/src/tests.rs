@@ -275,7 +275,9 @@ fn who_creates_a_chain_is_told_in_one_line_who_can_change_it_and_how_to_close_it
         "{}",
         outside[0]
     );
-    let inside = told(&json!({"type": "ClusterIP", "base": 30004}), &json!({}));
+    let unpublished = json!({"type": "ClusterIP", "base": 30004});
+    assert!(told(&unpublished, &json!({"clientsFrom": "auto"})).is_empty());
+    let inside = told(&unpublished, &json!({"clientsFrom": "anywhere"}));
     assert!(
         inside[0].contains("every pod") && inside[0].contains("--clients-from namespace"),
         "{}",

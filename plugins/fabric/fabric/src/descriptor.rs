@@ -46,6 +46,7 @@ fn options_schema() -> Value {
         ..KindPaths::default()
     };
     schema = block.declare(key::CHANNELS, schema);
+    schema = plugin_pods::access::declare(schema, crate::policy::access_rules());
     if let Some(keywords) = schema.as_object_mut() {
         keywords.insert(
             "x-chain-refers-to".to_owned(),

@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 
 use chain_plugin_sdk::descriptor::Port;
-use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
+use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_service::{Network, port};
 use plugin_pods::istio;
 use serde_json::{Value, json};
 
-use crate::client::hint;
 use crate::objects::{HOST_CHAIN, NODE};
-use crate::options::Options;
 
 fn declared(network: &Network) -> impl Iterator<Item = &Port> {
     network
@@ -83,12 +81,12 @@ pub fn internal_ports(network: &Network, org: &Subject) -> Result<Value, Diagnos
     }))
 }
 
-/// Returns a warning if the chain has no `NetworkPolicy`, so that any pod can reach the ports without authentication.
-pub fn open_ports_warning(network: &Network) -> Option<Diagnostic> {
-    let options = Options::of(&network.session.options).ok()?;
-    (options.open_internal_ports && !options.network_policy).then(|| {
-        let message = "any pod in the cluster can call the chaincode servers, and change the log level of orderers and peers";
-        let hint = format!("to close these ports, run: {} --open-internal-ports=false", hint::command(network, "apply"));
-        warning("open-ports", "/options/openInternalPorts", message).hint(hint)
-    })
+/// Returns the value of the keyword `x-chain-access`.
+pub fn access_rules() -> Value {
+    let open = json!([{
+        "path": "/options/openInternalPorts", "value": false, "when": {"/options/networkPolicy": [false]},
+        "reason": "any pod can call the chaincode servers, and change the log level of orderers and peers",
+    }]);
+    // The operations endpoint serves `/logspec` beside the metrics.
+    json!({"oldDefaults": open, "errors": open, "writableMetrics": true})
 }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::discovery::Discovery;
 use crate::node::{DATA, FILES, GRAPHQL_PORT, PERMISSIONS};
 use crate::options::{CONTAINER, Options};
-use crate::settings::{Settings, canonical};
+use crate::settings::{Setting, Settings, canonical};
 use crate::{genesis, keys, pool};
 
 /// Returns the command-line arguments for this call's node, including the user's extra arguments.
@@ -66,6 +66,24 @@ pub fn of_node(
     Ok(all)
 }
 
+/// Removes the namespaces that WebSocket must not serve from a node's `arguments`, and returns them.
+pub fn close_websocket_apis(arguments: &mut Vec<String>, nodes: &Nodes) -> Vec<String> {
+    let (mut all, mut closed) = (Settings::new(arguments, &[]).0, Vec::new());
+    all.retain_mut(|setting| {
+        let is_closed = |api: &&str| rpc_proxy::is_closed_on_websocket(&nodes.extra, api);
+        let (removed, kept): (Vec<&str>, Vec<&str>) = setting.items().partition(is_closed);
+        if setting.flag != "rpc-ws-api" || removed.is_empty() {
+            return true;
+        }
+        closed.extend(removed.into_iter().map(str::to_owned));
+        let is_needed = !kept.is_empty();
+        *setting = Setting::argument("rpc-ws-api", &kept.join(","));
+        is_needed
+    });
+    *arguments = all.into_iter().flat_map(|setting| setting.words).collect();
+    closed
+}
+
 /// Replaces the arguments that select the node's key.
 pub fn with_external_key(arguments: &[String], key: &ExternalKey) -> Vec<String> {
     let mut own = key.token_arguments();
@@ -95,7 +113,7 @@ fn admission_arguments(
     if options.permissioned {
         if let Some(limit) = options.settings().get("max-peers") {
             let message = format!("{} would turn off `permissioned`", limit.describe());
-            let hint = "remove that setting; nodes in the node list are exempt from the peer limit";
+            let hint = "remove that setting, because nodes in the node list are exempt from the peer limit; to accept any peer, use `--client-permissioned=false`";
             return Err(refuse_with("permissioned", "/permissioned", message, hint));
         }
         arguments.push(("max-peers", "0".to_owned()));

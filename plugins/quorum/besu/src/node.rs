@@ -197,7 +197,9 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     if let Some(key) = &external {
         arguments = arguments::with_external_key(&arguments, key);
     }
+    let closed_apis = arguments::close_websocket_apis(&mut arguments, nodes);
     let mut warnings = check::notes(&options, version.as_ref(), &arguments);
+    warnings.extend(rpc_proxy::websocket_warning(&closed_apis));
     let has_token =
         external.is_some() && arguments.iter().any(|word| word == "--security-module=hsm");
     if has_token && !Feature::HsmPlugin.is_in(version.as_ref()) {
@@ -237,12 +239,9 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     if let Some(key) = &external {
         pod = key.add_to(pod, &mut client, at);
     }
-    let mut builder = rpc_proxy::add_containers(pod, client, nodes, node, at).volume(
-        CONTAINER,
-        DATA,
-        DATA_VOLUME,
-        folder,
-    );
+    let mut builder =
+        rpc_proxy::add_containers(pod, client, nodes, node, at, rpc_proxy::Signing::Forwarded)
+            .volume(CONTAINER, DATA, DATA_VOLUME, folder);
     if imports {
         let (path, file) = (format!("{FILES}/{IMPORT}"), at.own_of(CHAIN, IMPORT));
         builder = builder.bind(CONTAINER, &path, file, Delivery::Mounted, Change::Roll);

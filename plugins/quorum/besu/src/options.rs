@@ -97,7 +97,7 @@ pub struct Options {
     /// addresses that may send transactions; an empty list allows all
     #[schemars(inner(pattern(ADDRESS)))]
     pub allowed_accounts: Vec<String>,
-    /// accept connections only from the chain's nodes, other parties' nodes and `bootnodes`
+    /// accept connections only from the chain's nodes, other parties' nodes and `bootnodes` (default: true for a new network)
     #[schemars(extend("default" = null))]
     pub permissioned: bool,
     /// enode URLs of nodes outside the chain; with `genesis`, the chain joins their network

@@ -15,9 +15,6 @@ pub struct ChainFacts {
     /// The round timeout in milliseconds, if a flag sets it instead of the genesis file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_timeout_ms: Option<u64>,
-    /// Whether a signer with a locked account is an error instead of a warning.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub signers_unlocked: Option<bool>,
     /// The gas limit that command-line flags must enforce. Without these flags, the client would move the limit away from this value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gas_limit: Option<u64>,

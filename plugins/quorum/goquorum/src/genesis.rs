@@ -98,7 +98,6 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
         gas_limit,
         request_timeout_ms: consensus_config::timeout_of_flag(&consensus)
             .filter(|_| timeout_by_flag),
-        signers_unlocked: (consensus.kind == "clique").then_some(true),
     };
     Ok(Configured {
         files,

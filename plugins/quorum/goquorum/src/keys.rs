@@ -25,7 +25,7 @@ pub const KEYSTORE: &str = "keystore";
 /// The name of the item that holds the account's address.
 pub const ACCOUNT: &str = "account-address";
 /// The name of the item that holds the keystore's password.
-pub const PASSWORD: &str = "password";
+pub const PASSWORD: &str = quorum_service::contract::PASSWORD;
 
 /// The maximum number of attempts to generate a suitable node key. A key is suitable if a restart does not change the position of its
 /// address in the block proposer order. About one key in three is suitable.

@@ -3,6 +3,7 @@
 //! The plugin translates the facts of the consensus and the privacy manager into flags and configuration for the client's version. Its
 //! operations vote on validators, run scripts and deploy test contracts.
 
+mod access;
 mod chain_facts;
 mod consensus_config;
 mod discovery;

@@ -2,8 +2,7 @@
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{
-    CallContext, Change, Content, Delivery, Diagnostic, Diagnostics, File, Rendered,
-    RenderedBuilder, Subject, warning,
+    CallContext, Change, Content, Delivery, Diagnostics, File, Rendered, RenderedBuilder, warning,
 };
 use quorum_formats::client_flags::{ClientFlags, private_config};
 use quorum_formats::dropped_flags::{FlagChange, replace_dropped_flags};
@@ -23,6 +22,7 @@ use quorum_service::{
 };
 use serde_json::{Value, json};
 
+use crate::access::{Account, close_websocket_apis};
 use crate::chain_facts::ChainFacts;
 use crate::options::{CHAIN_ID_CLAIM, CONTAINER, Options};
 use crate::{discovery, genesis, helpers, keys, peers, permissions, recommit, transitions};
@@ -127,7 +127,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         return Err(refuse_with("privacy", "", message, hint));
     }
     let own = ChainFacts::of(at)?;
-    let locked = locked_signer(node, &options, &consensus, &member, &own)?;
+    let account = Account::of(&options, &consensus.kind);
     let external = ExternalKey::of(nodes, at)?;
     let flags = ClientFlags {
         data_dir: DATA.to_owned(),
@@ -142,7 +142,9 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         network_id: chain.network_id,
         verbosity: options.verbosity,
         permissioned: options.permissioned,
-        password_file: options.unlock.then(|| format!("{KEYS}/{}", keys::PASSWORD)),
+        password_file: account
+            .is_unlocked
+            .then(|| format!("{KEYS}/{}", keys::PASSWORD)),
         http_port: port("rpc"),
         ws_port: port("ws"),
         ws: options.ws,
@@ -151,7 +153,8 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         metrics: false,
         extra: further_arguments(&options, &version, nodes),
     };
-    let (further, changes) = replace_dropped_flags(&options.extra_args, &version);
+    let (mut further, changes) = replace_dropped_flags(&options.extra_args, &version);
+    let closed_apis = close_websocket_apis(&mut further, &nodes.extra);
     let mut arguments = flags.arguments(&version);
 
     let later_rules = transitions::of_node(at, &consensus, &version)?;
@@ -160,6 +163,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     let timing = BlockTiming::of(&consensus, ClientPace::of(at)?);
     arguments.extend(recommit::argument(&options, &consensus, rules, timing));
     arguments.extend(further);
+    let unlocked = account.protect(&mut arguments, &nodes.extra);
     if external.is_some() {
         let stored = format!("{KEYS}/{}", keys::NODE_KEY);
         for argument in &mut arguments {
@@ -226,12 +230,8 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     if let Some(key) = &external {
         pod = key.add_to(pod, &mut client, at);
     }
-    let mut builder = rpc_proxy::add_containers(pod, client, nodes, node, at).volume(
-        CONTAINER,
-        DATA,
-        DATA_VOLUME,
-        "dd",
-    );
+    let mut builder = rpc_proxy::add_containers(pod, client, nodes, node, at, account.signing)
+        .volume(CONTAINER, DATA, DATA_VOLUME, "dd");
     if socket.is_some() {
         builder = builder.volume(CONTAINER, SOCKETS, SOCKET_VOLUME, "");
     } else {
@@ -276,7 +276,10 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         };
         builder = builder.note(warning("extra-args", "/extraArgs", message));
     }
-    if let Some(note) = locked {
+    for note in [unlocked, rpc_proxy::websocket_warning(&closed_apis)]
+        .into_iter()
+        .flatten()
+    {
         builder = builder.note(note);
     }
     Ok(builder.build())
@@ -311,38 +314,6 @@ fn may_be_outvoted(nodes: &Nodes, consensus: &ConsensusFacts) -> bool {
         .all()
         .filter(|node| !node.foreign && is_initial_validator(node));
     foreign > 0 && consensus.has_quorum(foreign + own.count(), foreign)
-}
-
-/// Rejects a Clique signer whose account is locked, because it could never sign a block. The exception is a node with `--signer`, which
-/// uses an external signing program. A chain that predates this check gets only a warning.
-fn locked_signer(
-    node: &Subject,
-    options: &Options,
-    consensus: &ConsensusFacts,
-    member: &ConsensusNode,
-    chain: &ChainFacts,
-) -> Result<Option<Diagnostic>, Diagnostics> {
-    let signs_elsewhere = |argument: &String| {
-        let name = argument.trim_start_matches('-');
-        name == "signer" || name.starts_with("signer=")
-    };
-    if consensus.kind != "clique"
-        || !member.founder
-        || options.unlock
-        || options.extra_args.iter().any(signs_elsewhere)
-    {
-        return Ok(None);
-    }
-    let message = format!(
-        "{} cannot sign blocks, because `unlock: false` keeps its account locked",
-        node.name
-    );
-    let hint =
-        "remove `unlock: false`, or set `options: {validator: false}` for a non-validator node";
-    if chain.signers_unlocked == Some(true) {
-        return Err(refuse_with("unlock", "/unlock", message, hint));
-    }
-    Ok(Some(warning("unlock", "/unlock", message).hint(hint)))
 }
 
 /// Mounts the files that the container reads. `genesis_file` is the file that the client initializes the chain from.

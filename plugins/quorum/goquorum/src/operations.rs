@@ -145,6 +145,10 @@ pub fn operations() -> Vec<Operation> {
         if matches!(operation.hook.as_str(), "quorum" | "repair") {
             operation.exec = vec![CONTAINER.to_owned()];
         }
+        // These operations send transactions from a locked account.
+        if matches!(operation.name.as_str(), "accept" | "test-contract") {
+            operation.secrets = vec![contract::PASSWORD.to_owned()];
+        }
     }
     all
 }

@@ -74,12 +74,15 @@ pub struct Options {
     /// enode URLs of nodes outside the chain; with `genesis`, the chain joins their network
     #[schemars(inner(pattern(quorum_service::bootnodes::PATTERN)), extend("x-chain-list-file" = quorum_service::bootnodes::ENTRY))]
     pub bootnodes: Vec<String>,
-    /// serve WebSocket on port 8546
+    /// serve WebSocket on port 8546; with Clique, other pods reach it only with `unlock`
     #[default = true]
     pub ws: bool,
     /// unlock the node's account; anyone with access to its JSON-RPC port can then send transactions from that account
-    #[default = true]
+    #[schemars(extend("x-chain-previous-default" = true))]
     pub unlock: bool,
+    /// let other pods call the methods `personal_*`, which sign for a caller that knows the account's password
+    #[schemars(extend("x-chain-previous-default" = true))]
+    pub personal_api: bool,
     /// comma-separated list of allowed CORS origins; `*` allows all
     pub cors_origins: String,
     /// serve metrics on port 6060 even if the chain has no monitor

@@ -11,6 +11,7 @@ mod filters;
 mod keys;
 mod objects;
 mod operations;
+mod policy;
 mod stack;
 mod variables;
 
@@ -37,6 +38,7 @@ pub struct TemplatePlugin {
     bundle: Bundle,
     templates: Templates,
     variables: Variables,
+    policy: Option<policy::Policy>,
 }
 
 fn diagnostics(message: Failure) -> Diagnostics {
@@ -153,6 +155,7 @@ impl Plugin for TemplatePlugin {
         let bundle = Bundle::load().map_err(diagnostics)?;
         Ok(Self {
             templates: Templates::compile(&bundle.files).map_err(diagnostics)?,
+            policy: policy::Policy::of(&topology),
             variables: Variables::new(topology),
             bundle,
         })

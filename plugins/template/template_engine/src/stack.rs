@@ -137,13 +137,16 @@ impl Settings {
 }
 
 /// Adds a Service to the rendered output. A node gets its own Service and its container ports. The chain gets the Service that clients
-/// connect to. The host adds the selectors.
+/// connect to, and the `NetworkPolicy`. The host adds the selectors.
 pub fn add_services(plugin: &TemplatePlugin, subject: &str, rendered: &mut Rendered) {
     let (descriptor, chain) = (&plugin.bundle.descriptor, plugin.variables.chain());
     let Some((subject, _)) = plugin.variables.get(subject) else {
         return;
     };
     let is_node = subject.workload.is_some();
+    if let Some(policy) = plugin.policy.as_ref().filter(|_| !is_node) {
+        rendered.fragments.push(policy.render(&descriptor.ports));
+    }
     let is_served = |port: &&Port| is_for_clients(port) || (is_node && port.reach != "pod");
     let served: Vec<&Port> = descriptor.ports.iter().filter(is_served).collect();
     let ports = served.iter().map(|port| {

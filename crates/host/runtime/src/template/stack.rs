@@ -36,6 +36,21 @@ pub struct Declared<'a> {
     pub keys: &'a BTreeMap<String, Key>,
 }
 
+/// Adds the option `clientsFrom`, from which the template engine renders a `NetworkPolicy`.
+fn declare_access(options: &mut Value) {
+    let option = json!({
+        "type": "string", "enum": ["auto", "anywhere", "namespace", "chain"],
+        "default": "auto", "x-chain-previous-default": "anywhere",
+        "description": "who may reach the nodes; `auto` admits the namespace, and anyone on the ports that `expose` publishes",
+    });
+    set(options, &["properties"], "clientsFrom", option);
+    let rule = json!({
+        "path": "/options/clientsFrom", "value": "auto", "when": {"/options/clientsFrom": ["anywhere"]},
+        "reason": "every pod in the cluster can reach the nodes",
+    });
+    set(options, &["x-chain-access"], "oldDefaults", json!([rule]));
+}
+
 impl Declared<'_> {
     /// Adds the fields that a stack needs to `descriptor`. Returns the stack's settings for the template engine.
     pub fn complete(
@@ -96,6 +111,7 @@ impl Declared<'_> {
                 json!({"type": "object", "additionalProperties": false, "properties": {}});
         }
         set(&mut descriptor.options, &[], DEFAULT_NODES, json!(default));
+        declare_access(&mut descriptor.options);
         descriptor.operations.extend(self.hooks(&used));
         Ok(settings)
     }

@@ -11,19 +11,20 @@ const warmUpFile = path.join(folder, 'warm-up');
 test.after(() => fs.rmSync(folder, { recursive: true }));
 Object.assign(process.env, { RPC_APIS: 'eth,net', MIN_PEERS: '1' });
 
-async function load(name) {
-    const source = fs.readFileSync(new URL(name, import.meta.url), 'utf8').replaceAll('/tmp/', `${folder}/`);
+async function load(...names) {
+    const source = names.map((name) => fs.readFileSync(new URL(name, import.meta.url), 'utf8')).join('').replaceAll('/tmp/', `${folder}/`);
     return (await import(`data:text/javascript,${encodeURIComponent(source)}`)).default;
 }
 
 const filter = await load('filter.js');
+const withoutSigning = await load('signing.js', 'filter.js');
 const readiness = await load('readiness.js');
 
 // Returns the body that reaches the client, or the status of a refusal.
-function forwarded(requestText, method = 'POST', port = '8555') {
+function forwarded(requestText, method = 'POST', port = '8555', script = filter) {
     let result;
     const r = { method, requestText, headersOut: {}, variables: { filtered_body: '', server_port: port } };
-    filter.handle(Object.assign(r, {
+    script.handle(Object.assign(r, {
         return: (status) => (result = status),
         internalRedirect: () => (result = r.variables.filtered_body),
     }));
@@ -46,6 +47,15 @@ test('the port of the node refuses only administrative methods', () => {
     const refused = 'admin_addPeer admin_exportChain debug_setHead debug_standardTraceBlockToFile miner_stop istanbul_propose clique_discard'
         + ' qbft_proposeValidatorVote ibft_discardValidatorVote raft_removePeer personal_lockAccount perm_addAccountsToAllowlist';
     assert.deepEqual(`${allowed} ${refused}`.split(' ').filter(reaches), allowed.split(' '));
+});
+
+test('a locked node signs on no port', () => {
+    const allowed = ['eth_call', 'eth_sendRawTransaction', 'eth_sendRawPrivateTransaction'];
+    const refused = 'eth_sendTransaction eth_sendTransactionAsync eth_sign eth_signTransaction eth_resend personal_sendTransaction admin_addPeer';
+    for (const port of ['8545', '8555']) {
+        const reaches = (method) => JSON.parse(forwarded(JSON.stringify({ method }), 'POST', port, withoutSigning)).method === method;
+        assert.deepEqual([...allowed, ...refused.split(' ')].filter(reaches), allowed);
+    }
 });
 
 test('an allowed request keeps its text', () => {

@@ -2,11 +2,7 @@
 
 use serde_json::{Value, json};
 
-/// The explanation that two rules of the production profile share. They use identical text so that `doctor` merges them into one finding.
-const UNLOCKED: &str = "any client can send transactions from a node's account";
-
-const UNKNOWN_PEERS: &str =
-    "any node that reaches a peer port can read the ledger and send transactions";
+use super::access::{UNKNOWN_PEERS, UNLOCKED};
 
 const PUBLISHED: &str = "JSON-RPC is published without authentication";
 
@@ -73,8 +69,11 @@ fn availability() -> Vec<Value> {
 /// Returns the rules that restrict who can use the nodes.
 fn access() -> Vec<Value> {
     vec![
-        // Apply this rule only to new chains. Applications may already depend on the published JSON-RPC port of an existing chain.
-        json!({"path": "/options/exposePeersOnly", "value": true, "createOnly": true, "reason": PUBLISHED}),
+        json!({
+            "path": "/options/publishRpc", "value": false, "checkOnly": true,
+            "when": {"/options/publishRpc": [true], "/expose/type": ["NodePort", "LoadBalancer"]},
+            "reason": PUBLISHED,
+        }),
         json!({
             "path": "/options/exposePeersOnly", "value": true, "checkOnly": true,
             "when": {"/expose/type": ["NodePort", "LoadBalancer"]},
@@ -104,29 +103,11 @@ fn access() -> Vec<Value> {
             "when": {"/options/rpcProxy": [true]},
             "reason": "other pods can administer the nodes and vote for validators",
         }),
-        // Turn on `permissioned` only for a new, standalone chain. An existing chain, or a chain that joins a running network, may have
-        // peers that are not in its node list.
-        json!({
-            "path": "/services/client/options/permissioned", "value": true, "createOnly": true,
-            "when": {"/services/client/plugin": ["besu"], "/services/client/options/genesis": [null], "/services/client/options/bootnodes": [null, []]},
-            "reason": UNKNOWN_PEERS,
-        }),
         json!({
             "path": "/services/client/options/permissioned", "value": true, "checkOnly": true,
             "when": {"/expose/type": ["NodePort", "LoadBalancer"]},
             "reason": UNKNOWN_PEERS,
         }),
-        // Lock the node's account, unless the consensus could be Clique. Clique needs the unlocked account to sign blocks. An imported
-        // genesis file can still select Clique after the profile is applied.
-        json!({
-            "path": "/services/client/options/unlock", "value": false,
-            "when": {"/services/consensus/plugin": ["qbft", "istanbul", "raft"], "/services/client/options/genesis": [null]},
-            "reason": UNLOCKED,
-        }),
-        json!({
-            "path": "/services/client/options/unlock", "value": false, "checkOnly": true,
-            "when": {"/services/consensus/plugin": ["qbft", "istanbul", "raft"]},
-            "reason": UNLOCKED,
-        }),
+        json!({"path": "/services/client/options/unlock", "value": false, "reason": UNLOCKED}),
     ]
 }

@@ -35,8 +35,7 @@ fn variables(answer: &Answer) -> Vec<String> {
 #[test]
 fn published_json_rpc_leads_to_the_proxy() {
     for (is_enabled, target) in [(true, 8555), (false, 8545)] {
-        let options =
-            json!({"rpcProxy": is_enabled, "ingress": "one-to-one", "ingressHost": "a.example"});
+        let options = json!({"rpcProxy": is_enabled, "publishRpc": true, "ingress": "one-to-one", "ingressHost": "a.example"});
         let expose = json!({"type": "LoadBalancer"});
         let objects = rendered(&proxied(), &options, &expose, "node/node1");
         let services = of_kind(&objects, "Service");
@@ -131,29 +130,6 @@ fn nodes_that_only_serve_applications_have_their_own_spread_group() {
         let pod: Value = from_str(&rendered.fragments[0].body).unwrap();
         assert_eq!(pod["metadata"]["labels"][SPREAD_GROUP].as_str(), group);
     }
-}
-
-#[test]
-fn a_chain_that_publishes_all_apis_gets_a_warning() {
-    let hint = |options: Value, kind: &str| {
-        let nodes = Nodes::new(topology(proxied(), &options, &json!({"type": kind})));
-        rpc_service::unfiltered_warning(&nodes)?.hint
-    };
-    let command = "kubectl chain apply demo -n ns --rpc-proxy";
-    assert!(
-        hint(json!({"rpcProxy": false}), "NodePort")
-            .unwrap()
-            .ends_with(command)
-    );
-    assert!(
-        hint(
-            json!({"rpcProxy": false, "ingress": "one-to-many"}),
-            "ClusterIP"
-        )
-        .is_some()
-    );
-    assert_eq!(hint(json!({"rpcProxy": false}), "ClusterIP"), None);
-    assert_eq!(hint(json!({"rpcProxy": true}), "NodePort"), None);
 }
 
 #[test]

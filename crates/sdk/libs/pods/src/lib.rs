@@ -4,6 +4,7 @@
 //! - [`places()`]: matches the `nodes` entries of the user's spec to new and existing nodes.
 //! - [`names`] and [`container`]: Kubernetes naming rules, and parts of container specs.
 //! - [`descriptor`], [`fault`] and [`operation`]: short constructors for values that plugins often need.
+//! - [`access`]: who may reach the ports that have no authentication.
 //! - [`istio`]: rules for network policies.
 //! - [`members`]: asks the nodes for their state.
 //! - [`non_voters`]: a health warning.
@@ -12,6 +13,7 @@
 //!
 //! Nothing here is specific to one stack. Code that only one stack's plugins share belongs in that stack's service crate.
 
+pub mod access;
 pub mod container;
 pub mod descriptor;
 pub mod fault;

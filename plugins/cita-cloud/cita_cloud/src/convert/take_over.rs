@@ -167,6 +167,9 @@ pub fn apply(chain: &mut Value, files: &[Blob]) -> Result<Diagnostics, Diagnosti
     );
     set(&mut spec, "/expose", expose);
     set(&mut spec, "/options/originalServices", json!(true));
+    // Applications must keep their access when the chain's own Services replace the old ones.
+    set(&mut spec, "/options/publishExecutor", json!(true));
+    set(&mut spec, "/options/clientsFrom", json!("anywhere"));
     set(&mut spec, "/nodes", json!(nodes));
     set(&mut spec, "/patches", json!(patches));
     set(&mut spec, "/stopped", json!(true));

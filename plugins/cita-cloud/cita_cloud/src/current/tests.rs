@@ -13,6 +13,7 @@ use crate::tests::{BORN, services, spec};
 fn chain(nodes: usize) -> chain_plugin_sdk::spec::ExpandSpec {
     let mut spec = spec(nodes);
     spec.release = RELEASE.to_owned();
+    spec.options = json!({"publishExecutor": true});
     spec.services.retain(|service| service.role != "kms");
     spec
 }
@@ -37,7 +38,7 @@ fn topology(subjects: Vec<Subject>) -> Topology {
         release: RELEASE.to_owned(),
         subjects,
         host_features: Vec::new(),
-        extra: json!({"services": services[..5], "options": null}).to_string(),
+        extra: json!({"services": services[..5], "options": {"publishExecutor": true}}).to_string(),
     }
 }
 

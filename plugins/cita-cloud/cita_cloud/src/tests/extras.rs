@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn a_monitor_is_reached_at_the_ports_that_are_kept_for_it() {
     let mut chain = spec(2);
-    chain.options = json!({"needMonitor": true});
+    chain.options = json!({"needMonitor": true, "publishExecutor": true});
     let rendered = render(&chain, "node/node1");
     let service = &objects(&rendered)["Service/test-chain-1-monitor"];
     let ports: Vec<u64> = service["spec"]["ports"]
@@ -26,7 +26,7 @@ fn a_monitor_is_reached_at_the_ports_that_are_kept_for_it() {
 #[test]
 fn a_block_of_ports_is_known_before_any_cluster_gave_one() {
     let mut chain = spec(2);
-    chain.options = json!({"portBlocks": "31000,31009"});
+    chain.options = json!({"portBlocks": "31000,31009", "publishExecutor": true});
     for node in &mut chain.nodes {
         node.host = Some("a.example".to_owned());
     }
@@ -66,7 +66,7 @@ fn a_node_with_a_port_block_has_one_load_balancer() {
     let mut chain = spec(1);
     chain.nodes[0].host = Some("a.example".to_owned());
     chain.expose = json!({"type": "LoadBalancer"});
-    for (is_new, expected) in [(true, 1), (false, 4)] {
+    for (is_new, expected) in [(true, 1), (false, 3)] {
         chain.options =
             json!({"portBlocks": "31000", "needMonitor": true, "oneLoadBalancer": is_new});
         let all = ["chain", "node/node0"].map(|subject| objects(&render(&chain, subject)));

@@ -76,7 +76,6 @@ pub fn start(
                 return Ok(summary(vec![warning(NAME, "", message)], Vec::new()));
             }
             let mut notes = drift.check(&context, &survey).await;
-            notes.extend(crate::policy::open_ports_warning(&context.network));
             let (findings, outages) = notes::of_survey(&context, &survey).await;
             notes.extend(findings);
             Ok(summary(notes, outages))

@@ -246,7 +246,8 @@ fn arguments_follow_consensus_and_version() {
         qbft.contains("--http.api admin,eth,debug,miner,net,txpool,personal,web3,quorum,istanbul")
     );
     assert!(qbft.contains("--networkid 1337") && qbft.contains("--http.rpcprefix=/"));
-    assert!(qbft.contains("--unlock 0") && qbft.contains("--password /etc/quorum/keys/password"));
+    assert!(!qbft.contains("unlock"));
+    assert!(of("clique", "q:24.4.1").contains("--unlock 0"));
     assert!(!qbft.contains("--metrics"));
     let old = of("istanbul", "q:2.7.0");
     assert!(
@@ -355,31 +356,30 @@ fn arguments_that_a_version_dropped_get_their_new_names_with_a_warning() {
 }
 
 #[test]
-fn a_signer_of_clique_must_be_able_to_sign() {
-    let render = |chain: &Value, founder: bool, options: &Value| {
-        let host = fixture::host(4)
-            .fact(CHAIN, CONSENSUS, &json!(consensus("clique", 4)))
-            .fact(CHAIN, CLIENT, chain)
-            .fact(
-                "node/node0",
-                CONSENSUS,
-                &json!({"kind": "clique", "founder": founder}),
-            );
-        let call = TestHost::call("node/node0", CLIENT, options, &[IMAGE]);
-        session(4, 0).render(&host.at(&call))
+fn a_node_of_clique_seals_blocks_but_signs_for_no_caller() {
+    let account = |options: Value, kind: &str| {
+        let account = crate::access::Account::of(&serde_json::from_value(options).unwrap(), kind);
+        let refuses = account.signing == quorum_service::rpc_proxy::Signing::Refused;
+        [account.is_unlocked, !account.needs_proxy, refuses]
     };
-    let mut chain =
-        json!({"chainId": 1, "networkId": 1, "genesisHash": format!("0x{}", "a".repeat(64))});
-    let locked = json!({"unlock": false});
-    // An existing chain gets only a warning.
-    let before = render(&chain, true, &locked).unwrap();
-    assert!(before.notes[0].message.contains("cannot sign blocks"));
-    chain["signersUnlocked"] = json!(true);
-    let fault = render(&chain, true, &locked).unwrap_err();
-    assert_eq!(fault[0].path, "/unlock");
-    assert!(render(&chain, false, &locked).unwrap().notes.is_empty());
-    let elsewhere = json!({"unlock": false, "extraArgs": ["--signer=http://clef:8550"]});
-    assert!(render(&chain, true, &elsewhere).is_ok());
+    assert_eq!(account(json!({}), "clique"), [true, false, true]);
+    assert_eq!(
+        account(json!({"personalApi": true}), "clique"),
+        [true, false, true]
+    );
+    assert_eq!(
+        account(json!({"unlock": true}), "clique"),
+        [true, true, false]
+    );
+    let elsewhere = json!({"extraArgs": ["--signer=http://clef:8550"]});
+    assert_eq!(account(elsewhere, "clique"), [false, true, true]);
+    let by_flag = json!({"extraArgs": ["--unlock=0"]});
+    assert_eq!(account(by_flag, "qbft"), [false, false, true]);
+    assert_eq!(account(json!({}), "qbft"), [false, true, true]);
+    assert_eq!(
+        account(json!({"personalApi": true}), "qbft"),
+        [false, true, false]
+    );
 }
 
 #[test]

@@ -153,7 +153,7 @@ fn kept_keys_message(base: &str, locked: bool) -> String {
         return kept;
     }
     format!(
-        "{kept}; their accounts are unlocked with an empty password, as in qubernetes; set accountPasswordFile to use another password"
+        "{kept}; their accounts have an empty password, as in qubernetes; set accountPasswordFile to use another password"
     )
 }
 

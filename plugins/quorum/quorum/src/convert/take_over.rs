@@ -104,6 +104,11 @@ pub fn take_over(chain: &mut Value, live: &LiveObjects) -> Result<Diagnostics, D
         &format!("/spec/services/{CLIENT}/options/genesis"),
         json!(genesis),
     );
+    // Qubernetes unlocks the accounts, and applications may rely on that.
+    for option in ["unlock", "personalApi"] {
+        let path = format!("/spec/services/{CLIENT}/options/{option}");
+        set(chain, &path, json!(true));
+    }
     keep_services(chain);
     if let Some(Value::Array(known)) = chain.pointer_mut("/spec/patches") {
         known.extend(patches);
