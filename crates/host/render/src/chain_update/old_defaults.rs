@@ -3,14 +3,17 @@
 //! Saved chain files spell out every default, so an open value in a file does not show that the user wants it. The first `apply`
 //! therefore asks. After the answer "close", only a flag opens such a value again.
 
+use std::borrow::Cow;
+
 use chain_model::object::text;
 use chain_model::state::marks::OldDefaultsAnswer as Answer;
-use chain_model::state::{Head, Revision};
+use chain_model::state::{Head, Revision, Store};
 use chain_process::suggestion::suggest;
 use chain_runtime::contract::{Diagnostic, Severity};
 use serde_json::{Value, json};
 
 use super::ChainUpdateError;
+use super::stages::{Notes, Run};
 use crate::exclusive::SERVICE_TYPE;
 use crate::profile::access::{Access, OpenValue};
 use crate::profile::{Fix, key};
@@ -32,9 +35,29 @@ pub enum OldDefaults {
     Keep,
 }
 
+impl<S: Store> Run<'_, S> {
+    /// Closes the open values that the user has not asked for. Also returns the answer about old defaults, if it is new.
+    pub fn close_old_defaults<'r>(
+        &self,
+        mut resolved: Cow<'r, Resolved>,
+        head: &Head,
+        notes: &mut Notes,
+    ) -> Result<(Cow<'r, Resolved>, Option<Answer>), ChainUpdateError> {
+        let stack = resolved.stack.plugin.clone();
+        let access = Access::of(&stack.descriptor).map_err(ChainUpdateError::AccessRules)?;
+        let completed = complete(&access, &resolved, self.last).apply(&resolved);
+        resolved = completed.map_or(resolved, Cow::Owned);
+        let request = self.settings.old_defaults;
+        let decision = decide(&access, request, &resolved, (head, self.last))?;
+        resolved = decision.apply(&resolved).map_or(resolved, Cow::Owned);
+        notes.extend((decision.notes.into_iter()).map(|note| (stack.name().to_owned(), note)));
+        Ok((resolved, decision.answer))
+    }
+}
+
 /// What an update does about the old defaults.
 #[derive(Default)]
-pub(super) struct Decision {
+struct Decision {
     /// The values to set, each with its JSON pointer.
     values: Vec<(String, Value)>,
     pub notes: Vec<Diagnostic>,
@@ -89,7 +112,7 @@ impl Decision {
 }
 
 /// Keeps the values that a file leaves to the host. They never open anything.
-pub(super) fn complete(access: &Access, resolved: &Resolved, last: Option<&Revision>) -> Decision {
+fn complete(access: &Access, resolved: &Resolved, last: Option<&Revision>) -> Decision {
     let stored = last.map(|last| &last.spec);
     let mut values = access.omitted_values(resolved, stored);
     let was_unpublished = stored.is_some_and(|spec| {
@@ -108,7 +131,7 @@ pub(super) fn complete(access: &Access, resolved: &Resolved, last: Option<&Revis
 }
 
 /// Decides which open values the update closes. Fails if the command must ask the user first.
-pub(super) fn decide(
+fn decide(
     access: &Access,
     request: OldDefaults,
     resolved: &Resolved,

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use chain_model::spec::Stopped;
-use chain_model::state::marks::OldDefaultsAnswer;
 use chain_model::state::store::public_digest;
 use chain_model::state::{Head, Inventory, Phase, PublicData, Revision, Store};
 use chain_runtime::Runtime;
@@ -18,7 +17,7 @@ use super::known::{self, ancestor_secrets, find_vaults};
 use super::replacement::{self, Replacement};
 use super::{
     ChainUpdateError, RunSettings, Verb, advice, default_limits, defaults, differs, draining,
-    entries, hosts, old_defaults, own_secrets, returning, selectors, shared_claims, volume_sizes,
+    entries, hosts, own_secrets, returning, selectors, shared_claims, volume_sizes,
 };
 use crate::budget::Budget;
 use crate::connect::secret as connect_secret;
@@ -29,7 +28,6 @@ use crate::manifest::{self, Finished};
 use crate::output_dir::rendered_files;
 use crate::parties::update::{Update, check_conflicts};
 use crate::parties::{self, PartyChange, join, leave};
-use crate::profile::access::Access;
 use crate::quorum::{self, NodeChanges};
 use crate::resolve::Resolved;
 use crate::resolve::outside::check_record;
@@ -39,7 +37,7 @@ use crate::{addons, cluster_addresses, release_images, stopped};
 use chain_model::spec::schedule::{PUBLISHED_RECIPIENT, with_published_recipient};
 
 /// Warnings, each with the name of its plugin.
-type Notes = Vec<(String, Diagnostic)>;
+pub(super) type Notes = Vec<(String, Diagnostic)>;
 
 /// The inputs that all stages of a chain update share.
 pub(super) struct Run<'a, S> {
@@ -115,24 +113,6 @@ impl<S: Store> Run<'_, S> {
             &resolved, public,
         )?);
         Ok((resolved, notes))
-    }
-
-    /// Closes the open values that the user has not asked for. Also returns the answer about old defaults, if it is new.
-    pub fn close_old_defaults<'r>(
-        &self,
-        mut resolved: Cow<'r, Resolved>,
-        head: &Head,
-        notes: &mut Notes,
-    ) -> Result<(Cow<'r, Resolved>, Option<OldDefaultsAnswer>), ChainUpdateError> {
-        let stack = resolved.stack.plugin.clone();
-        let access = Access::of(&stack.descriptor).map_err(ChainUpdateError::AccessRules)?;
-        let completed = old_defaults::complete(&access, &resolved, self.last).apply(&resolved);
-        resolved = completed.map_or(resolved, Cow::Owned);
-        let request = self.settings.old_defaults;
-        let decision = old_defaults::decide(&access, request, &resolved, (head, self.last))?;
-        resolved = decision.apply(&resolved).map_or(resolved, Cow::Owned);
-        notes.extend((decision.notes.into_iter()).map(|note| (stack.name().to_owned(), note)));
-        Ok((resolved, decision.answer))
     }
 
     /// Validates the new spec, and fails if it is incompatible with the last revision. Returns the services whose plugin is being
