@@ -117,10 +117,12 @@ fn metrics_are_for_pods_of_the_cluster_and_what_services_say_to_each_other_for_n
     };
     assert_eq!(ports(&rules[0]), [40000]);
     assert_eq!(ports(&rules[1]), [50004, 50002]);
-    assert_eq!(ports(&rules[2]), [60000, 60001, 60002, 60003, 60004]);
-    assert_eq!(rules[2]["from"], json!([{"namespaceSelector": {}}]));
-    assert_eq!(ports(&rules[3]), [15008, 4143]);
-    assert_eq!(rules[3]["from"], rules[0]["from"]);
+    // The chain of these tests publishes both client ports.
+    assert_eq!(rules[2], json!({"ports": rules[1]["ports"]}));
+    assert_eq!(ports(&rules[3]), [60000, 60001, 60002, 60003, 60004]);
+    assert_eq!(rules[3]["from"], json!([{"namespaceSelector": {}}]));
+    assert_eq!(ports(&rules[4]), [15008, 4143]);
+    assert_eq!(rules[4]["from"], rules[0]["from"]);
 }
 
 #[test]
