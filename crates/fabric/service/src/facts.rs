@@ -145,7 +145,13 @@ pub struct Runtime {
     /// An additional external chaincode builder that peers need. The peer image already contains the `ccaas` builder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub builder: Option<Builder>,
+    /// Whether a Docker daemon requires its clients to use the items [`DOCKER_TLS`] of its organization.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tls: bool,
 }
+
+/// The items with a Docker daemon's CA, certificate and secret key.
+pub const DOCKER_TLS: [&str; 3] = ["docker-ca.pem", "docker-cert.pem", "docker-key.pem"];
 
 /// The peer's configuration for an external builder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -309,6 +315,7 @@ pub fn schema(of_role: &str, of_kind: &str) -> Value {
                     "how chaincode runs: as a standalone server, in pods that the peer starts, or in a Docker daemon",
                 ),
                 "builder": builder(),
+                "tls": {"type": "boolean", "description": "whether a Docker daemon requires the items docker-ca.pem, docker-cert.pem and docker-key.pem of its organization"},
             }),
         ),
         (role::CHAINCODE, kind::SERVER | kind::CHAINCODE) => {

@@ -92,7 +92,7 @@ impl Plugin for Ccaas {
         if at.call.subject == CHAIN {
             return Ok(facts::provisioned(&Runtime {
                 kind: "ccaas".to_owned(),
-                builder: None,
+                ..Runtime::default()
             }));
         }
         let server = self.server(at)?;

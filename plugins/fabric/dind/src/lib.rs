@@ -1,17 +1,21 @@
 //! The `dind` chaincode runtime: one Docker daemon per organization, which builds and runs chaincode for the organization's peers.
 //!
 //! It is meant for releases and chaincode that support no other runtime. The daemon is privileged: any client of its API is root on the
-//! Kubernetes node, so a network policy admits only the organization's peers. If chaincode or the daemon stops, the peer restarts the
+//! Kubernetes node, so it needs a client certificate, and a network policy admits only the organization's peers.
+//! If chaincode or the daemon stops, the peer restarts the
 //! chaincode on the next call. A supervisor container logs what stopped and why. It restarts nothing, because peers reject chaincode
 //! that they did not start.
 
-use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
+mod tls;
+
+use chain_plugin_sdk::descriptor::{Descriptor, Image, KeptSpec, Phase};
+use chain_plugin_sdk::rotate::Key;
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder,
-    Subject, Topology, export_plugin, warning,
+    Subject, Topology, export_plugin,
 };
-use fabric_service::facts::{self, Runtime};
+use fabric_service::facts::{self, DOCKER_TLS, Runtime};
 use fabric_service::fault::refuse;
 use fabric_service::{
     CHAIN, Network, Release, container, descriptor, extra, istio, kind, linkerd, port, role,
@@ -23,8 +27,10 @@ use serde_json::{Value, json};
 const CONTAINER: &str = "docker";
 /// The name of the sidecar container.
 const SUPERVISOR: &str = "supervisor";
-/// The daemon's port. It has no TLS, which is what Fabric 1.4 peers expect by default.
-const PORT: u16 = 2375;
+/// The daemon's port.
+const PORT: u16 = 2376;
+/// The folder of the items [`DOCKER_TLS`].
+const TLS_FOLDER: &str = "/etc/docker-tls";
 /// The volume that stores images and containers, and its mount path.
 const DATA: &str = "docker-data";
 const DATA_PATH: &str = "/var/lib/docker";
@@ -62,16 +68,20 @@ struct Options {
 }
 
 impl Options {
-    /// Returns the daemon's command line. Without an explicit `--tls=false`, the daemon delays its start or refuses to listen on TCP.
+    /// Returns the daemon's command line.
     fn arguments(&self) -> Vec<String> {
         let mut all = [
             "dockerd",
             "--host=unix:///var/run/docker.sock",
             &format!("--host=tcp://0.0.0.0:{PORT}"),
-            "--tls=false",
+            "--tlsverify",
         ]
         .map(str::to_owned)
         .to_vec();
+        let files = ["tlscacert", "tlscert", "tlskey"]
+            .into_iter()
+            .zip(DOCKER_TLS);
+        all.extend(files.map(|(flag, name)| format!("--{flag}={}", tls_path(name))));
         let lists = [
             ("registry-mirror", &self.registry_mirrors),
             ("insecure-registry", &self.insecure_registries),
@@ -87,6 +97,11 @@ impl Options {
     }
 }
 
+/// Returns the path of one of the items [`DOCKER_TLS`], with the file name that Docker's client expects.
+fn tls_path(item: &str) -> String {
+    format!("{TLS_FOLDER}/{}", item.trim_start_matches("docker-"))
+}
+
 /// The plugin that runs a Docker daemon for each organization.
 #[derive(Debug)]
 pub struct Dind {
@@ -95,13 +110,16 @@ pub struct Dind {
 
 impl Plugin for Dind {
     fn descriptor() -> Descriptor {
+        let [ca, certificate, key] = DOCKER_TLS;
+        let kept = |name, secret| descriptor::kept(name, &[kind::ORG], secret);
         Descriptor {
             options: schema::of::<Options>(),
             on: [
-                (Phase::Provision, descriptor::kinds(&[CHAIN])),
+                (Phase::Provision, descriptor::kinds(&[CHAIN, kind::ORG])),
                 (Phase::Render, descriptor::kinds(&[kind::DOCKER])),
             ]
             .into(),
+            kept: vec![kept(ca, false), kept(certificate, false), KeptSpec { share: vec![role::PEER.to_owned()], ..kept(key, true) }],
             container: CONTAINER.to_owned(),
             // Docker 29 cannot be used: its API is too new for peers before 2.5.15.
             images: vec![Image {
@@ -121,6 +139,7 @@ impl Plugin for Dind {
                 &[Release::V1_4, Release::V2_5],
             )
         }
+        .with_key("docker-tls", &Key::new(&DOCKER_TLS))
     }
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
@@ -129,32 +148,47 @@ impl Plugin for Dind {
         })
     }
 
-    fn provision(&self, _at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
-        Ok(facts::provisioned(&Runtime {
-            kind: "docker".to_owned(),
-            builder: None,
-        }))
+    fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
+        if at.call.subject == CHAIN {
+            return Ok(facts::provisioned(&Runtime {
+                kind: "docker".to_owned(),
+                builder: None,
+                tls: true,
+            }));
+        }
+        let ([ca, ..], mut provisioned) = (DOCKER_TLS, facts::provisioned(&json!({})));
+        // The organization holds the items, because a pod can mount only its own secrets and those of its ancestors.
+        let daemon = self.network.children(&at.call.subject, kind::DOCKER).next();
+        if let Some(daemon) = daemon.filter(|_| at.kept(ca).is_none()) {
+            let (host, _) = self.network.address(daemon, port::DOCKER)?;
+            provisioned.keep = tls::generate(at, host)?;
+        }
+        Ok(provisioned)
     }
 
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let options: Options = at.options()?;
         let here = self.network.subject(&at.call.subject)?;
-        let peers = self.peers(here)?;
+        let (org, peers) = (&self.network.org(here)?.id, self.peers(here)?);
         let names = peers
             .iter()
             .map(|peer| Ok(format!("{}\n", extra::of::<extra::Node>(peer)?.host)))
             .collect::<Result<String, Diagnostics>>()?;
-        let ping = json!({"path": "/_ping", "port": port::DOCKER});
-        let note = warning(
-            "network-policy",
-            "",
-            format!(
-                "the Docker daemon of {} gives root access on its Kubernetes node to anyone who can reach port {PORT}; a \
-                 NetworkPolicy allows only the organization's peers, if the cluster enforces network policies",
-                here.id
-            ),
-        );
-        Ok(RenderedBuilder::new()
+        // The kubelet has no client certificate, so the probes use the daemon's socket.
+        let ping = json!({"command": ["docker", "--host=unix:///var/run/docker.sock", "version"]});
+        let files = [CONTAINER, SUPERVISOR]
+            .into_iter()
+            .flat_map(|container| DOCKER_TLS.map(|name| (container, name)));
+        let builder = files.fold(RenderedBuilder::new(), |builder, (container, name)| {
+            builder.bind(
+                container,
+                &tls_path(name),
+                at.own_of(org, name),
+                Delivery::Mounted,
+                Change::Roll,
+            )
+        });
+        Ok(builder
             .file(SCRIPT, include_str!("supervisor.sh"))
             .file(PEERS, names)
             .object(&network_policy(here, &peers)?)
@@ -165,8 +199,8 @@ impl Plugin for Dind {
                 // An empty value stops the image's entry point from generating certificates.
                 "env": container::environment(&[("DOCKER_TLS_CERTDIR", "")]),
                 "ports": container::ports(&Self::descriptor().ports),
-                "startupProbe": {"httpGet": ping, "periodSeconds": 1, "failureThreshold": 300, "timeoutSeconds": 5},
-                "readinessProbe": {"httpGet": ping, "periodSeconds": 10, "timeoutSeconds": 5},
+                "startupProbe": {"exec": ping, "periodSeconds": 1, "failureThreshold": 300, "timeoutSeconds": 5},
+                "readinessProbe": {"exec": ping, "periodSeconds": 10, "timeoutSeconds": 5},
                 // Without an explicit list, the host drops all capabilities, and even a privileged container then cannot mount. The
                 // daemon never needs SYS_BOOT.
                 "securityContext": {
@@ -179,6 +213,8 @@ impl Plugin for Dind {
                 "command": ["sh", SCRIPT_PATH],
                 "env": container::environment(&[
                     ("DOCKER_HOST", format!("tcp://127.0.0.1:{PORT}")),
+                    ("DOCKER_TLS_VERIFY", "1".to_owned()),
+                    ("DOCKER_CERT_PATH", TLS_FOLDER.to_owned()),
                     // Point `DOCKER_CONFIG` to an existing directory that contains no Docker client configuration. Any such directory
                     // works.
                     ("DOCKER_CONFIG", SCRIPT_FOLDER.to_owned()),
@@ -190,7 +226,6 @@ impl Plugin for Dind {
             .volume(CONTAINER, DATA_PATH, DATA, "docker")
             .bind(SUPERVISOR, SCRIPT_PATH, at.own(SCRIPT), Delivery::Mounted, Change::Roll)
             .bind(SUPERVISOR, PEERS_PATH, at.own(PEERS), Delivery::Live, Change::Wait)
-            .note(note.hint("with Fabric 2.5 and later, use chaincode as a service (`--chaincode ccaas`)"))
             .build())
     }
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use chain_plugin_sdk::{Call, Content, Place, Source, TestHost};
+use fabric_identity::certificate::Certificate;
 use fabric_service::fixture::{ROLES, Size, another, topology};
 use serde_json::from_str;
 
@@ -59,7 +60,7 @@ fn policy_of(rendered: &Rendered) -> Value {
 }
 
 #[test]
-fn the_daemon_listens_without_tls_and_keeps_its_data() {
+fn the_daemon_requires_a_client_certificate_and_keeps_its_data() {
     let rendered = render(network(2), &json!({}));
     let docker = container(&rendered, CONTAINER);
     assert_eq!(
@@ -67,13 +68,12 @@ fn the_daemon_listens_without_tls_and_keeps_its_data() {
         json!([
             "dockerd",
             "--host=unix:///var/run/docker.sock",
-            "--host=tcp://0.0.0.0:2375",
-            "--tls=false"
+            "--host=tcp://0.0.0.0:2376",
+            "--tlsverify",
+            "--tlscacert=/etc/docker-tls/ca.pem",
+            "--tlscert=/etc/docker-tls/cert.pem",
+            "--tlskey=/etc/docker-tls/key.pem"
         ])
-    );
-    assert_eq!(
-        docker["readinessProbe"]["httpGet"],
-        json!({"path": "/_ping", "port": "docker"})
     );
     let volume = |path: &str| {
         let found = rendered.bindings.iter().find(
@@ -88,11 +88,29 @@ fn the_daemon_listens_without_tls_and_keeps_its_data() {
         volume("/var/lib/docker"),
         ("docker-data".to_owned(), "docker".to_owned())
     );
-    let facts = Dind::open(network(1))
-        .unwrap()
-        .provision(&TestHost::new().at(&call(&json!({}))))
+}
+
+#[test]
+fn each_daemon_gets_a_certificate_of_its_own_ca_once() {
+    let (dind, call) = (
+        Dind::open(network(1)).unwrap(),
+        TestHost::call("org/org1", role::CHAINCODE, &json!({}), &[]),
+    );
+    let keep = dind.provision(&TestHost::new().at(&call)).unwrap().keep;
+    let [ca, own] = [0, 1]
+        .map(|index| Certificate::parse_pem(str::from_utf8(&keep[index].bytes).unwrap()).unwrap());
+    own.verify_issued_by(&ca).unwrap();
+    let (host, _) = dind
+        .network
+        .address(dind.network.subject(DOCKER).unwrap(), port::DOCKER)
         .unwrap();
-    assert_eq!(facts.facts, r#"{"kind":"docker"}"#);
+    assert!(own.covers(&host) && own.covers("127.0.0.1") && !own.is_ca());
+    assert_eq!(
+        keep.iter().map(|item| item.secret).collect::<Vec<_>>(),
+        [false, false, true]
+    );
+    let later = TestHost::new().kept("org/org1", role::CHAINCODE, &keep);
+    assert!(dind.provision(&later.at(&call)).unwrap().keep.is_empty());
 }
 
 #[test]
@@ -105,7 +123,7 @@ fn options_are_the_daemons_own_words() {
     let rendered = render(network(1), &options);
     let args = container(&rendered, CONTAINER)["args"].clone();
     assert_eq!(
-        args.as_array().unwrap()[4..],
+        args.as_array().unwrap()[7..],
         [
             "--registry-mirror=https://mirror.example",
             "--insecure-registry=registry.example:5000",
@@ -140,11 +158,6 @@ fn only_the_daemon_is_privileged_and_all_of_it_must_be_granted() {
         json!({"readOnlyRootFilesystem": true})
     );
     assert_eq!(beside["image"], "docker:1");
-    assert!(
-        rendered.notes[0]
-            .message
-            .contains("root access on its Kubernetes node")
-    );
 }
 
 #[test]
@@ -158,7 +171,7 @@ fn a_policy_lets_in_the_peers_of_the_organization_and_nobody_else() {
             "from": [{"podSelector": {"matchExpressions": [
                 {"key": "chain.dev/workload", "operator": "In", "values": ["demo-peer0", "demo-peer1"]},
             ]}}],
-            "ports": [{"protocol": "TCP", "port": 2375}, istio::tunnel_port(), linkerd::proxy_port()],
+            "ports": [{"protocol": "TCP", "port": 2376}, istio::tunnel_port(), linkerd::proxy_port()],
         }, istio::probe_ingress()])
     );
     let mut elsewhere = network(2);

@@ -1,10 +1,15 @@
 //! Determines how a peer runs chaincode, from the data that the chaincode runtime plugin publishes.
 
-use chain_plugin_sdk::{CallContext, Diagnostics, Subject};
-use fabric_service::facts::{self, Builder, Runtime};
+use chain_plugin_sdk::{
+    CallContext, Change, Delivery, Diagnostics, RenderedBuilder, Subject, reference,
+};
+use fabric_service::facts::{self, Builder, DOCKER_TLS, Runtime};
 use fabric_service::fault::refuse_with;
 use fabric_service::{CHAIN, Network, Release, kind, port, role};
 use serde_json::{Value, json};
+
+/// The folder of the items [`DOCKER_TLS`].
+const TLS_FOLDER: &str = "/etc/docker-tls";
 
 /// The way in which a peer runs chaincode.
 #[derive(Debug, PartialEq, Eq)]
@@ -22,6 +27,8 @@ pub enum ChaincodeRuntime {
     Docker {
         /// The daemon's address, as `tcp://host:port`.
         daemon: String,
+        /// The ID of the organization, if the daemon requires its certificate.
+        tls_of: Option<String>,
         /// The peer's chaincode address, as `host:port`.
         address: String,
     },
@@ -58,6 +65,7 @@ impl ChaincodeRuntime {
                 let (host, number) = network.address(daemon, port::DOCKER)?;
                 Ok(Self::Docker {
                     daemon: format!("tcp://{host}:{number}"),
+                    tls_of: runtime.tls.then(|| org.id.clone()),
                     address: address()?,
                 })
             }
@@ -96,6 +104,26 @@ impl ChaincodeRuntime {
         }
     }
 
+    /// Mounts the files with which the peer authenticates to its Docker daemon.
+    pub fn bind_certificate(&self, builder: RenderedBuilder, container: &str) -> RenderedBuilder {
+        let Self::Docker {
+            tls_of: Some(org), ..
+        } = self
+        else {
+            return builder;
+        };
+        DOCKER_TLS.into_iter().fold(builder, |builder, name| {
+            let item = reference(role::CHAINCODE, org, name);
+            builder.bind(
+                container,
+                &format!("{TLS_FOLDER}/{name}"),
+                item,
+                Delivery::Mounted,
+                Change::Roll,
+            )
+        })
+    }
+
     /// Returns the peer's environment variables for this runtime.
     pub fn variables(&self) -> Vec<(String, String)> {
         let mut all: Vec<(String, String)> = Vec::new();
@@ -116,8 +144,17 @@ impl ChaincodeRuntime {
             }
         }
         match self {
-            Self::Docker { daemon, .. } => {
+            Self::Docker { daemon, tls_of, .. } => {
                 set("CORE_VM_ENDPOINT", daemon.clone());
+                if tls_of.is_some() {
+                    set("CORE_VM_DOCKER_TLS_ENABLED", "true".to_owned());
+                    for (part, name) in ["CA", "CERT", "KEY"].into_iter().zip(DOCKER_TLS) {
+                        set(
+                            &format!("CORE_VM_DOCKER_TLS_{part}_FILE"),
+                            format!("{TLS_FOLDER}/{name}"),
+                        );
+                    }
+                }
                 // Use the network of the daemon's pod, where cluster DNS names resolve.
                 set("CORE_VM_DOCKER_HOSTCONFIG_NETWORKMODE", "host".to_owned());
             }

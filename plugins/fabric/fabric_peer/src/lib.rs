@@ -77,11 +77,16 @@ impl Plugin for Peer {
             }
         }
         let mut takes = takes_identity();
-        takes.push(SecretRequest {
-            role: role::STATE_DB.to_owned(),
-            item: PASSWORD.to_owned(),
-            phases: Vec::new(),
-        });
+        let [.., docker_key] = facts::DOCKER_TLS;
+        takes.extend(
+            [(role::STATE_DB, PASSWORD), (role::CHAINCODE, docker_key)].map(|(role, item)| {
+                SecretRequest {
+                    role: role.to_owned(),
+                    item: item.to_owned(),
+                    phases: Vec::new(),
+                }
+            }),
+        );
         Descriptor {
             options: container::with_variable_rules(
                 image::by_release(schema::of::<Options>(), REPOSITORY),
@@ -197,6 +202,7 @@ impl Plugin for Peer {
             builder = builder.env(CONTAINER, variable, password);
         }
         if runtime.uses_docker() {
+            builder = runtime.bind_certificate(builder, CONTAINER);
             let images = options.docker_images(network.release).join(" ");
             builder = builder.object(&json!({
                 "apiVersion": "v1", "kind": "ServiceAccount",

@@ -292,12 +292,14 @@ fn the_program_takes_the_place_of_the_script() {
 fn in_1_4_a_docker_daemon_runs_chaincode_that_dials_the_peer() {
     let mut topology = topology(Release::V1_4, 2);
     topology.subjects.push(daemon());
-    let host = runs(&json!({"kind": "docker"}));
+    let host = runs(&json!({"kind": "docker", "tls": true}));
     let options = json!({"chaincodeBuilder": "own/ccenv:1", "chaincodeGo": "own/baseos:1"});
     let rendered = rendered(topology, &host, &options).unwrap();
     let env = fixture::variables(&rendered, CONTAINER);
     for expected in [
         "CORE_VM_ENDPOINT=tcp://docker.org1:2375",
+        "CORE_VM_DOCKER_TLS_ENABLED=true",
+        "CORE_VM_DOCKER_TLS_KEY_FILE=/etc/docker-tls/docker-key.pem",
         "CORE_VM_DOCKER_HOSTCONFIG_NETWORKMODE=host",
         "CORE_PEER_CHAINCODELISTENADDRESS=0.0.0.0:7052",
         "CORE_PEER_CHAINCODEADDRESS=peer0.org1:7052",

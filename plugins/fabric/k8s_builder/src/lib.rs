@@ -175,6 +175,7 @@ impl K8sBuilder {
         }
         Runtime {
             kind: "k8s".to_owned(),
+            tls: false,
             builder: Some(Builder {
                 name: "k8s_builder".to_owned(),
                 path: PROGRAMS.to_owned(),
