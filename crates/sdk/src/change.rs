@@ -39,6 +39,9 @@ pub struct ChooseArguments {
     /// Whether the change goes to an output folder, so that every step would fail.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub offline: bool,
+    /// The open options that the user wants to close, and whose access rule has `byHook`. Close each one if that is safe, or else warn.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub closing: Vec<String>,
 }
 
 /// More arguments of the hook `choose-options`, for a plugin that must coordinate the restarts of its nodes.

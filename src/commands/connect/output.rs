@@ -73,6 +73,9 @@ impl Settings<'_> {
 
     /// Explains where the addresses work, and how to reach the chain from elsewhere.
     pub fn note_addresses(&self, printer: &Printer) {
+        if self.answer.endpoints.is_empty() {
+            return;
+        }
         let user = self.arguments.user.iter();
         let forward =
             suggest!("connect", self.chain.head.chain).with(user.flat_map(|user| ["--user", user]));

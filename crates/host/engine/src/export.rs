@@ -145,11 +145,13 @@ impl Export {
     }
 }
 
-/// Returns the subjects to export: this party's own nodes and organizations. Leaves out add-ons and the subject that represents the
+/// Returns the subjects to export: this party's own nodes and organizations. Leaves out private subjects, add-ons and the subject that represents the
 /// chain itself.
 fn own_subjects(subjects: &[Subject]) -> impl Iterator<Item = &Subject> {
     subjects.iter().filter(|subject| {
+        let extra: Value = serde_json::from_str(&subject.extra).unwrap_or_default();
         !subject.foreign
+            && extra.get("private") != Some(&Value::Bool(true))
             && subject.kind != "chain"
             && chain_runtime::addon::addon_of(subject).is_none()
     })

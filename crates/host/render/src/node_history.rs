@@ -67,18 +67,22 @@ impl NodeSpecs {
 
     /// Returns the settings of one service of a node, or `None` if the revision lacks the node or the service.
     ///
-    /// Looks up the node by name first. If the revision does not list that name, uses the unnamed node entry at position `index`.
+    /// Looks up the node by name first. If the revision does not list that name, uses the unnamed node entry at position `index`. A
+    /// node without an `index`, which an option of the stack adds, has the chain-wide settings.
     pub fn service(
         &self,
         node: &Subject,
-        index: usize,
+        index: Option<usize>,
         service: &ResolvedService,
     ) -> Option<NodeService<'_>> {
+        let shared = self.services.get(&service.key())?;
+        let Some(index) = index else {
+            return (node.kind == "node").then_some(NodeService { shared, own: None });
+        };
         let entry = match self.indexes.get(&node.name) {
             Some(index) => self.entries.get(*index),
             None => self.entries.get(index).filter(|entry| entry.name.is_none()),
         }?;
-        let shared = self.services.get(&service.key())?;
         Some(NodeService {
             shared,
             own: entry.services.get(&service.key()),

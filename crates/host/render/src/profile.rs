@@ -12,7 +12,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use chain_model::object::{get, text};
+use chain_model::object::{get, list, text};
 use chain_model::spec::names::quantity;
 use chain_model::spec::{ChainSpec, LoadedSpec};
 use chain_model::state::Revision;
@@ -35,6 +35,7 @@ pub const KEYWORD: &str = "x-chain-profiles";
 /// One setting of a profile. All paths are JSON pointers below `spec`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
+#[allow(clippy::struct_excessive_bools, reason = "each is a key")]
 pub struct Rule {
     /// The JSON pointer of the setting. A `*` segment matches every entry of a list.
     path: String,
@@ -55,6 +56,9 @@ pub struct Rule {
     /// If true, the rule's value is applied only when a chain is created. Existing chains are not checked against the rule.
     #[serde(default)]
     create_only: bool,
+    /// If true, closing the old defaults leaves this value to the hook `choose-options`, which can observe the nodes.
+    #[serde(default)]
+    by_hook: bool,
     /// A subject kind, such as `node`. If set, the rule is compared with the number of such subjects instead of the value at `path`.
     count: Option<String>,
     #[serde(default)]
@@ -77,6 +81,7 @@ enum Comparison {
     Equal,
     AtLeast,
     AtMost,
+    Excludes,
 }
 
 impl Comparison {
@@ -93,6 +98,9 @@ impl Comparison {
             Self::Equal => unquoted(actual) == unquoted(expected),
             Self::AtLeast => amounts.is_some_and(|(amount, limit)| amount >= limit),
             Self::AtMost => amounts.is_some_and(|(amount, limit)| amount <= limit),
+            Self::Excludes => !list(actual, &[])
+                .iter()
+                .any(|item| list(expected, &[]).contains(item)),
         }
     }
 }

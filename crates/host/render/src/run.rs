@@ -34,7 +34,7 @@ use chain_process::log_target::STEP;
 use chain_runtime::contract::{Diagnostic, Rendered, Severity, Subject, Topology};
 use chain_runtime::{PluginError, Runtime, Session};
 
-pub use call::node_of;
+pub use call::{is_added_by_option, node_of};
 pub use inputs::{CallOrder, Renewal, RunInputs};
 
 /// The stored state of the chain before the run.

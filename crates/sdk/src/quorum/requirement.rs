@@ -8,7 +8,7 @@ pub const SPREAD_GROUP: &str = "chain.dev/spread-group";
 
 /// A condition that must hold, in addition to the quorums, for transactions to commit. The hook `quorum` can return these in an optional
 /// list `requirements`, next to `quorums`. The host uses them to report which failures a chain survives. Unlike a quorum, a requirement
-/// never blocks a change.
+/// never refuses a change. It only paces the restarts in the rollout group of the voters.
 ///
 /// ```
 /// use chain_plugin_sdk::quorum::{Condition, Requirement};

@@ -299,9 +299,13 @@ fn host_matches(pattern: &str, host: &str) -> bool {
 fn backend_matches(backend: &Value, inside: ServicePort<'_>) -> bool {
     let text = |path: &str| backend.pointer(path).and_then(Value::as_str);
     let number = backend.pointer("/port/number").and_then(Value::as_u64);
-    // An Ingress that routes to the Service port `PORT-proxy` also counts as a route to `PORT`.
-    let is_port =
-        |name: &str| name == inside.port || name.strip_suffix("-proxy") == Some(inside.port);
+    // An Ingress that routes to the Service port `PORT-proxy` or `PORT-auth` also counts as a route to `PORT`.
+    let is_port = |name: &str| {
+        matches!(
+            name.strip_prefix(inside.port),
+            Some("" | "-proxy" | "-auth")
+        )
+    };
     text("/name") == Some(inside.service)
         && (text("/port/name").is_some_and(is_port) || number == Some(u64::from(inside.number)))
 }

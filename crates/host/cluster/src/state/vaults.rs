@@ -23,6 +23,8 @@ use chain_process::suggestion::{Suggestion, suggest};
 pub struct LostVault {
     /// The subject whose keys the Secret holds.
     pub subject: String,
+    /// Whether the subject has a pod, which may still have the keys.
+    pub has_pod: bool,
     /// The Secret's name.
     pub name: String,
     /// The Secret's namespace, and its cluster unless that is the primary cluster.
@@ -72,7 +74,7 @@ pub fn restore_hint(lost: &[LostVault]) -> String {
 
 /// Like [`restore_hint`], for a command that shows several chains.
 pub(crate) fn restore_hint_in(lost: &[LostVault], chain: Option<&str>) -> String {
-    let repair = lost.iter().find_map(|vault| {
+    let repair = lost.iter().filter(|vault| vault.has_pod).find_map(|vault| {
         let current = chain_model::state::head::key_repair(&vault.subject)?;
         Some(chain.map_or(current, |chain| {
             suggest!("repair", vault.subject, "--chain", chain)
@@ -145,6 +147,7 @@ pub fn lost<'a>(
             if let Some(state) = vault_state(there.get(&vault.name), vault) {
                 all.push(LostVault {
                     subject: subject.clone(),
+                    has_pod: remembered.pod,
                     name: vault.name.clone(),
                     place: location.to_string(),
                     state,

@@ -1,6 +1,7 @@
 //! Lets plugins set options whose values depend on the running chain, such as the time of an upgrade.
 
-use chain_model::state::Store;
+use chain_model::state::marks::OldDefaultsAnswer;
+use chain_model::state::{Head, Store};
 use chain_operate::operate::{CHOOSE_OPTIONS, StepExecutor, about};
 use chain_plugin_sdk::change::{ChooseArguments, Chosen, NodeArguments, NodeChange};
 use chain_plugin_sdk::container;
@@ -8,6 +9,7 @@ use chain_render::chain_update::Verb;
 use chain_render::exclusive::place_of;
 use chain_render::node_history::NodeSpecs;
 use chain_render::options::{is_secret, properties, validator};
+use chain_render::profile::access::Access;
 use chain_render::run::node_of;
 use chain_render::{ResolvedService, main_container};
 use serde::Deserialize;
@@ -80,6 +82,7 @@ impl<E: StepExecutor> OptionHooks<'_, E> {
         let (request, prepared) = (&self.request, &self.prepared);
         let outcome = &prepared.outcome;
         let (mut values, mut again) = (Vec::new(), false);
+        let open = self.left_to_hooks();
         // Call the hook for each service plugin, but not for the stack plugin. The spec stores a chosen value under the plugin's
         // role name, and the stack plugin has no role name.
         let due = self.hooks(CHOOSE_OPTIONS);
@@ -92,7 +95,13 @@ impl<E: StepExecutor> OptionHooks<'_, E> {
                 }
                 _ => None,
             };
-            let is_due = before.is_some() || applied.is_some() || nodes.is_some();
+            let prefix = place_of(service, "");
+            let closing: Vec<String> = open
+                .iter()
+                .filter_map(|path| Some(path.strip_prefix(&prefix)?.to_owned()))
+                .collect();
+            let is_due =
+                before.is_some() || applied.is_some() || nodes.is_some() || !closing.is_empty();
             let mut subjects = outcome.subjects.iter().filter(|_| is_due);
             let Some(subject) = subjects.find(|subject| subject.kind == about(operation)) else {
                 continue;
@@ -103,6 +112,7 @@ impl<E: StepExecutor> OptionHooks<'_, E> {
                 applied: applied.unwrap_or(&current).clone(),
                 allow_quorum_loss: request.options.allow_quorum_loss,
                 offline: self.is_offline,
+                closing,
             });
             if let (Some(fields), Value::Object(more)) = (arguments.as_object_mut(), json!(nodes)) {
                 fields.extend(more);
@@ -119,6 +129,24 @@ impl<E: StepExecutor> OptionHooks<'_, E> {
             }
         }
         Ok((values, again))
+    }
+
+    /// Returns the paths of the old defaults that the hooks should close, if this change records the answer "close".
+    fn left_to_hooks(&self) -> Vec<String> {
+        let closes = |head: &Head, newest| {
+            head.old_defaults_answer(newest) == Some(OldDefaultsAnswer::Close)
+        };
+        let (prepared, resolved) = (self.prepared, &self.request.resolved);
+        let was_open = prepared
+            .stored
+            .as_ref()
+            .is_some_and(|stored| !closes(&stored.head, stored.head.revision));
+        if !was_open || !closes(&prepared.head, prepared.revision.number) {
+            return Vec::new();
+        }
+        Access::of(&resolved.stack.plugin.descriptor)
+            .unwrap_or_default()
+            .left_to_hooks(resolved)
     }
 
     /// Builds the `nodes` argument of the plugin hook `choose-options`. For each node, the argument says how the plan differs from
@@ -151,10 +179,12 @@ impl<E: StepExecutor> OptionHooks<'_, E> {
             .iter()
             .filter(|node| !node.foreign && node.workload.is_some())
         {
-            let Some(index) = node_of(node, &prepared.outcome.subjects) else {
+            let index = node_of(node, &prepared.outcome.subjects);
+            if index.is_none() && node.kind != "node" {
                 continue;
-            };
-            let own = request.resolved.overrides.get(&(index, shared.key()));
+            }
+            let own =
+                index.and_then(|index| request.resolved.overrides.get(&(index, shared.key())));
             let service = own.unwrap_or(shared);
             if service.plugin.name() != shared.plugin.name() {
                 continue;

@@ -232,9 +232,7 @@ impl<S: Store> Versions<'_, S> {
         let (mut effects, mut refused, mut first) = (BTreeSet::new(), Vec::new(), None);
         for service in services(self.resolved) {
             for node in &nodes {
-                let Some(index) = node_of(node, self.subjects) else {
-                    continue;
-                };
+                let index = node_of(node, self.subjects);
                 let entry = planned.service(node, index, service);
                 let Some((entry, to)) = entry.zip(entry.and_then(image_of)) else {
                     continue;

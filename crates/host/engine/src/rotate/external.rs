@@ -7,8 +7,8 @@ use chain_model::spec::{ChainFile, NodeEntry, Nodes};
 use chain_model::state::PublicData;
 use chain_model::state::external_keys::{self, NextKey};
 use chain_render::options::from_text;
-use chain_render::run::node_of;
 use chain_render::run::replace::{ACTIVATE, GENERATE};
+use chain_render::run::{is_added_by_option, node_of};
 use chain_runtime::contract::Subject;
 use serde_json::Value;
 
@@ -129,7 +129,7 @@ pub(super) async fn activation(
         Some(Nodes::List(nodes)) => nodes,
         _ => chain
             .nodes()
-            .filter(|node| node.kind == subject.kind)
+            .filter(|node| node.kind == subject.kind && !is_added_by_option(node))
             .map(|_| NodeEntry::default())
             .collect(),
     };

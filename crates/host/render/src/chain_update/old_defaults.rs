@@ -95,7 +95,7 @@ impl Decision {
 
     /// Closes every value that may be closed automatically, and names the others.
     fn close_all(&mut self, open: &[OpenValue]) {
-        for value in open {
+        for value in open.iter().filter(|value| !value.by_hook) {
             self.close(value);
             match (&value.closed, &value.fix) {
                 (Some(_), _) => self.note(Severity::Info, format!("closing: {value}"), None),
@@ -159,10 +159,18 @@ fn decide(
         _ => recorded,
     };
     decision.answer = answer.filter(|_| answer != recorded);
-    let mut open = access.old_defaults(json!(resolved.spec), resolved);
-    open.retain(|value| resolved.listing(&value.path) != Some(true));
+    let open_in = |spec: &Resolved| {
+        let mut open = access.old_defaults(json!(spec.spec), spec);
+        open.retain(|value| resolved.listing(&value.path) != Some(true));
+        open
+    };
+    let mut open = open_in(resolved);
     if decision.answer == Some(Answer::Close) {
+        open.retain(|value| value.closed.is_some());
         decision.close_all(&open);
+        // A rule can depend on a value that has just been closed.
+        let closed = decision.apply(resolved);
+        decision.close_all(&open_in(closed.as_ref().unwrap_or(resolved)));
         return Ok(decision);
     }
     let is_closable = |value: &&OpenValue| value.closed.is_some();

@@ -143,15 +143,11 @@ pub(super) async fn check_returning<S: Store>(
         return Ok(());
     };
     let history = NodeSpecs::read_all(store, head.revision).await?;
-    for (node, index) in returning
-        .into_iter()
-        .filter_map(|node| Some((node, node_of(node, subjects)?)))
-    {
+    for node in returning {
+        let index = node_of(node, subjects);
         for shared in &resolved.services {
-            let service = resolved
-                .overrides
-                .get(&(index, shared.key()))
-                .unwrap_or(shared);
+            let own = index.and_then(|index| resolved.overrides.get(&(index, shared.key())));
+            let service = own.unwrap_or(shared);
             let earlier = history.iter().find_map(|specs| {
                 let old = specs
                     .service(node, index, service)?

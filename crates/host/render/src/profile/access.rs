@@ -35,6 +35,8 @@ pub struct OpenValue {
     reason: String,
     /// The value that closes the setting, or `None` if only the user may set it.
     pub closed: Option<Value>,
+    /// Whether only a plugin's hook knows if closing is safe.
+    pub by_hook: bool,
     /// How the user closes the setting.
     pub fix: Fix,
     /// The flag of `apply` that requests the open value.
@@ -73,6 +75,16 @@ impl Access {
         let mut open = violated(&self.old_defaults, spec, resolved);
         open.retain(|value| !value.path.starts_with("/nodes/"));
         open
+    }
+
+    /// Returns the paths of the old defaults that only a hook can close. Omits those that the user has set with a flag.
+    pub fn left_to_hooks(&self, resolved: &Resolved) -> Vec<String> {
+        let open = self
+            .old_defaults(serde_json::json!(resolved.spec), resolved)
+            .into_iter();
+        let left =
+            open.filter(|value| value.by_hook && resolved.listing(&value.path) != Some(true));
+        left.map(|value| value.path).collect()
     }
 
     /// Returns the values of a stored spec that let a stranger spend, vote or administer.
@@ -124,6 +136,7 @@ fn violated(rules: &[Rule], spec: Value, resolved: &Resolved) -> Vec<OpenValue> 
             let may_close = !rule.check_only && tree.may_set(&path, &rule.value);
             open.push(OpenValue {
                 closed: may_close.then(|| rule.value.clone()),
+                by_hook: rule.by_hook,
                 fix: fix_for(&rule.value),
                 opening_flag: match fix_for(&actual) {
                     Fix::Flag(flag) if !actual.is_null() => Some(flag),

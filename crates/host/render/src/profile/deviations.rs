@@ -66,6 +66,7 @@ pub fn check(
                 Comparison::Equal => "",
                 Comparison::AtLeast => "at least ",
                 Comparison::AtMost => "at most ",
+                Comparison::Excludes => "without ",
             };
             let actual = if actual.is_null() {
                 "not set".to_owned()
@@ -95,6 +96,7 @@ fn count(subjects: &[Subject], kind: &str, per_parent: bool) -> Option<(u32, u32
     for subject in subjects
         .iter()
         .filter(|subject| subject.kind == kind && !(per_parent && subject.foreign))
+        .filter(|subject| !crate::run::is_added_by_option(subject))
     {
         *groups
             .entry(subject.parent.as_ref().filter(|_| per_parent))

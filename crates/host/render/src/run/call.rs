@@ -98,6 +98,12 @@ impl Run<'_> {
     }
 }
 
+/// Returns whether an option of the stack adds a node, which then has no entry in `spec.nodes`.
+pub fn is_added_by_option(node: &Subject) -> bool {
+    let extra: Value = serde_json::from_str(&node.extra).unwrap_or_default();
+    chain_model::object::text(&extra, &["from"]).starts_with("/options/")
+}
+
 /// Finds the node that a subject belongs to, and returns the node's index in `spec.nodes`. Reads the index from the JSON pointer
 /// `extra.from`, such as `/nodes/2`. If the subject has no such pointer, tries its ancestors.
 pub fn node_of(subject: &Subject, subjects: &[Subject]) -> Option<usize> {

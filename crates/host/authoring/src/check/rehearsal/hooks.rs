@@ -124,8 +124,7 @@ fn arguments(
         CHOOSE_OPTIONS => json!(change::ChooseArguments {
             before: options.clone(),
             applied: options,
-            allow_quorum_loss: false,
-            offline: false,
+            ..change::ChooseArguments::default()
         }),
         HEALTH => json!(health::Arguments {
             running: Some(ready),

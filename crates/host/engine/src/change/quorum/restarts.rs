@@ -236,6 +236,21 @@ impl Plan {
             }
             limits.extend(Some(limit).filter(|limit| !limit.members.is_empty()));
         }
+        for requirement in &view.needs.requirements {
+            let needed = self.own_subjects().filter(|node| {
+                is_up(&node.id) && Need::Requirement(requirement).involves(&node.id)
+            });
+            let needed = needed
+                .filter(|node| {
+                    view.needs
+                        .quorums
+                        .iter()
+                        .all(|quorum| !quorum.voters.contains(&node.id))
+                })
+                .filter_map(workload)
+                .filter(|place| members.contains(place));
+            limits.extend(requirement_limits(needed.collect(), members, down));
+        }
         let broken = broken.iter().filter_map(|id| places.get(id).cloned());
         Ok((limits, broken.collect()))
     }
@@ -324,9 +339,58 @@ impl Plan {
     }
 }
 
+/// Returns the limits that keep a requirement met while `members` restart. The `needed` members restart one at a time. If none of them is
+/// ready, as when they are new, the others wait, because they may still do that work.
+fn requirement_limits(
+    needed: BTreeSet<ObjectId>,
+    members: &BTreeSet<ObjectId>,
+    down: &BTreeSet<ObjectId>,
+) -> Vec<DownLimit> {
+    let limit = |members, most| DownLimit {
+        members,
+        most,
+        why: String::new(),
+    };
+    let is_unmet = !needed.is_empty() && needed.is_subset(down);
+    let waiting = members.difference(&needed).filter(|_| is_unmet);
+    let waiting = waiting.map(|other| {
+        limit(
+            needed.iter().chain([other]).cloned().collect(),
+            needed.len(),
+        )
+    });
+    let mut limits: Vec<DownLimit> = waiting.collect();
+    limits.extend((!needed.is_empty()).then(|| limit(needed, 1)));
+    limits
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_rollout_leaves_a_needed_node_running() {
+        let ids = |names: &str| -> BTreeSet<ObjectId> {
+            let id = |name: char| ObjectId {
+                name: name.to_string(),
+                group: String::new(),
+                kind: String::new(),
+                namespace: String::new(),
+                cluster: String::new(),
+            };
+            names.chars().map(id).collect()
+        };
+        let limits = |down: &str| -> Vec<_> {
+            let limits = requirement_limits(ids("ab"), &ids("abv"), &ids(down));
+            limits
+                .into_iter()
+                .map(|limit| (limit.members, limit.most))
+                .collect()
+        };
+        assert_eq!(limits("a"), [(ids("ab"), 1)]);
+        assert_eq!(limits("ab"), [(ids("abv"), 2), (ids("ab"), 1)]);
+        assert!(requirement_limits(ids(""), &ids("v"), &ids("")).is_empty());
+    }
 
     #[test]
     fn parties_that_start_together_get_different_turns() {
