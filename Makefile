@@ -103,7 +103,6 @@ test-js: plugins
 
 ## lint                Check formatting, and run cargo-deny, clippy, go vet, oxlint, ruff, ty, shellcheck and actionlint; warnings are errors
 # In the workspace, the plugins enable SDK features that the release binary lacks, so the SDK is also checked alone.
-# filter.js predates oxlint, and any edit of it restarts the nodes of existing chains.
 .PHONY: lint
 lint: setup-quietly
 	cargo fmt --all --check
@@ -120,7 +119,7 @@ lint: setup-quietly
 		set -x; cargo fmt --manifest-path sample-plugins/Cargo.toml --all --check; fi
 	$(call if_installed,gofmt,files=$$(gofmt -l tests packaging) && [[ -z $$files ]])
 	$(call if_installed,go,make --no-print-directory vet GO_MODULES='tests/bench/tools tests/real')
-	$(call if_installed,oxlint,oxlint --deny-warnings --ignore-pattern filter.js crates plugins sample-plugins src tests/real)
+	$(call if_installed,oxlint,oxlint --deny-warnings crates plugins sample-plugins src tests/real)
 	@for script in $(SCRIPTS); do bash -n "$$script"; done
 	$(call if_installed,ruff,ruff check --no-cache packaging)
 	$(call if_installed,ty,ty check --python-version 3.10 --error-on-warning packaging/action.py packaging/image.py packaging/notices.py)

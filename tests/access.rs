@@ -8,6 +8,9 @@ use tempfile::{TempDir, tempdir};
 
 use crate::support::launcher;
 
+#[path = "access/applications.rs"]
+mod applications;
+
 /// Returns the standard output and the standard error of a command that exits with `code`.
 fn run(home: &TempDir, line: &str, code: i32) -> (String, String) {
     let mut command = launcher::command(home);
@@ -46,7 +49,7 @@ fn open_ports(flags: &str) -> [Vec<u64>; 2] {
 #[test]
 fn a_new_chain_opens_only_what_the_user_requests() {
     let all = "--stack quorum --privacy tessera --explorer cakeshop --monitor prometheus --expose-type LoadBalancer";
-    let cases: [(&str, &[u64], &[u64]); 10] = [
+    let cases: [(&str, &[u64], &[u64]); 11] = [
         ("", &[], &[]),
         ("--release 6.7", &[], &[]),
         ("--stack evm", &[], &[]),
@@ -57,13 +60,18 @@ fn a_new_chain_opens_only_what_the_user_requests() {
         (
             "--stack evm --ingress one-to-one --ingress-host a.example",
             &[],
-            &[8546, 8555],
+            &[8565, 8566],
         ),
         (all, &[9001, 30303], &[]),
         (
             &format!("{all} --publish-rpc --publish-monitor"),
             &[8545, 8546, 9001, 9090, 30303],
-            &[8546, 8555, 9090],
+            &[8565, 8566, 9090],
+        ),
+        (
+            "--stack evm --expose-type NodePort --publish-rpc --rpc-auth=false",
+            &[8545, 8546, 8547, 30303],
+            &[8546, 8547, 8555],
         ),
     ];
     for (flags, published, admitted) in cases {

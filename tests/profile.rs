@@ -125,9 +125,9 @@ fn a_pod_label_opens_no_operations_port_of_fabric() {
 fn a_new_production_chain_keeps_rpc_inside_the_cluster() {
     let home = tempdir().unwrap();
     for (flags, expected) in [
-        ("--stack evm", &["p2p"][..]),
+        ("--stack evm", &["p2p", "p2p", "p2p"][..]),
         (
-            "--stack evm --expose-peers-only=false",
+            "--stack evm --expose-peers-only=false --rpc-nodes 0",
             &["graphql", "p2p", "rpc", "ws"],
         ),
         (

@@ -82,7 +82,15 @@ async fn a_bad_image_is_marked_and_rolled_back() {
 async fn a_rollback_names_the_port_that_it_publishes() {
     let admin = plane().namespace("rollback-publishes").await;
     let tool = Tool::new(&admin.namespace);
-    tool.run("create demo --stack evm --nodes 1 --expose-type NodePort --publish-rpc");
+    tool.run(
+        "create demo --stack evm --nodes 1 --expose-type NodePort --publish-rpc --rpc-auth=false",
+    );
+    let bundle = text(
+        &tool
+            .output("export demo --party alpha --host 192.0.2.1")
+            .stdout,
+    );
+    assert!(bundle.contains("node0") && !bundle.contains("rpc-client"));
     tool.run("apply demo --publish-rpc=false");
     let output = tool.output("rollback demo");
     tool.run("delete demo --purge -y");

@@ -41,7 +41,7 @@ func production(name string, n network) network {
 		if n.protocol == "fabric" {
 			spec["options"].(object)["profile"] = "production"
 		} else {
-			spec["options"] = object{"profile": "production"}
+			spec["options"] = object{"profile": "production", "rpcNodes": 0}
 			spec["services"].(object)["client"].(object)["options"] = object{"metrics": true}
 		}
 		return spec

@@ -29,8 +29,13 @@ fn a_closed_chain_survives_a_rollback_and_a_restore_names_what_it_opens() {
     services().assert_lacks("NodePort");
     world.succeed("doctor").unwrap();
     let rollback = world.succeed("rollback 1").unwrap().output;
-    rollback.assert_contains("spec.options.publishExecutor keeps its closed value");
+    rollback.assert_contains("spec.options.clientsFrom keeps its closed value");
     services().assert_lacks("NodePort");
+    let exposed = world
+        .user
+        .output("apply c67 --expose-type NodePort --dry-run")
+        .2;
+    exposed.assert_contains("spec.options.publishExecutor keeps its closed value");
 
     world.succeed("delete --purge").unwrap();
     let restore = world.succeed("restore").unwrap().output;

@@ -11,7 +11,7 @@ use super::{PLANE, RUNTIME, wait_until};
 use crate::support::operator::Operator;
 
 const PRODUCTION: &str =
-    "stack: evm, options: {profile: production}, storage: {class: local, size: 1Gi}";
+    "stack: evm, options: {profile: production, rpcNodes: 0}, storage: {class: local, size: 1Gi}";
 
 /// A chain with a placement constraint that version 0.2.0 rendered.
 static CONSTRAINED: Chain = created(
@@ -19,7 +19,7 @@ static CONSTRAINED: Chain = created(
     Stack::Qbft,
     "node0 node1 node2 node3 node4",
     concat!(
-        "stack: evm, nodes: 5, options: {profile: production}, storage: {class: local, size: 1Gi}, ",
+        "stack: evm, nodes: 5, options: {profile: production, rpcNodes: 0}, storage: {class: local, size: 1Gi}, ",
         "patches: [{target: {kind: StatefulSet}, patch: {spec: {template: {spec: {topologySpreadConstraints: [{",
         "labelSelector: {matchLabels: {chain.dev/spread-group: node}}, maxSkew: 1, minDomains: 3, nodeTaintsPolicy: Honor, ",
         "topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule}]}}}}}]"

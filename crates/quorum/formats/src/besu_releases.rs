@@ -60,6 +60,10 @@ pub enum Feature {
     PriceWithoutSampling,
     /// Besu's layered transaction pool includes zero-price transactions in blocks, even if the sender has no balance.
     FreeLayeredPool,
+    /// The flag `--rpc-ws-max-active-connections`.
+    WebSocketLimit,
+    /// May keep recent blocks in the heap by default, regardless of their size.
+    BlockCache,
 }
 
 /// The impact on a node when a release removes a setting.
@@ -95,6 +99,7 @@ pub const CONTRACT_PERMISSIONING: &str = "contract permissioning";
 #[rustfmt::skip]
 static RELEASES: &[(Version, Change)] = &[
     (v(20, 10, 0), Adds(F::CalendarVersions)),
+    (v(21, 1, 2), Adds(F::WebSocketLimit)),
     (v(22, 10, 0), Adds(F::ZeroBaseFee)),
     (v(22, 10, 3), Adds(F::LogRange)),
     (v(23, 4, 0), Adds(F::SavedPool)),
@@ -147,6 +152,7 @@ static RELEASES: &[(Version, Change)] = &[
     (v(26, 7, 0), Adds(F::PriceWithoutSampling)),
     (v(26, 7, 1), Adds(F::FreeLayeredPool)),
     (v(26, 8, 0), Removes("Xv5-discovery-enabled", Replaced("discovery-mode"))),
+    (v(26, 9, 0), Adds(F::BlockCache)),
     (v(26, 10, 0), Database(Some("bonsai"), "revert-code-format")),
 ];
 

@@ -39,6 +39,7 @@ pub fn descriptor(
 
 /// Calls the callback (`of`) for each of this party's nodes, and collects the results. Skips nodes that are not in the same cluster as the
 /// explorer or monitor pod (`here`). The callback receives the node, and the host and port that the pod uses to reach it.
+/// For the port `rpc`, also skips the nodes that serve no applications.
 ///
 /// Fails if a node has no port named `port`.
 pub fn map_own_nodes<T>(
@@ -47,7 +48,11 @@ pub fn map_own_nodes<T>(
     port: &str,
     of: impl Fn(&Subject, &str, u16) -> T,
 ) -> Result<Vec<T>, Diagnostics> {
-    let near = nodes.own().filter(|node| node.cluster == here.cluster);
+    let is_open = |node: &&Subject| port != "rpc" || nodes.serves_applications(node);
+    let near = nodes
+        .own()
+        .filter(is_open)
+        .filter(|node| node.cluster == here.cluster);
     near.map(|node| {
         let (host, port) = nodes.address(Some(here), node, port)?;
         Ok(of(node, &host, port))

@@ -13,6 +13,7 @@
 pub mod accept;
 pub mod admission;
 pub mod alloc;
+pub mod api_keys;
 pub mod auxiliary_pod;
 pub mod bft;
 pub mod block_timing;
@@ -45,6 +46,7 @@ pub mod restart_validators;
 pub mod resync;
 pub mod rotation;
 pub mod rpc;
+pub mod rpc_policy;
 pub mod rpc_proxy;
 pub mod static_peers;
 pub mod timeout;

@@ -14,6 +14,8 @@ use crate::{Extra, P2P, RAFT_ENDPOINT, RAFT_PORT};
 pub struct Nodes {
     /// The topology's `extra`: services and options.
     pub extra: Extra,
+    /// Whether this party has nodes that only serve applications.
+    pub has_rpc_nodes: bool,
     nodes: plugin_pods::Nodes,
 }
 
@@ -28,10 +30,18 @@ impl Deref for Nodes {
 impl Nodes {
     /// Creates the ordered node list from a topology.
     pub fn new(topology: Topology) -> Self {
+        let (extra, nodes) = (Extra::of(&topology), plugin_pods::Nodes::new(topology));
+        let has_rpc_nodes = nodes.own().any(is_rpc_node);
         Self {
-            extra: Extra::of(&topology),
-            nodes: plugin_pods::Nodes::new(topology),
+            extra,
+            has_rpc_nodes,
+            nodes,
         }
+    }
+
+    /// Returns whether applications use a node. If the chain has RPC nodes, they use no others.
+    pub fn serves_applications(&self, node: &Subject) -> bool {
+        !self.has_rpc_nodes || is_rpc_node(node)
     }
 
     /// Returns whether a node was created together with the chain, so that the genesis block can list it.
@@ -146,6 +156,11 @@ pub fn node_option(node: &Subject, name: &str) -> Option<Value> {
 /// Returns whether a node is an initial validator, which is the case unless it has the option `validator: false`.
 pub fn is_initial_validator(node: &Subject) -> bool {
     node_option(node, "validator") != Some(Value::Bool(false))
+}
+
+/// Returns whether a node has the option `rpc: true`. Such a node serves applications, and never votes.
+pub fn is_rpc_node(node: &Subject) -> bool {
+    node_option(node, "rpc") == Some(Value::Bool(true))
 }
 
 #[cfg(test)]

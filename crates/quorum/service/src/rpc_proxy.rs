@@ -5,19 +5,15 @@
 //! unready while the node is behind, and closes keep-alive connections before the node stops.
 
 use chain_plugin_sdk::descriptor::{Image, Port};
-use chain_plugin_sdk::{
-    CallContext, Change, Delivery, Diagnostic, RenderedBuilder, Subject, warning,
-};
+use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, RenderedBuilder, Subject};
 use serde_json::{Value, json};
 
 use crate::nodes::min_peers;
-use crate::{CHAIN, Extra, Nodes, container};
+use crate::rpc_policy::Policy;
+use crate::{CHAIN, Extra, Nodes, api_keys, container};
 
 /// The name of the proxy's container, image and port. The port's `purpose` field has this value too.
 pub const NAME: &str = "rpc-proxy";
-
-/// The default of the stack option `rpcApis`.
-pub const APPLICATION_APIS: [&str; 4] = ["eth", "net", "web3", "txpool"];
 
 /// The default CPU request of both the proxy and the client. If the proxy requested less than the client, it would delay each request on a
 /// busy Kubernetes node. With this value, four blockchain nodes fit into a cluster with two CPUs.
@@ -26,44 +22,29 @@ pub const CPU_REQUEST: &str = "125m";
 /// The folder of [`FILES`] in the container.
 const FOLDER: &str = "/etc/rpc-proxy";
 
-const FILES: [(&str, &str); 4] = [
+const FILES: [(&str, &str); 11] = [
+    ("client.js", include_str!("rpc_proxy/client.js")),
+    ("filter.conf", include_str!("rpc_proxy/filter.conf")),
     ("filter.js", include_str!("rpc_proxy/filter.js")),
+    ("keys.conf", include_str!("rpc_proxy/keys.conf")),
+    ("keys.js", include_str!("rpc_proxy/keys.js")),
+    ("logs.js", include_str!("rpc_proxy/logs.js")),
     ("nginx.conf", include_str!("rpc_proxy/nginx.conf")),
     ("readiness.js", include_str!("rpc_proxy/readiness.js")),
     ("start.sh", include_str!("rpc_proxy/start.sh")),
+    ("websocket.conf", include_str!("rpc_proxy/websocket.conf")),
+    ("websocket.sh", include_str!("rpc_proxy/websocket.sh")),
 ];
 
-/// The filter of a node that refuses the methods that sign with its account. It has its own file, because an edit of `filter.js` would
-/// restart the nodes of every chain.
-const FILTER_WITHOUT_SIGNING: &str = concat!(
-    include_str!("rpc_proxy/signing.js"),
-    include_str!("rpc_proxy/filter.js")
-);
+/// The name of the file with the digests of the API keys, and its path in the container.
+const DIGESTS: (&str, &str) = ("rpc-proxy-digests", "/etc/rpc-clients/digests");
 
-/// The namespaces that administer a node, vote, or sign with its account.
-const ADMIN_APIS: [&str; 12] = [
-    "admin",
-    "clique",
-    "debug",
-    "ibft",
-    "istanbul",
-    "miner",
-    "perm",
-    "personal",
-    "plugins",
-    "qbft",
-    "quorumPermission",
-    "raft",
+/// The purpose and the number of each client port, and the number at which the proxy serves it to the holders of an API key.
+const AUTHENTICATED: [(&str, u16, u16); 3] = [
+    ("rpc", 8545, 8565),
+    ("ws", 8546, 8566),
+    ("graphql", 8547, 8567),
 ];
-
-/// Whether the proxy forwards the methods that sign with the node's account.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Signing {
-    /// The client has no account, or the user has asked for these methods.
-    Forwarded,
-    /// The proxy refuses the methods.
-    Refused,
-}
 
 /// How many seconds the client keeps serving requests after its pod starts to terminate. In this time, Services remove the pod, and open
 /// connections reach the proxy's `keepalive_time`. The kubelet stops the proxy only after the client has exited.
@@ -91,99 +72,94 @@ pub fn is_enabled(extra: &Extra) -> bool {
     extra.options.get("rpcProxy") == Some(&Value::Bool(true))
 }
 
-/// Returns whether the proxy also takes over the node's own JSON-RPC port. That port then no longer offers the administrative methods.
-pub fn guards_node(extra: &Extra) -> bool {
-    is_enabled(extra) && extra.options.get("rpcAdmin") == Some(&Value::Bool(false))
-}
-
-/// Returns the loopback address and port on which the client must serve HTTP JSON-RPC when the proxy uses the default port. Returns `None`
-/// if the client keeps the default port. The two need different port numbers, because Besu checks at startup that its port is free on all
-/// addresses.
-pub fn client_address(extra: &Extra) -> Option<(&'static str, &'static str)> {
-    guards_node(extra).then_some(("127.0.0.1", "8544"))
-}
-
-/// The namespaces that applications may call, separated by commas. `None` if the proxy is disabled.
-pub fn apis(extra: &Extra) -> Option<String> {
-    let listed = extra.options.get("rpcApis").and_then(Value::as_array);
-    let names = listed.map_or_else(
-        || APPLICATION_APIS.to_vec(),
-        |names| names.iter().filter_map(Value::as_str).collect(),
-    );
-    is_enabled(extra).then(|| names.join(","))
-}
-
-/// Returns whether WebSocket must not serve a namespace. WebSocket bypasses the proxy, so it may serve an administrative namespace only
-/// with `rpcAdmin`, or if `rpcApis` lists it.
-pub fn is_closed_on_websocket(extra: &Extra, namespace: &str) -> bool {
-    let is_it = |name: &str| name.eq_ignore_ascii_case(namespace.trim());
-    guards_node(extra)
-        && ADMIN_APIS.into_iter().any(is_it)
-        && !apis(extra).is_some_and(|listed| listed.split(',').any(is_it))
-}
-
-/// Returns the warning about the namespaces that the user's settings name, but that WebSocket does not serve.
-pub fn websocket_warning(closed: &[String]) -> Option<Diagnostic> {
-    (!closed.is_empty()).then(|| {
-        let names = closed.join(", ");
-        let message = format!("WebSocket does not serve {names}, because `rpcAdmin` is off");
-        warning("websocket-apis", "/extraArgs", message)
-            .hint("to serve a namespace to all applications, add it to `rpcApis`")
+/// Returns the proxy's port that leads to `port` and requires an API key, if there is one.
+pub fn authenticated(port: &Port) -> Option<Port> {
+    let mut all = AUTHENTICATED.into_iter();
+    let (_, _, number) =
+        all.find(|(purpose, inner, _)| port.purpose == *purpose && port.number == *inner)?;
+    Some(Port {
+        name: format!("{}-auth", port.name),
+        number,
+        ..port.clone()
     })
 }
 
 /// Adds the proxy's files to the client's output for the chain, if the proxy is enabled.
-pub fn add_files(builder: RenderedBuilder, nodes: &Nodes) -> RenderedBuilder {
-    let files = FILES.iter().filter(|_| is_enabled(&nodes.extra));
-    files.fold(builder, |builder, (name, text)| {
+pub fn add_files(
+    builder: RenderedBuilder,
+    nodes: &Nodes,
+    at: &CallContext<'_>,
+) -> Result<RenderedBuilder, Diagnostics> {
+    if !is_enabled(&nodes.extra) {
+        return Ok(builder);
+    }
+    let builder = builder.file(DIGESTS.0, api_keys::digests(nodes, at)?);
+    Ok(FILES.iter().fold(builder, |builder, (name, text)| {
         builder.file(&format!("{NAME}-{name}"), *text)
-    })
+    }))
 }
 
-/// Adds the container `client` to the pod of a node, and the proxy if it is enabled.
+/// Adds the container `client` with its `ports` to the pod of a node. Also adds the proxy, if the node has a `policy`.
 pub fn add_containers(
     builder: RenderedBuilder,
-    mut client: Value,
+    (mut client, ports): (Value, &[Port]),
     nodes: &Nodes,
     node: &Subject,
     at: &CallContext<'_>,
-    signing: Signing,
+    policy: Option<&Policy>,
 ) -> RenderedBuilder {
-    if let Some(fields) = client.as_object_mut().filter(|_| is_enabled(&nodes.extra)) {
-        let drain = json!({"preStop": {"sleep": {"seconds": DRAIN_SECONDS}}});
-        fields.insert("lifecycle".to_owned(), drain);
-        // Declare the proxy's port on the client's container. Before Kubernetes 1.33, Services do not resolve the port names of
-        // sidecars.
-        if let Value::Array(ports) = fields.entry("ports").or_insert_with(|| json!([])) {
-            ports.extend(container::ports(&[port()]));
+    let (Some(policy), Some(fields)) = (policy, client.as_object_mut()) else {
+        return builder.container(&client);
+    };
+    let drain = json!({"preStop": {"sleep": {"seconds": DRAIN_SECONDS}}});
+    fields.insert("lifecycle".to_owned(), drain);
+    // The Service `<chain>-rpc` leads to the pods that declare its ports. So a validator leaves it with its restart, after the RPC nodes
+    // are ready. The client's container declares them, because Services resolve the port names of sidecars only since Kubernetes 1.33.
+    if let Value::Array(declared) = fields.entry("ports").or_insert_with(|| json!([])) {
+        if policy.apis.is_empty() {
+            declared.retain(|port| port.get("name").is_none_or(|name| name != "ws"));
+        } else {
+            let own = [port()]
+                .into_iter()
+                .chain(ports.iter().filter_map(authenticated));
+            declared.extend(container::ports(&own.collect::<Vec<_>>()));
         }
     }
-    add_sidecar(builder.container(&client), nodes, node, at, signing)
+    add_sidecar(builder.container(&client), nodes, node, at, policy)
 }
 
-/// Adds the proxy to the pod of a node, if it is enabled.
+/// Adds the proxy to the pod of a node.
 pub fn add_sidecar(
     builder: RenderedBuilder,
     nodes: &Nodes,
     node: &Subject,
     at: &CallContext<'_>,
-    signing: Signing,
+    policy: &Policy,
 ) -> RenderedBuilder {
-    let Some(apis) = apis(&nodes.extra) else {
-        return builder;
-    };
     // Require at least one peer if the node joins a running network. Without a peer, such a node cannot be in sync, even if it is the only
     // node in this chain's spec.
     let joins = crate::bootnodes::node_joins_network(nodes, at.host, node);
     let peers = min_peers(nodes, node).max(joins.into());
-    let mut environment = vec![
-        json!({"name": "PORT", "value": port().number.to_string()}),
-        json!({"name": "RPC_APIS", "value": apis}),
-        json!({"name": "MIN_PEERS", "value": peers.to_string()}),
+    let if_set = |is_set: bool, value: &str| is_set.then(|| value.to_owned());
+    let variables = [
+        ("PORT", Some(port().number.to_string())),
+        ("RPC_APIS", Some(policy.apis.join(","))),
+        ("MIN_PEERS", Some(peers.to_string())),
+        (
+            "CLIENT_PORT",
+            policy.client_address().map(|(_, port)| port.to_owned()),
+        ),
+        ("ONLY_RPC_APIS", if_set(policy.is_exact, "true")),
+        ("WEBSOCKET", if_set(policy.has_websocket, "true")),
+        ("SIGNING", if_set(policy.refuses_signing, "refused")),
+        ("LIMIT_LOGS", if_set(policy.limits_logs, "true")),
     ];
-    environment.extend(
-        client_address(&nodes.extra).map(|(_, port)| json!({"name": "CLIENT_PORT", "value": port})),
-    );
+    let environment: Vec<Value> = variables
+        .into_iter()
+        .filter_map(|(name, value)| {
+            Some(json!({"name": name, "value": value.filter(|value| !value.is_empty())?}))
+        })
+        .collect();
     let proxy = json!({
         "name": NAME,
         "image": at.image(NAME),
@@ -206,17 +182,17 @@ pub fn add_sidecar(
         "initContainers": [proxy],
         "volumes": [{"name": NAME, "emptyDir": {}}],
     }}));
+    let digests = at.own_of(CHAIN, DIGESTS.0);
+    let builder = builder.bind(NAME, DIGESTS.1, digests, Delivery::Live, Change::Wait);
     FILES.iter().fold(builder, |builder, (name, _)| {
-        let (stored, path) = (format!("{NAME}-{name}"), format!("{FOLDER}/{name}"));
-        let (builder, file) = if signing == Signing::Refused && *name == "filter.js" {
-            (
-                builder.file(&stored, FILTER_WITHOUT_SIGNING),
-                at.own(&stored),
-            )
-        } else {
-            (builder, at.own_of(CHAIN, &stored))
-        };
-        builder.bind(NAME, &path, file, Delivery::Mounted, Change::Roll)
+        let file = at.own_of(CHAIN, &format!("{NAME}-{name}"));
+        builder.bind(
+            NAME,
+            &format!("{FOLDER}/{name}"),
+            file,
+            Delivery::Mounted,
+            Change::Roll,
+        )
     })
 }
 
@@ -236,11 +212,11 @@ mod tests {
         let (host, client) = (TestHost::new(), json!({"name": "client"}));
         let builder = add_containers(
             RenderedBuilder::new(),
-            client,
+            (client, &[]),
             &nodes,
             node,
             &host.at(&call),
-            Signing::Forwarded,
+            Policy::of(&nodes, node).as_ref(),
         );
         let fragments = builder.build().fragments.into_iter();
         let pods = fragments.map(|fragment| serde_json::from_str::<Value>(&fragment.body).unwrap());

@@ -2,7 +2,7 @@
 //! that was stored after the last vote. If no list is stored, it reports the initial validators.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
-use chain_plugin_sdk::quorum::{Group, Groups, Liveness, Member, ViewArguments, Wait};
+use chain_plugin_sdk::quorum::{Group, Groups, Liveness, Member, Requirement, ViewArguments, Wait};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use plugin_pods::members::{NO_RESPONSE, ask_all};
 use serde::Serialize;
@@ -15,12 +15,14 @@ use crate::network::{self, NetworkView, member_id};
 use crate::operation::report;
 use crate::probe::{ChainProbe, NodeState};
 use crate::voting::{StoredChain, methods};
-use crate::{CHAIN, CONSENSUS};
+use crate::{CHAIN, CONSENSUS, rpc_policy};
 
 /// The table of the hook's report.
 #[derive(Serialize)]
 struct Table {
     quorums: [Group; 1],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    requirements: Vec<Requirement>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     members: Vec<Member>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -142,6 +144,7 @@ pub async fn answer(
     members.extend(own.map(|member| own_member(member, &forks)));
     let table = Table {
         quorums: [group],
+        requirements: Vec::from_iter(rpc_policy::requirement(&probe.nodes)),
         members,
         waits: waits(states.iter().find(|state| state.lists_voters())),
     };

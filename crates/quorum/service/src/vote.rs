@@ -121,6 +121,12 @@ impl Vote {
             return Err(refuse_with("consensus", "", message, hint));
         };
         let target = parse_validator(&args.validator, nodes, host, identity)?;
+        let own = probe.node_of(&target.to_string().to_lowercase());
+        if let Some(node) = own.filter(|node| join && crate::nodes::is_rpc_node(node)) {
+            let message = format!("{} is an RPC node, which must not vote", node.name);
+            let hint = "raise `nodes`, and vote for the new node";
+            return Err(refuse_with("validator", "/validator", message, hint));
+        }
         Ok(Self {
             methods,
             join,

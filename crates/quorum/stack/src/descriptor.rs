@@ -10,7 +10,8 @@ use chain_plugin_sdk::schema;
 use plugin_pods::descriptor::{observe, with_data_formats};
 use quorum_service::container::need;
 use quorum_service::{
-    CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, EXPLORER, MONITOR, PRIVACY, SOCKET_VOLUME, facts,
+    CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, EXPLORER, MONITOR, PRIVACY, SOCKET_VOLUME, api_keys,
+    facts,
 };
 use serde_json::{Value, json};
 
@@ -87,7 +88,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
             need(Phase::Operate, PRIVACY, Phase::Provision, "node", true),
         ],
         permissions: vec![format!("exec:{}", quorum_service::rotation::GOQUORUM)],
-        takes: vec![connect::key_request()],
+        takes: connect::key_requests(),
         labels: vec!["node".to_owned()],
         volumes: vec![
             volume(DATA_VOLUME, "10Gi", "disk"),
@@ -134,6 +135,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
         kinds: vec![
             kind(EXPLORER, "the block explorer pod"),
             kind(MONITOR, "the pod that collects metrics"),
+            kind(api_keys::KIND, "the holder of an API key"),
         ],
         rollout: vec![Rollout {
             name: "validators".to_owned(),

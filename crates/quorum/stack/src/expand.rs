@@ -9,16 +9,19 @@ use chain_plugin_sdk::spec::{ExpandSpec, ServiceSpec};
 use chain_plugin_sdk::{Diagnostics, Endpoint, Subject, error};
 use plugin_pods::{PlannedNode, places};
 use quorum_service::fault::refuse_with;
-use quorum_service::{CHAIN, EXPLORER, MONITOR};
+use quorum_service::{CHAIN, EXPLORER, MONITOR, api_keys};
 use serde_json::{Value, json};
 
 use crate::exposure::{Exposure, ServiceType};
-use crate::names;
 use crate::options::{self, Options};
+use crate::{names, rpc_nodes};
 
 /// The auxiliary components that run in their own pod: the explorer and the monitor. Each string serves as the component's kind, its name,
 /// and the role of the plugin that renders its pod.
 pub const AUXILIARY_KINDS: [&str; 2] = [EXPLORER, MONITOR];
+
+/// The client of a chain that publishes JSON-RPC, if the user names none.
+const DEFAULT_CLIENT: &str = "app";
 
 struct NewSubjects<'a> {
     /// The parent directory of all chains of the stack.
@@ -53,15 +56,18 @@ pub fn expand(
     for (index, entry) in spec.nodes.iter().enumerate() {
         options::check_node(&entry.options, index)?;
     }
-    let places = places(spec, existing, next, now_ms)?;
+    let (with_rpc_nodes, matching) = rpc_nodes::add(spec, &new_subjects.options, existing);
+    let places = places(&with_rpc_nodes, &matching, next, now_ms)?;
     check_node_count(spec, &places)?;
     new_subjects
         .exposure
         .check(places.last().map_or(0, |place| place.ordinal))?;
     check_names(spec, &places)?;
     let mut subjects = vec![new_subjects.single(CHAIN, CHAIN, &spec.chain, None)];
+    let has_rpc_nodes = with_rpc_nodes.nodes.iter().any(rpc_nodes::is_declared);
     for place in &places {
-        subjects.push(new_subjects.node(place)?);
+        let serves_applications = !has_rpc_nodes || rpc_nodes::is_declared(place.entry);
+        subjects.push(new_subjects.node(place, serves_applications)?);
     }
     for role in AUXILIARY_KINDS {
         let filled = spec.services.iter().find(|service| service.role == role);
@@ -69,6 +75,7 @@ pub fn expand(
             subjects.push(new_subjects.auxiliary(role, service));
         }
     }
+    subjects.extend(new_subjects.clients());
     subjects.extend(
         existing
             .iter()
@@ -112,6 +119,43 @@ impl<'a> NewSubjects<'a> {
         }
     }
 
+    /// Returns the holders of API keys. Their IDs contain the ordinal, so a name that is added again does not get its revoked key back.
+    fn clients(&self) -> Vec<Subject> {
+        let is_published = self.options.rpc_proxy && self.options.publishes_rpc(&self.exposure);
+        let default = Vec::from_iter(is_published.then(|| DEFAULT_CLIENT.to_owned()));
+        let names: BTreeSet<&String> = self
+            .options
+            .rpc_clients
+            .as_ref()
+            .unwrap_or(&default)
+            .iter()
+            .collect();
+        // The host passes a removed subject without its parent. After a `delete` or the loss of the state, that applies to all subjects.
+        let is_active = |subject: &Subject| subject.parent.is_some();
+        let is_rebuilt = !self.existing.iter().any(is_active);
+        let mut ordinals = self.next(api_keys::KIND)..;
+        let client = |name: &String| {
+            let id = |ordinal| format!("{}/{name}-{ordinal}", api_keys::KIND);
+            let known = self
+                .existing
+                .iter()
+                .filter(|old| old.id == id(old.ordinal) && (is_rebuilt || is_active(old)));
+            let ordinal = known
+                .map(|old| old.ordinal)
+                .max()
+                .or_else(|| ordinals.next())
+                .unwrap_or_default();
+            let subject = self.single(&id(ordinal), api_keys::KIND, name, None);
+            Subject {
+                ordinal,
+                folder: format!("{}/rpc-clients/{name}", subject.folder),
+                extra: json!({"private": true}).to_string(),
+                ..subject
+            }
+        };
+        names.into_iter().map(client).collect()
+    }
+
     fn auxiliary(&self, role: &str, service: &ServiceSpec) -> Subject {
         let workload = names::workload(&self.spec.chain, role);
         let mut subject = self.single(
@@ -134,7 +178,11 @@ impl<'a> NewSubjects<'a> {
         subject
     }
 
-    fn node(&self, place: &PlannedNode<'_>) -> Result<Subject, Diagnostics> {
+    fn node(
+        &self,
+        place: &PlannedNode<'_>,
+        serves_applications: bool,
+    ) -> Result<Subject, Diagnostics> {
         let cluster = place.entry.cluster.clone().unwrap_or_default();
         let settings = self.spec.clusters.get(&cluster);
         if !cluster.is_empty() && settings.is_none() {
@@ -165,7 +213,11 @@ impl<'a> NewSubjects<'a> {
         let endpoints = ports.map(|port| {
             let assigned = self.exposure.node_port(place.ordinal, &port.name);
             let outside = match (self.exposure.kind, assigned) {
-                _ if !self.options.publishes(port) => None,
+                _ if !self.options.publishes(port)
+                    || (port.reach == "clients" && !serves_applications) =>
+                {
+                    None
+                }
                 (ServiceType::NodePort, assigned) => assigned,
                 _ => Some(port.number),
             };
@@ -178,7 +230,11 @@ impl<'a> NewSubjects<'a> {
                     .map(|(host, number)| host_port(host, number)),
             }
         });
-        let mut extra = json!({"from": format!("/nodes/{}", place.index)});
+        let mut extra = if place.index < self.spec.nodes.len() {
+            json!({"from": format!("/nodes/{}", place.index)})
+        } else {
+            json!({"from": rpc_nodes::OPTION})
+        };
         if let (Some(map), false) = (extra.as_object_mut(), place.entry.options.is_null()) {
             map.insert(
                 "options".to_owned(),

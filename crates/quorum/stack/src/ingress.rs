@@ -8,7 +8,7 @@
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
 use quorum_service::fault::refuse_with;
-use quorum_service::{CLIENT, Nodes, PRIVACY};
+use quorum_service::{CLIENT, Nodes, PRIVACY, rpc_proxy};
 use serde_json::{Value, json};
 
 use crate::options::{Ingress, Options};
@@ -34,7 +34,7 @@ pub fn check(nodes: &Nodes, options: &Options) -> Result<(), Diagnostics> {
 
 /// Returns a node's own Ingress if the layout is `one-to-one`.
 pub fn of_node(nodes: &Nodes, node: &Subject, options: &Options) -> Option<Value> {
-    if options.ingress != Ingress::OneToOne {
+    if options.ingress != Ingress::OneToOne || !nodes.serves_applications(node) {
         return None;
     }
     let domain = options.ingress_host.as_deref()?;
@@ -78,13 +78,13 @@ pub fn of_chain(nodes: &Nodes, options: &Options) -> Option<(Value, Option<Diagn
     let here = |node: &&Subject| node.cluster == home.cluster && node.namespace == home.namespace;
     let all: Vec<Value> = nodes
         .own()
-        .filter(here)
+        .filter(|node| here(node) && nodes.serves_applications(node))
         .flat_map(|node| paths(nodes, node, options, &format!("/{}", node.name)))
         .chain(failover_paths(nodes, options, &format!("/{SUFFIX}")))
         .collect();
     let elsewhere: Vec<&str> = nodes
         .own()
-        .filter(|node| !here(node))
+        .filter(|node| !here(node) && nodes.serves_applications(node))
         .map(|node| node.name.as_str())
         .collect();
     let note = (!elsewhere.is_empty()).then(|| {
@@ -107,7 +107,9 @@ fn failover_service(nodes: &Nodes) -> Option<String> {
 fn failover_paths(nodes: &Nodes, options: &Options, prefix: &str) -> Vec<Value> {
     let entry = |port: &Port| {
         let (path, kind) = path(port, prefix);
-        let service = json!({"name": failover_service(nodes)?, "port": {"number": port.number}});
+        let keyed = rpc_proxy::authenticated(port).filter(|_| options.rpc_auth);
+        let number = keyed.map_or(port.number, |keyed| keyed.number);
+        let service = json!({"name": failover_service(nodes)?, "port": {"number": number}});
         Some(json!({"path": path, "pathType": kind, "backend": {"service": service}}))
     };
     routed_ports(nodes, options).filter_map(entry).collect()
@@ -116,9 +118,9 @@ fn failover_paths(nodes: &Nodes, options: &Options, prefix: &str) -> Vec<Value> 
 fn paths(nodes: &Nodes, node: &Subject, options: &Options, prefix: &str) -> Vec<Value> {
     let entry = |port: &Port| {
         let (path, kind) = path(port, prefix);
-        let target = rpc_service::public_port(nodes, port);
+        let target = rpc_service::published_port(nodes, options, port);
         // Refer to the proxy's port by name, because the host recognizes that port only by its name.
-        let backend = if target == port {
+        let backend = if target == *port {
             backend(node, port)
         } else {
             json!({"service": {"name": names::workload_of(node), "port": {"name": target.name}}})

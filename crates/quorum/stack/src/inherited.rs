@@ -15,7 +15,10 @@ use quorum_service::container::need;
 use quorum_service::facts::{self, ClientFacts};
 use quorum_service::fault::{at as fault_at, refuse};
 use quorum_service::nodes::plain_enode;
-use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, STACK_ROLE, funded_account, rpc_proxy};
+use quorum_service::rpc_policy::{APPLICATION_APIS, Policy};
+use quorum_service::{
+    CHAIN, CLIENT, CONSENSUS, Nodes, STACK_ROLE, api_keys, funded_account, rpc_proxy,
+};
 use serde_json::{Map, Value, json};
 
 use crate::rpc_service::proxy_port;
@@ -65,7 +68,7 @@ pub fn declare(mut stack: Descriptor) -> Descriptor {
     if let Some(schema) = stack.options.as_object_mut() {
         schema.insert("x-chain-inheritance".to_owned(), inheritance);
     }
-    stack
+    api_keys::declare(stack)
 }
 
 /// Lists the optional features, such as validator health checks. Each entry names the facts or hooks through which a client plugin can
@@ -106,6 +109,9 @@ fn features() -> Value {
 /// Generates the funded accounts, and publishes the address at which the client must serve JSON-RPC. Fails if the client declares different
 /// port numbers than the RPC proxy requires.
 pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
+    if let Some(key) = api_keys::provision(nodes, at) {
+        return Ok(key);
+    }
     let port = nodes
         .extra
         .port(CLIENT, "rpc")
@@ -117,11 +123,12 @@ pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Dia
         );
         return Err(refuse("ports", "", message));
     }
-    let guarded = proxy.and(rpc_proxy::client_address(&nodes.extra));
+    let policy = Policy::of_chain(&nodes.extra);
+    let guarded = proxy.and(policy.as_ref()).and_then(Policy::client_address);
     let mut provisioned = facts::provisioned(&json!({
         "rpcHost": guarded.map_or("0.0.0.0", |(host, _)| host),
         "rpcPort": guarded.and_then(|(_, number)| number.parse::<u16>().ok()).unwrap_or(port),
-        "rpcApis": rpc_proxy::apis(&nodes.extra).unwrap_or_else(|| rpc_proxy::APPLICATION_APIS.join(",")),
+        "rpcApis": policy.map_or_else(|| APPLICATION_APIS.join(","), |policy| policy.apis.join(",")),
     }));
     if genesis::existing(at).is_none() {
         provisioned.keep = funded_account::provision(nodes, at)?.keep;
@@ -143,11 +150,10 @@ pub fn render(
         let peers: Result<Vec<_>, _> = nodes.all().map(|node| enode(nodes, node, at)).collect();
         builder = builder.file("static-nodes.json", format!("{:#}\n", Value::from(peers?)));
     }
-    Ok(match (proxy_port(nodes), subject.kind.as_str()) {
-        (Some(_), CHAIN) => rpc_proxy::add_files(builder, nodes),
-        (Some(_), "node") => {
-            rpc_proxy::add_sidecar(builder, nodes, subject, at, rpc_proxy::Signing::Forwarded)
-        }
+    let policy = proxy_port(nodes).and(Policy::of_chain(&nodes.extra));
+    Ok(match (policy, subject.kind.as_str()) {
+        (Some(_), CHAIN) => rpc_proxy::add_files(builder, nodes, at)?,
+        (Some(policy), "node") => rpc_proxy::add_sidecar(builder, nodes, subject, at, &policy),
         _ => builder,
     })
 }

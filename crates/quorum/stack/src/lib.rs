@@ -21,6 +21,7 @@ mod objects;
 mod observe;
 mod options;
 mod policy;
+mod rpc_nodes;
 mod rpc_service;
 mod status;
 mod support;
@@ -93,7 +94,13 @@ impl Network {
         if subject.kind == CHAIN {
             support::check(&self.nodes, at)?;
             ingress::check(&self.nodes, &self.options)?;
-            return Ok(self.chain(builder, at.host));
+            rpc_nodes::check(&self.nodes, at)?;
+            let remarks =
+                rpc_service::check_published(&self.nodes, (&self.exposure, &self.options))?;
+            return Ok(self.chain(
+                remarks.into_iter().fold(builder, RenderedBuilder::note),
+                at.host,
+            ));
         }
         let name = names::workload_of(subject);
         let mut labels = BTreeMap::from([(objects::NODE, name)]);
@@ -120,7 +127,7 @@ impl Network {
     }
 
     fn chain(&self, builder: RenderedBuilder, host: &dyn Host) -> Rendered {
-        let mut builder = rpc_service::add(builder, &self.nodes);
+        let mut builder = rpc_service::add(builder, &self.nodes, &self.options);
         if self.options.publish_rpc && self.exposure.kind == exposure::ServiceType::ClusterIp {
             let message = "`publishRpc` has no effect without `expose`";
             let note = chain_plugin_sdk::warning("expose", "/options/publishRpc", message);

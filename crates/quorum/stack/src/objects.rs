@@ -60,8 +60,10 @@ pub fn services(
     let selector = selector(&nodes.topology.chain, Some(name));
     // Add the RPC proxy's port to the internal Service, because Ingresses reach the proxy through that Service.
     let proxy = rpc_service::proxy_port(nodes).filter(|_| subject.kind == "node");
+    let routed = rpc_service::ingress_ports(nodes, options);
     let mut inside: Vec<Value> = ports(nodes, subject)
         .chain(proxy)
+        .chain(routed.iter().filter(|_| subject.kind == "node"))
         .map(|port| entry(port, port, None))
         .collect();
     if inside.is_empty() {
@@ -83,8 +85,12 @@ pub fn services(
         return builder;
     }
     let mut facing = Vec::new();
-    for port in
-        ports(nodes, subject).filter(|port| port.purpose != "metrics" && options.publishes(port))
+    let serves_clients = subject.kind != "node" || nodes.serves_applications(subject);
+    let is_served =
+        |port: &&Port| port.purpose != "metrics" && (serves_clients || port.reach != "clients");
+    for port in ports(nodes, subject)
+        .filter(is_served)
+        .filter(|port| options.publishes(port))
     {
         let assigned = (subject.kind == "node")
             .then(|| exposure.node_port(subject.ordinal, &port.name))
@@ -92,7 +98,11 @@ pub fn services(
         if let Some(number) = assigned {
             builder = builder.claim(format!("nodeport/{}/{number}", subject.cluster));
         }
-        facing.push(entry(port, rpc_service::public_port(nodes, port), assigned));
+        facing.push(entry(
+            port,
+            &rpc_service::published_port(nodes, options, port),
+            assigned,
+        ));
     }
     facing.extend(discovery_entry(&facing).filter(|_| discovery));
     if facing.is_empty() {

@@ -8,6 +8,8 @@ use quorum_service::fault::{refuse, refuse_with};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::exposure::{Exposure, ServiceType};
+
 /// The pattern of a host name or an object name.
 const DNS_NAME: &str = "^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$";
 
@@ -60,6 +62,16 @@ pub struct Options {
     /// JSON-RPC namespaces that `rpcProxy` and WebSocket serve (default: eth, net, web3, txpool)
     #[schemars(length(min = 1, max = 32), inner(pattern("^[a-z][a-zA-Z0-9]{0,31}$")))]
     pub rpc_apis: Option<Vec<String>>,
+    /// number of additional nodes that never vote, and serve all applications instead of the validators
+    #[schemars(range(max = 100), extend("default" = null))]
+    pub rpc_nodes: u32,
+    /// require an API key for JSON-RPC, WebSocket and GraphQL that are published outside the cluster
+    #[default = true]
+    #[schemars(extend("x-chain-previous-default" = false))]
+    pub rpc_auth: bool,
+    /// names of the clients that get an API key; removing a name revokes its key (default: app, if JSON-RPC is published)
+    #[schemars(length(max = 32), inner(pattern("^[a-z]([a-z0-9-]{0,30}[a-z0-9])?$")))]
+    pub rpc_clients: Option<Vec<String>>,
     /// allow only traffic between nodes, to DNS, and to the client-facing ports; external peers and bootnodes stay reachable
     #[default = true]
     pub network_policy: bool,
@@ -70,7 +82,7 @@ pub struct Options {
     #[default = true]
     #[schemars(extend("x-chain-previous-default" = false))]
     pub expose_peers_only: bool,
-    /// make `expose` also publish JSON-RPC, WebSocket and GraphQL, without authentication
+    /// make `expose` also publish JSON-RPC, WebSocket and GraphQL
     #[schemars(extend("default" = null))]
     pub publish_rpc: bool,
     /// make `expose` also publish Tessera's third-party API, without authentication
@@ -104,6 +116,12 @@ impl Options {
         is_requested || port.reach == "peers" || !self.expose_peers_only
     }
 
+    /// Returns whether a Service of `expose` or an Ingress leads to JSON-RPC.
+    pub fn publishes_rpc(&self, exposure: &Exposure) -> bool {
+        let is_requested = self.publish_rpc || !self.expose_peers_only;
+        self.ingress != Ingress::None || (is_requested && exposure.kind != ServiceType::ClusterIp)
+    }
+
     /// Parses the options and rejects invalid combinations.
     pub fn of(value: &Value) -> Result<Self, Diagnostics> {
         let options: Self = if value.is_null() {
@@ -126,6 +144,20 @@ impl Options {
                 "/options/rpcApis",
                 "`rpcApis` has no effect, because `rpcProxy` is off",
                 "add `--rpc-proxy`",
+            ));
+        }
+        if options
+            .rpc_clients
+            .iter()
+            .flatten()
+            .any(|name| name == crate::connect::USER)
+        {
+            let message = "the name `funded` belongs to the funded account";
+            return Err(refuse_with(
+                "rpc-clients",
+                "/options/rpcClients",
+                message,
+                "choose another name",
             ));
         }
         if options.ingress_privacy && options.ingress != Ingress::OneToOne {
@@ -153,17 +185,28 @@ impl Options {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct NodeOptions {
     /// Whether the node is an initial validator.
-    #[allow(dead_code, reason = "read where it stands; here it is only checked")]
     pub validator: Option<bool>,
+    /// Whether the node is an RPC node.
+    pub rpc: Option<bool>,
+    /// The namespaces that the node serves on all its addresses.
+    pub rpc_apis: Option<Vec<String>>,
 }
 
-/// Returns a node's options with quoted booleans converted. The host cannot convert them, because node options have no schema.
+/// Returns a node's options with quoted booleans converted, and with `validator: false` for an RPC node. The host cannot convert them,
+/// because node options have no schema.
 pub fn unquoted(options: &Value) -> Value {
     let mut options = options.clone();
-    if let Some(value) = options.get_mut("validator")
-        && let Some(Ok(boolean)) = value.as_str().map(|text| text.to_lowercase().parse())
+    for name in ["validator", "rpc"] {
+        if let Some(value) = options.get_mut(name)
+            && let Some(Ok(boolean)) = value.as_str().map(|text| text.to_lowercase().parse())
+        {
+            *value = Value::Bool(boolean);
+        }
+    }
+    if let Value::Object(fields) = &mut options
+        && fields.get("rpc") == Some(&Value::Bool(true))
     {
-        *value = Value::Bool(boolean);
+        fields.entry("validator").or_insert(false.into());
     }
     options
 }
@@ -173,15 +216,33 @@ pub fn check_node(options: &Value, index: usize) -> Result<(), Diagnostics> {
     if options.is_null() {
         return Ok(());
     }
-    serde_json::from_value::<NodeOptions>(unquoted(options))
-        .map(drop)
-        .map_err(|fault| {
-            let path = format!("/nodes/{index}/options");
-            refuse_with(
-                "node-options",
-                &path,
-                fault.to_string(),
-                "set `validator` to `true` or `false`",
-            )
-        })
+    let path = format!("/nodes/{index}/options");
+    let fail = |message: String, hint: &str| refuse_with("node-options", &path, message, hint);
+    let options: NodeOptions = serde_json::from_value(unquoted(options)).map_err(|fault| {
+        fail(
+            fault.to_string(),
+            "set `validator` and `rpc` to `true` or `false`, and `rpcApis` to a list",
+        )
+    })?;
+    if options.rpc == Some(true) && options.validator == Some(true) {
+        return Err(fail(
+            "an RPC node cannot be a validator".to_owned(),
+            "remove `validator` or `rpc`",
+        ));
+    }
+    let is_valid = |name: &&String| {
+        name.starts_with(|first: char| first.is_ascii_lowercase())
+            && name.chars().all(|letter| letter.is_ascii_alphanumeric())
+    };
+    let invalid = options
+        .rpc_apis
+        .iter()
+        .flatten()
+        .find(|name| !is_valid(name));
+    invalid.map_or(Ok(()), |name| {
+        Err(fail(
+            format!("invalid namespace in `rpcApis`: {name}"),
+            "use the prefix of the methods, such as `eth`",
+        ))
+    })
 }

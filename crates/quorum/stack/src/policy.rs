@@ -33,7 +33,7 @@ pub fn policy(nodes: &Nodes, (exposure, options): (&Exposure, &Options), host: &
         .map(rule)
         .chain([istio::tunnel_port(), linkerd::proxy_port()])
         .collect();
-    let clients: Vec<Value> = all()
+    let mut clients: Vec<Value> = all()
         .filter(|port| port.reach == "clients")
         .chain(proxy)
         .map(rule)
@@ -51,8 +51,14 @@ pub fn policy(nodes: &Nodes, (exposure, options): (&Exposure, &Options), host: &
         |port: &Port| exposure.kind != ServiceType::ClusterIp && options.publishes(port);
     let published: Vec<Value> = all()
         .filter(|port| port.reach == "clients" && (is_exposed(port) || is_routed(port)))
-        .map(|port| rule(rpc_service::public_port(nodes, port)))
+        .map(|port| rule(&rpc_service::published_port(nodes, options, port)))
         .collect();
+    let added: Vec<Value> = published
+        .iter()
+        .filter(|port| !clients.contains(port))
+        .cloned()
+        .collect();
+    clients.extend(added);
     let own = selector(chain, None);
     ingress.extend(options.clients_from.rules(&clients, &published, &own));
     let mut egress = vec![

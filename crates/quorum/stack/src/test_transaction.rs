@@ -7,7 +7,7 @@
 use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::test_transaction::{Arguments, Commit};
-use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Request, Topology, error, warning};
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Request, Subject, Topology, error, warning};
 use quorum_formats::key_pair::KeyPair;
 use quorum_formats::node_key::NodeKey;
 use quorum_formats::transaction::{TRANSFER_GAS, Transfer, test_key};
@@ -16,6 +16,7 @@ use quorum_service::fault::at as fault_at;
 use quorum_service::operation::report;
 use quorum_service::probe::{ChainProbe, NodeState};
 use quorum_service::rpc::{self, RpcError};
+use quorum_service::rpc_policy::Policy;
 use quorum_service::{CHAIN, CLIENT, funded_account};
 use serde_json::{Value, json};
 
@@ -127,8 +128,12 @@ impl Test {
         if probe.timing.period_ms > args.timeout_ms {
             return Err(self.short_timeout());
         }
+        let is_open = |node: &&Subject| {
+            Policy::of(nodes, node).is_none_or(|policy| policy.serves("eth") || !policy.is_exact)
+        };
+        let open = nodes.own().filter(is_open).map(|node| node.id.as_str());
         let mut states = probe
-            .states(runner, probe.own_ids().filter(|id| args.is_ready(id)))
+            .states(runner, open.filter(|id| args.is_ready(id)))
             .await;
         let seconds = args.timeout_ms / 1000;
         let message = loop {

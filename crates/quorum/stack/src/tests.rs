@@ -245,7 +245,7 @@ fn privacy_managers_of_others_come_by_a_host_of_their_own() {
 
 #[test]
 fn an_ingress_for_each_node_or_one_in_one_piece() {
-    let one = json!({"ingress": "one-to-one", "ingressHost": "chain.example", "ingressTlsSecret": "demo-tls"});
+    let one = json!({"rpcAuth": false, "ingress": "one-to-one", "ingressHost": "chain.example", "ingressTlsSecret": "demo-tls"});
     let objects = rendered(&spec(2), &one, &json!({}), "node/node1");
     let ingress = of_kind(&objects, "Ingress")[0];
     assert_eq!(ingress["apiVersion"], "networking.k8s.io/v1");
@@ -264,7 +264,7 @@ fn an_ingress_for_each_node_or_one_in_one_piece() {
     );
     assert!(of_kind(&rendered(&spec(2), &one, &json!({}), "chain"), "Ingress").is_empty());
 
-    let many = json!({"ingress": "one-to-many", "ingressWs": false, "ingressClass": "nginx"});
+    let many = json!({"rpcAuth": false, "ingress": "one-to-many", "ingressWs": false, "ingressClass": "nginx"});
     let objects = rendered(&spec(2), &many, &json!({}), "chain");
     let ingress = of_kind(&objects, "Ingress")[0];
     let paths = ingress["spec"]["rules"][0]["http"]["paths"]

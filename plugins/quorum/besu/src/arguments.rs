@@ -6,7 +6,8 @@ use quorum_formats::version::Version;
 use quorum_service::external_key::{self, ExternalKey};
 use quorum_service::facts::{ClientChain, ConsensusFacts};
 use quorum_service::fault::refuse_with;
-use quorum_service::{CHAIN, CLIENT, MONITOR, Nodes, admission, bootnodes, rpc_proxy};
+use quorum_service::rpc_policy::Policy;
+use quorum_service::{CHAIN, CLIENT, MONITOR, Nodes, admission, bootnodes};
 use serde_json::{Value, json};
 
 use crate::discovery::Discovery;
@@ -38,7 +39,7 @@ pub fn of_node(
         options,
         &chain,
         &consensus.kind,
-        nodes,
+        (nodes, Policy::of(nodes, node)),
         version,
         &pool,
         &peering,
@@ -51,37 +52,47 @@ pub fn of_node(
         own.push(format!("--{LEGACY_FLAG}=true"));
         own.push(format!("--identity={LEGACY_IDENTITY}"));
     }
-    let mut all = Settings::new(&settings.merge(own, &reserved()), &[]).0;
-    let proxied = rpc_proxy::client_address(&nodes.extra);
-    all.retain(|setting| {
-        proxied.is_none() || !["rpc-http-host", "rpc-http-port"].contains(&setting.flag.as_str())
-    });
-    let mut all: Vec<String> = all.into_iter().flat_map(|setting| setting.words).collect();
-    if let Some((address, port)) = proxied {
-        all.extend([
-            format!("--rpc-http-host={address}"),
-            format!("--rpc-http-port={port}"),
-        ]);
-    }
-    Ok(all)
+    Ok(settings.merge(own, &reserved()))
 }
 
-/// Removes the namespaces that WebSocket must not serve from a node's `arguments`, and returns them.
-pub fn close_websocket_apis(arguments: &mut Vec<String>, nodes: &Nodes) -> Vec<String> {
-    let (mut all, mut closed) = (Settings::new(arguments, &[]).0, Vec::new());
-    all.retain_mut(|setting| {
-        let is_closed = |api: &&str| rpc_proxy::is_closed_on_websocket(&nodes.extra, api);
-        let (removed, kept): (Vec<&str>, Vec<&str>) = setting.items().partition(is_closed);
-        if setting.flag != "rpc-ws-api" || removed.is_empty() {
-            return true;
-        }
-        closed.extend(removed.into_iter().map(str::to_owned));
-        let is_needed = !kept.is_empty();
-        *setting = Setting::argument("rpc-ws-api", &kept.join(","));
-        is_needed
+/// Makes a node's `arguments` obey its `policy`, whatever the user has set. A flag overrides a variable and a configuration file.
+/// Returns the namespaces that the user's settings add to WebSocket.
+pub fn enforce(policy: &Policy, arguments: &mut Vec<String>) -> Vec<String> {
+    let mut all = Settings::new(arguments, &[]).0;
+    let lists = all.iter().filter(|setting| setting.flag == "rpc-ws-api");
+    let added = lists
+        .flat_map(Setting::items)
+        .filter(|api| !policy.serves(api));
+    let added = added.map(str::to_owned).collect();
+    let mut fixed = Vec::new();
+    if let Some((address, port)) = policy.client_address() {
+        fixed.extend([
+            ("rpc-http-host", address.to_owned()),
+            ("rpc-http-port", port.to_owned()),
+        ]);
+        // Without the flag, Besu would take the list from a variable or a configuration file.
+        let apis = policy.apis.join(",").to_ascii_uppercase();
+        fixed.extend(policy.has_websocket.then_some(("rpc-ws-api", apis)));
+    }
+    for (flag, is_open) in [
+        ("rpc-ws-enabled", policy.has_websocket),
+        ("graphql-http-enabled", policy.serves("eth")),
+    ] {
+        fixed.extend((!is_open).then(|| (flag, "false".to_owned())));
+    }
+    all.retain(|setting| {
+        let is_unused = !policy.has_websocket && setting.flag.starts_with("rpc-ws-");
+        !is_unused && fixed.iter().all(|(flag, _)| setting.flag != *flag)
     });
-    *arguments = all.into_iter().flat_map(|setting| setting.words).collect();
-    closed
+    let fixed = fixed
+        .iter()
+        .map(|(flag, value)| format!("--{flag}={value}"));
+    *arguments = all
+        .into_iter()
+        .flat_map(|setting| setting.words)
+        .chain(fixed)
+        .collect();
+    added
 }
 
 /// Replaces the arguments that select the node's key.
@@ -128,7 +139,7 @@ fn own_arguments(
     options: &Options,
     chain: &ClientChain,
     kind: &str,
-    nodes: &Nodes,
+    (nodes, policy): (&Nodes, Option<Policy>),
     version: Option<&Version>,
     pool: &[(&str, String)],
     peering: &[(&str, String)],
@@ -174,11 +185,19 @@ fn own_arguments(
     if Feature::LogRange.is_in(version) && !options.settings().has_config_file() {
         set("rpc-max-logs-range", "0");
     }
+    // Besu limits this cache by count. Full blocks would exhaust the heap of all validators at the same time.
+    if Feature::BlockCache.is_in(version) {
+        set("cache-last-blocks", "0");
+    }
     if options.ws {
         set("rpc-ws-enabled", "true");
         set("rpc-ws-host", "0.0.0.0");
-        let published = rpc_proxy::apis(&nodes.extra).unwrap_or(apis);
+        let published = policy.map_or(apis, |policy| policy.apis.join(","));
         set("rpc-ws-api", &published.to_ascii_uppercase());
+        // Besu's default is 80.
+        if Feature::WebSocketLimit.is_in(version) {
+            set("rpc-ws-max-active-connections", "2048");
+        }
     }
     if options.graphql {
         set("graphql-http-enabled", "true");

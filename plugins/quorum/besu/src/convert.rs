@@ -6,14 +6,19 @@ mod config_file;
 mod tests;
 mod translation;
 
+use std::net::IpAddr;
+
 use chain_plugin_sdk::descriptor::Format;
 use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology};
+use quorum_formats::besu_releases;
 use quorum_service::fault::{info, refuse, refuse_with};
+use quorum_service::rpc_policy::{self, APPLICATION_APIS};
 use quorum_service::{CLIENT, EVM};
 use serde_json::{Value, json};
 
 use self::translation::Translation;
 use crate::Besu;
+use crate::settings::{Setting, Settings};
 
 /// A node's configuration file.
 const CONFIG_FILE: &str = "besu-toml";
@@ -72,6 +77,44 @@ fn settings_of(text: &str) -> Result<(Value, Diagnostics), Diagnostics> {
     let settings = config_file::read(text).map_err(|reason| refuse(CODE, "", reason))?;
     let translation = Translation::of(&settings);
     let client = json!({"plugin": "besu", "options": translation.options});
-    let chain = json!({"partial": true, "spec": {"stack": EVM, "services": {CLIENT: client}}});
-    Ok((chain, translation.notes()))
+    let mut spec = json!({"stack": EVM, "services": {CLIENT: client}});
+    let mut apis = APPLICATION_APIS.map(str::to_owned).to_vec();
+    let listed = served_apis(&Settings(settings), "http").into_iter();
+    apis.extend(
+        listed.filter(|api| !is_administrative(api) && !APPLICATION_APIS.contains(&api.as_str())),
+    );
+    if let Some(fields) = spec
+        .as_object_mut()
+        .filter(|_| apis.len() > APPLICATION_APIS.len())
+    {
+        fields.insert("options".to_owned(), json!({rpc_policy::APIS: apis}));
+    }
+    Ok((json!({"partial": true, "spec": spec}), translation.notes()))
+}
+
+/// Returns the namespaces that a node serves to other hosts over a `protocol`, which is `http` or `ws`.
+fn served_apis(settings: &Settings, protocol: &str) -> Vec<String> {
+    let flag = |name: &str| format!("rpc-{protocol}-{name}");
+    let host = settings
+        .get(&flag("host"))
+        .map_or("localhost", Setting::text);
+    let is_local = host == "localhost"
+        || host
+            .parse()
+            .is_ok_and(|address: IpAddr| address.is_loopback());
+    if is_local || settings.switch(&flag("enabled")) != Some(true) {
+        return Vec::new();
+    }
+    let listed = settings
+        .get(&flag("api"))
+        .map_or("ETH,NET,WEB3", Setting::text);
+    let names = listed.split(',').map(str::trim);
+    let names = names.filter(|name| {
+        !name.is_empty() && besu_releases::removal(&flag("api"), Some(name)).is_none()
+    });
+    names.map(str::to_lowercase).collect()
+}
+
+fn is_administrative(api: &str) -> bool {
+    rpc_policy::ADMIN_APIS.contains(&api)
 }

@@ -19,6 +19,7 @@ mod keys;
 mod node;
 mod operations;
 mod options;
+mod peer_list;
 mod plugin_jars;
 mod pool;
 mod schedule;
@@ -30,6 +31,7 @@ use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
 };
+use quorum_service::api_keys;
 use quorum_service::block_timing::ClientPace;
 use quorum_service::bootnodes::Peering;
 use quorum_service::container::{kept, need};
@@ -92,7 +94,7 @@ impl Plugin for Besu {
             CHAIN,
             false,
         ));
-        rotation::with_keys(Descriptor {
+        rotation::with_keys(api_keys::declare(Descriptor {
             name: "besu".to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             summary: "client: Besu, with JSON-RPC on port 8545 and WebSocket on port 8546"
@@ -128,7 +130,7 @@ impl Plugin for Besu {
             formats: convert::formats(),
             budget: genesis_settings::budget().into(),
             ..Descriptor::default()
-        })
+        }))
     }
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
@@ -141,6 +143,9 @@ impl Plugin for Besu {
         self.check_privacy()?;
         if at.call.subject == CHAIN {
             return funded_account::provision(&self.nodes, at);
+        }
+        if let Some(key) = api_keys::provision(&self.nodes, at) {
+            return Ok(key);
         }
         let node = self.nodes.subject(&at.call.subject)?;
         let external =

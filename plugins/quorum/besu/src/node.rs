@@ -14,7 +14,8 @@ use quorum_service::facts::{ClientChain, ClientFacts, ConsensusFacts, ConsensusN
 use quorum_service::fault::{at as fault_at, refuse_with};
 use quorum_service::members_call::check_same_client;
 pub use quorum_service::nodes::min_peers;
-use quorum_service::nodes::plain_enode;
+use quorum_service::nodes::{is_rpc_node, plain_enode};
+use quorum_service::rpc_policy::Policy;
 use quorum_service::transitions::FILE as WITH_TRANSITIONS;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, Nodes, P2P, container};
 use quorum_service::{rpc_proxy, static_peers};
@@ -90,7 +91,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     let external = Discovery::of(&options).bootnodes;
     enodes.extend(external.static_peers(&enodes, None));
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
-    let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes)
+    let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes, at)?
         .file(LIST, list.render())
         .file(START, include_str!("start.sh"))
         .file(static_peers::NAME, peers_script(nodes, &options));
@@ -197,9 +198,15 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     if let Some(key) = &external {
         arguments = arguments::with_external_key(&arguments, key);
     }
-    let closed_apis = arguments::close_websocket_apis(&mut arguments, nodes);
+    let policy = Policy::of(nodes, node).map(|policy| Policy {
+        limits_logs: !is_rpc_node(node),
+        ..policy
+    });
+    let widened = policy
+        .as_ref()
+        .and_then(|policy| policy.websocket_warning(&arguments::enforce(policy, &mut arguments)));
     let mut warnings = check::notes(&options, version.as_ref(), &arguments);
-    warnings.extend(rpc_proxy::websocket_warning(&closed_apis));
+    warnings.extend(widened);
     let has_token =
         external.is_some() && arguments.iter().any(|word| word == "--security-module=hsm");
     if has_token && !Feature::HsmPlugin.is_in(version.as_ref()) {
@@ -240,7 +247,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         pod = key.add_to(pod, &mut client, at);
     }
     let mut builder =
-        rpc_proxy::add_containers(pod, client, nodes, node, at, rpc_proxy::Signing::Forwarded)
+        rpc_proxy::add_containers(pod, (client, &ports()), nodes, node, at, policy.as_ref())
             .volume(CONTAINER, DATA, DATA_VOLUME, folder);
     if imports {
         let (path, file) = (format!("{FILES}/{IMPORT}"), at.own_of(CHAIN, IMPORT));

@@ -14,7 +14,7 @@ use quorum_service::{admission, genesis_file, metrics};
 
 use crate::node::DATA_FOLDER;
 use crate::options::{CONTAINER, Options};
-use crate::{encoding, upgrade};
+use crate::{encoding, peer_list, upgrade};
 
 /// The paths of the blocks and the state on the data volume. The marker file of an import from GoQuorum is not included.
 const CHAIN_DATA: [&str; 4] = [
@@ -54,6 +54,7 @@ impl Operate for RunningOperation {
             upgrade::SCHEDULE => upgrade::schedule(topology, &request, host)?,
             upgrade::CHECK => upgrade::check(topology, request, host)?,
             encoding::NAME => encoding::start(topology, &request, host)?,
+            peer_list::NAME => peer_list::start(topology, &request, host)?,
             resync::NAME => {
                 let options: Options = serde_json::from_str(&request.options).unwrap_or_default();
                 let paths = CHAIN_DATA.map(|name| {
@@ -90,7 +91,7 @@ pub fn operations() -> Vec<Operation> {
     all.push(genesis_file::operation());
     all.push(transition_check::operation());
     all.extend(upgrade::operations());
-    all.push(encoding::operation());
+    all.extend([encoding::operation(), peer_list::operation()]);
     all.push(metrics::operation());
     all.push(Operation {
         exec: vec![CONTAINER.to_owned()],

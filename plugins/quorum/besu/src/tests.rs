@@ -426,7 +426,10 @@ fn the_script_resolves_names_and_removes_a_dropped_transaction() {
         .output()
         .unwrap();
     let started = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(started, "-Xmx768m --host-allowlist=*\n");
+    assert_eq!(
+        started,
+        "-XX:+ExitOnOutOfMemoryError -Xmx768m --host-allowlist=*\n"
+    );
     assert_eq!(
         std::fs::read(home.join("txpool.dump")).unwrap(),
         b"127lwQE=\n"

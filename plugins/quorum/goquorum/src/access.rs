@@ -1,8 +1,7 @@
 //! Decides whether a node signs for its callers, and what its WebSocket serves.
 
 use chain_plugin_sdk::{Diagnostic, Severity, warning};
-use quorum_service::Extra;
-use quorum_service::rpc_proxy::{self, Signing};
+use quorum_service::rpc_policy::Policy;
 
 use crate::options::Options;
 
@@ -13,40 +12,48 @@ pub struct Account {
     pub is_unlocked: bool,
     /// Whether the account is unlocked although the user has not set `unlock`. Only the proxy then keeps callers from it.
     pub needs_proxy: bool,
-    pub signing: Signing,
+    pub refuses_signing: bool,
 }
 
 impl Account {
-    /// Clique seals blocks with an unlocked account, and any node can be voted in. Unless the user asks for `unlock`, the proxy then
+    /// Clique seals blocks with an unlocked account, and any node except an RPC node can be voted in (`may_seal`). Unless the user asks for `unlock`, the proxy then
     /// refuses the signing methods.
-    pub fn of(options: &Options, consensus: &str) -> Self {
+    pub fn of(options: &Options, may_seal: bool) -> Self {
         let has_flag = |flag| options.extra_args.iter().any(|word| name_of(word) == flag);
-        let seals = consensus == "clique" && !has_flag("signer");
+        let seals = may_seal && !has_flag("signer");
         let needs_proxy = !options.unlock && (seals || has_flag("unlock") && !options.personal_api);
-        let refuses = needs_proxy || !(options.unlock || options.personal_api);
         Self {
             is_unlocked: options.unlock || seals,
             needs_proxy,
-            signing: if refuses {
-                Signing::Refused
-            } else {
-                Signing::Forwarded
-            },
+            refuses_signing: needs_proxy || !(options.unlock || options.personal_api),
         }
     }
 
-    /// Keeps WebSocket inside the pod if it would sign for its callers, because WebSocket bypasses the proxy. Returns a note that says
-    /// how the unlocked account affects applications.
-    pub fn protect(self, arguments: &mut Vec<String>, extra: &Extra) -> Option<Diagnostic> {
-        if !self.needs_proxy {
+    /// Removes from a policy what would let callers use the account.
+    pub fn restrict(self, policy: Policy) -> Policy {
+        Policy {
+            refuses_signing: self.refuses_signing,
+            has_websocket: policy.has_websocket && !self.needs_proxy,
+            ..policy
+        }
+    }
+
+    /// Keeps WebSocket inside the pod if it would sign for its callers, or if the node serves no applications. WebSocket bypasses the
+    /// proxy's filter. Returns a note that says how the unlocked account affects applications.
+    pub fn protect(
+        self,
+        arguments: &mut Vec<String>,
+        policy: Option<&Policy>,
+    ) -> Option<Diagnostic> {
+        if policy.map_or(!self.needs_proxy, |policy| policy.has_websocket) {
             return None;
         }
         // The last value of a flag wins.
         let has_new_names = arguments.iter().any(|flag| flag == "--http");
         let flag = if has_new_names { "ws.addr" } else { "wsaddr" };
         arguments.push(format!("--{flag}=127.0.0.1"));
-        Some(if rpc_proxy::guards_node(extra) {
-            let message = "the nodes' accounts are unlocked, so only `connect` reaches WebSocket; `--client-unlock` opens it, and lets every caller sign";
+        self.needs_proxy.then(|| if policy.is_some_and(|policy| policy.guards_node) {
+            let message = "the signers' accounts are unlocked, so only `connect` reaches their WebSocket; applications can use that of `--rpc-nodes`";
             Diagnostic {
                 severity: Severity::Info,
                 ..warning("unlock", "", message)
@@ -65,8 +72,17 @@ fn name_of(argument: &str) -> &str {
         .trim_start_matches('-')
 }
 
-/// Removes the namespaces that WebSocket must not serve from the user's `arguments`, and returns them.
-pub fn close_websocket_apis(arguments: &mut [String], extra: &Extra) -> Vec<String> {
+/// Returns the value of the flag that lists the namespaces of WebSocket. An empty list would select the client's defaults.
+pub fn websocket_apis(policy: &Policy) -> String {
+    if policy.apis.is_empty() {
+        "web3".to_owned()
+    } else {
+        policy.apis.join(",")
+    }
+}
+
+/// Returns the namespaces that the user's `arguments` add to WebSocket. Also removes them, if the proxy guards the node.
+pub fn close_websocket_apis(arguments: &mut [String], policy: &Policy) -> Vec<String> {
     let (mut closed, mut follows_flag) = (Vec::new(), false);
     for argument in arguments {
         let is_flag = matches!(name_of(argument), "ws.api" | "wsapi");
@@ -78,14 +94,17 @@ pub fn close_websocket_apis(arguments: &mut [String], extra: &Extra) -> Vec<Stri
         let Some((flag, list)) = start.map(|start| argument.split_at(start)) else {
             continue;
         };
-        let is_closed = |name: &&str| rpc_proxy::is_closed_on_websocket(extra, name);
-        let (removed, mut kept): (Vec<&str>, Vec<&str>) = list.split(',').partition(is_closed);
-        closed.extend(removed.into_iter().map(str::to_owned));
-        // An empty list would select the client's default namespaces.
-        if kept.is_empty() {
-            kept.push("web3");
+        let (kept, added): (Vec<&str>, Vec<&str>) =
+            list.split(',').partition(|name| policy.serves(name));
+        closed.extend(added.into_iter().map(str::to_owned));
+        if policy.guards_node {
+            let list = if kept.is_empty() {
+                websocket_apis(policy)
+            } else {
+                kept.join(",")
+            };
+            *argument = format!("{flag}{list}");
         }
-        *argument = format!("{flag}{}", kept.join(","));
     }
     closed
 }
@@ -99,13 +118,12 @@ mod tests {
 
     #[test]
     fn no_argument_publishes_the_websocket_of_an_unlocked_account() {
-        let extra = Nodes::new(fixture::topology(1, 0)).extra;
         let mut arguments = ["--http", "--ws", "--ws.addr=0.0.0.0"]
             .map(String::from)
             .to_vec();
-        Account::of(&Options::default(), "qbft").protect(&mut arguments, &extra);
+        Account::of(&Options::default(), false).protect(&mut arguments, None);
         assert_eq!(arguments.len(), 3);
-        Account::of(&Options::default(), "clique").protect(&mut arguments, &extra);
+        Account::of(&Options::default(), true).protect(&mut arguments, None);
         assert_eq!(arguments[3], "--ws.addr=127.0.0.1");
     }
 
@@ -114,7 +132,7 @@ mod tests {
         let mut topology = fixture::topology(1, 0);
         let options = json!({"rpcProxy": true, "rpcAdmin": false, "rpcApis": ["eth", "debug"]});
         topology.extra = json!({"options": options}).to_string();
-        let extra = Nodes::new(topology).extra;
+        let policy = Policy::of_chain(&Nodes::new(topology).extra).unwrap();
         let mut arguments = [
             "--ws.api=eth,admin,debug",
             "-wsapi",
@@ -124,7 +142,7 @@ mod tests {
         ]
         .map(String::from);
         assert_eq!(
-            close_websocket_apis(&mut arguments, &extra),
+            close_websocket_apis(&mut arguments, &policy),
             ["admin", "istanbul"]
         );
         assert_eq!(
@@ -132,7 +150,7 @@ mod tests {
             [
                 "--ws.api=eth,debug",
                 "-wsapi",
-                "web3",
+                "eth,debug",
                 "--identity",
                 "admin"
             ]

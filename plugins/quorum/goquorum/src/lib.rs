@@ -25,6 +25,7 @@ use chain_plugin_sdk::rotate::Key;
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
 };
+use quorum_service::api_keys;
 use quorum_service::block_timing::ClientPace;
 use quorum_service::bootnodes::Peering;
 use quorum_service::container::{kept, need, requests};
@@ -74,7 +75,7 @@ impl Plugin for GoQuorum {
             ]);
         }
         needs.extend(operations::needs());
-        rotation::with_keys(Descriptor {
+        rotation::with_keys(api_keys::declare(Descriptor {
             name: "goquorum".to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             summary: "client: GoQuorum, with JSON-RPC on port 8545 and WebSocket on port 8546".to_owned(),
@@ -110,7 +111,7 @@ impl Plugin for GoQuorum {
             // These resource limits are also enough for scrypt with its standard parameters, which needs 256 MiB at once.
             budget: genesis_settings::budget().into(),
             ..Descriptor::default()
-        })
+        }))
         .with_key(rotation::ACCOUNT, &Key::coordinated(&[keys::KEYSTORE, keys::ACCOUNT, keys::PASSWORD]))
     }
 
@@ -123,6 +124,9 @@ impl Plugin for GoQuorum {
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         if at.call.subject == CHAIN {
             return funded_account::provision(&self.nodes, at);
+        }
+        if let Some(key) = api_keys::provision(&self.nodes, at) {
+            return Ok(key);
         }
         let node = self.nodes.subject(&at.call.subject)?;
         let external =

@@ -15,14 +15,15 @@ use quorum_service::facts::{
 };
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
 use quorum_service::members_call::check_same_client;
-use quorum_service::nodes::is_initial_validator;
+use quorum_service::nodes::{is_initial_validator, is_rpc_node};
+use quorum_service::rpc_policy::Policy;
 use quorum_service::{
     CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, METRICS_PORT, MONITOR, Nodes, P2P, PRIVACY, RAFT_PORT,
     SOCKET_VOLUME, bootnodes, container, rpc_proxy, static_peers,
 };
 use serde_json::{Value, json};
 
-use crate::access::{Account, close_websocket_apis};
+use crate::access::{Account, close_websocket_apis, websocket_apis};
 use crate::chain_facts::ChainFacts;
 use crate::options::{CHAIN_ID_CLAIM, CONTAINER, Options};
 use crate::{discovery, genesis, helpers, keys, peers, permissions, recommit, transitions};
@@ -59,7 +60,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     // Add a Raft port to each bootnode's URL. With that port, the client keeps a host name even if it does not resolve yet.
     enodes.extend(discovery::bootnodes(&options).static_peers(&enodes, Some(RAFT_PORT)));
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
-    let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes)
+    let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes, at)?
         .file(peers::LIST, list.render())
         .file(START, include_str!("start.sh"))
         .file(static_peers::NAME, static_peers::SCRIPT);
@@ -127,7 +128,8 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         return Err(refuse_with("privacy", "", message, hint));
     }
     let own = ChainFacts::of(at)?;
-    let account = Account::of(&options, &consensus.kind);
+    let account = Account::of(&options, consensus.kind == "clique" && !is_rpc_node(node));
+    let policy = Policy::of(nodes, node).map(|policy| account.restrict(policy));
     let external = ExternalKey::of(nodes, at)?;
     let flags = ClientFlags {
         data_dir: DATA.to_owned(),
@@ -148,13 +150,15 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         http_port: port("rpc"),
         ws_port: port("ws"),
         ws: options.ws,
-        ws_apis: rpc_proxy::apis(&nodes.extra),
+        ws_apis: policy.as_ref().map(websocket_apis),
         p2p_port: port(P2P),
         metrics: false,
         extra: further_arguments(&options, &version, nodes),
     };
     let (mut further, changes) = replace_dropped_flags(&options.extra_args, &version);
-    let closed_apis = close_websocket_apis(&mut further, &nodes.extra);
+    let widened = policy
+        .as_ref()
+        .and_then(|policy| policy.websocket_warning(&close_websocket_apis(&mut further, policy)));
     let mut arguments = flags.arguments(&version);
 
     let later_rules = transitions::of_node(at, &consensus, &version)?;
@@ -163,14 +167,14 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     let timing = BlockTiming::of(&consensus, ClientPace::of(at)?);
     arguments.extend(recommit::argument(&options, &consensus, rules, timing));
     arguments.extend(further);
-    let unlocked = account.protect(&mut arguments, &nodes.extra);
+    let unlocked = account.protect(&mut arguments, policy.as_ref());
     if external.is_some() {
         let stored = format!("{KEYS}/{}", keys::NODE_KEY);
         for argument in &mut arguments {
             *argument = argument.replace(&stored, external_key::KEY_FILE);
         }
     }
-    if let Some((address, port)) = rpc_proxy::client_address(&nodes.extra) {
+    if let Some((address, port)) = policy.as_ref().and_then(Policy::client_address) {
         // Put the address and port flags last, because the last value of a flag wins. They must also override a user's flag that sets the
         // default address.
         let prefix = if arguments.iter().any(|flag| flag == "--http") {
@@ -230,8 +234,9 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     if let Some(key) = &external {
         pod = key.add_to(pod, &mut client, at);
     }
-    let mut builder = rpc_proxy::add_containers(pod, client, nodes, node, at, account.signing)
-        .volume(CONTAINER, DATA, DATA_VOLUME, "dd");
+    let mut builder =
+        rpc_proxy::add_containers(pod, (client, &ports()), nodes, node, at, policy.as_ref())
+            .volume(CONTAINER, DATA, DATA_VOLUME, "dd");
     if socket.is_some() {
         builder = builder.volume(CONTAINER, SOCKETS, SOCKET_VOLUME, "");
     } else {
@@ -276,10 +281,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         };
         builder = builder.note(warning("extra-args", "/extraArgs", message));
     }
-    for note in [unlocked, rpc_proxy::websocket_warning(&closed_apis)]
-        .into_iter()
-        .flatten()
-    {
+    for note in [unlocked, widened].into_iter().flatten() {
         builder = builder.note(note);
     }
     Ok(builder.build())

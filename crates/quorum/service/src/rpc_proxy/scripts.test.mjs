@@ -1,6 +1,7 @@
 // Tests of the proxy's scripts, with a stand-in for nginx's request object. Run them with `node --test`.
 
 import assert from 'node:assert/strict';
+import crypto from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -9,16 +10,27 @@ import test from 'node:test';
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'rpc-proxy-'));
 const warmUpFile = path.join(folder, 'warm-up');
 test.after(() => fs.rmSync(folder, { recursive: true }));
-Object.assign(process.env, { RPC_APIS: 'eth,net', MIN_PEERS: '1' });
+let loads = 0;
 
-async function load(...names) {
-    const source = names.map((name) => fs.readFileSync(new URL(name, import.meta.url), 'utf8')).join('').replaceAll('/tmp/', `${folder}/`);
-    return (await import(`data:text/javascript,${encodeURIComponent(source)}`)).default;
+// Loads a script with its own variables, from a copy that keeps all files in the test's folder.
+async function load(name, variables = {}) {
+    Object.assign(process.env, { RPC_APIS: 'eth,net', MIN_PEERS: '1', SIGNING: '', ONLY_RPC_APIS: '', ...variables });
+    return (await import(`${path.join(folder, name)}?${loads++}`)).default;
 }
 
+for (const name of fs.readdirSync(import.meta.dirname).filter((file) => file.endsWith('.js'))) {
+    const source = fs.readFileSync(new URL(name, import.meta.url), 'utf8');
+    fs.writeFileSync(path.join(folder, name), source.replaceAll(/\/tmp\/|\/etc\/rpc-clients\//g, `${folder}/`));
+}
+fs.writeFileSync(path.join(folder, 'package.json'), '{"type": "module"}');
+fs.writeFileSync(path.join(folder, 'peers'), '{}');
+
+const exact = await load('filter.js', { ONLY_RPC_APIS: 'true' });
+const closed = await load('filter.js', { ONLY_RPC_APIS: 'true', RPC_APIS: '' });
+const withoutSigning = await load('filter.js', { SIGNING: 'refused' });
 const filter = await load('filter.js');
-const withoutSigning = await load('signing.js', 'filter.js');
 const readiness = await load('readiness.js');
+const keys = await load('keys.js');
 
 // Returns the body that reaches the client, or the status of a refusal.
 function forwarded(requestText, method = 'POST', port = '8555', script = filter) {
@@ -45,7 +57,8 @@ test('the port of the node refuses only administrative methods', () => {
     const reaches = (method) => JSON.parse(forwarded(JSON.stringify({ method }), 'POST', '8545')).method === method;
     const allowed = 'eth_call txpool_status admin_peers debug_traceTransaction qbft_getValidatorsByBlockNumber raft_cluster personal_sign';
     const refused = 'admin_addPeer admin_exportChain debug_setHead debug_standardTraceBlockToFile miner_stop istanbul_propose clique_discard'
-        + ' qbft_proposeValidatorVote ibft_discardValidatorVote raft_removePeer personal_lockAccount perm_addAccountsToAllowlist';
+        + ' qbft_proposeValidatorVote ibft_discardValidatorVote raft_removePeer personal_lockAccount perm_addAccountsToAllowlist'
+        + ' unknown_get constructor_name quorumExtension_extendContract';
     assert.deepEqual(`${allowed} ${refused}`.split(' ').filter(reaches), allowed.split(' '));
 });
 
@@ -56,6 +69,54 @@ test('a locked node signs on no port', () => {
         const reaches = (method) => JSON.parse(forwarded(JSON.stringify({ method }), 'POST', port, withoutSigning)).method === method;
         assert.deepEqual([...allowed, ...refused.split(' ')].filter(reaches), allowed);
     }
+});
+
+test('a node with its own list serves nothing else on any port', () => {
+    const reaches = (script) => (text) => forwarded(text, 'POST', '8545', script) === text;
+    const texts = ['{"method":"eth_call"}', '{"query":"{block{number}}"}', '{"method":"admin_peers"}', '{"method":"txpool_status"}'];
+    assert.deepEqual(texts.filter(reaches(exact)), texts.slice(0, 2));
+    assert.deepEqual(texts.filter(reaches(closed)), []);
+});
+
+test('a key is valid as a bearer token and in the URL, until it is revoked', () => {
+    const digest = crypto.createHash('sha256').update('secret').digest('hex');
+    const check = (Authorization, key) => keys.digest({ headersIn: { Authorization }, variables: { arg_key: key } });
+    fs.writeFileSync(path.join(folder, 'digests'), `${digest}\n`);
+    assert.deepEqual([check('Bearer secret'), check(undefined, 'secret'), check('Bearer other', 'secret')], [digest, digest, digest]);
+    assert.deepEqual([check(), check('Bearer other'), check(undefined, digest), check(undefined, '')], ['', '', '', '']);
+    fs.writeFileSync(path.join(folder, 'digests'), '');
+    assert.equal(check('Bearer secret'), '');
+    assert.equal(keys.otherArguments({ variables: { args: 'a=1&KEY=secret&monkey=2' } }), 'a=1&monkey=2');
+});
+
+test('while a peer is missing, a validator refuses the log queries that may be large', async (t) => {
+    t.mock.timers.enable({ apis: ['Date'], now: 1e12 });
+    process.env.LIMIT_LOGS = 'true';
+    fs.writeFileSync(warmUpFile, '0');
+    // The blocks 100 to 102 are full.
+    const history = (count, last) => ({ gasUsedRatio: Array.from({ length: count }, (_, back) => Number(last - back >= 100 && last - back <= 102)) });
+    const result = ({ method, params }) => (method === 'eth_feeHistory' ? history(...params.map(Number)) : { number: '0x5000', gasLimit: '0x5f5e100' });
+    const isAnswered = (...filters) => new Promise((resolve) => filter.handle({
+        method: 'POST', headersOut: {}, variables: {},
+        requestText: JSON.stringify(filters.map((range) => ({ method: 'eth_getLogs', params: [range] }))),
+        subrequest: async (_, { body }) => ({ status: 200, responseText: JSON.stringify(JSON.parse(body).map((call) => ({ id: call.id, result: result(call) }))) }),
+        return: () => resolve(false),
+        internalRedirect: () => resolve(true),
+    }));
+    const [all, full] = [{ fromBlock: 'earliest' }, { fromBlock: '0x64', toBlock: '0x64' }];
+    const after = async (seconds, peers) => {
+        t.mock.timers.tick(seconds * 1000);
+        await isReady({ net_peerCount: peers });
+        return isAnswered(all);
+    };
+    assert.deepEqual([await after(0, '0x3'), await after(1, '0x2')], [true, false]);
+    assert.equal(await isAnswered({ fromBlock: '0x0', toBlock: '0x800' }), false);
+    assert.equal(await isAnswered(full, full), false);
+    for (const small of [full, {}, { fromBlock: '0x66', toBlock: '0x2000' }]) {
+        assert.equal(await isAnswered(small), true);
+    }
+    assert.deepEqual([await after(5, '0x3'), await after(30, '0x3')], [false, true]);
+    assert.deepEqual([await after(1, '0x2'), await after(590, '0x2'), await after(60, '0x2')], [false, false, true]);
 });
 
 test('an allowed request keeps its text', () => {

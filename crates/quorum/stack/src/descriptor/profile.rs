@@ -44,6 +44,14 @@ fn availability() -> Vec<Value> {
             "reason": "fewer voters tolerate no crash",
         }),
         json!({
+            "path": "/options/rpcNodes", "value": 2, "createOnly": true,
+            "when": {
+                "/services/client/plugin": ["besu", "goquorum"], "/services/consensus/plugin": ["qbft", "istanbul", "ibft2", "clique"],
+                "/services/privacy/plugin": [null], "/options/rpcProxy": [true], "/services/client/options/bootnodes": [null, []],
+            },
+            "reason": "an application's query can stop a validator",
+        }),
+        json!({
             "path": "/placement/spread", "value": "strict",
             "when": {"/placement/spread": [null, "preferred"], "/placement/topologySpreadConstraints": [null]},
             "reason": "the scheduler may put a whole quorum on one Kubernetes node",
@@ -70,14 +78,19 @@ fn availability() -> Vec<Value> {
 fn access() -> Vec<Value> {
     vec![
         json!({
-            "path": "/options/publishRpc", "value": false, "checkOnly": true,
+            "path": "/options/rpcAuth", "value": true, "checkOnly": true,
             "when": {"/options/publishRpc": [true], "/expose/type": ["NodePort", "LoadBalancer"]},
+            "reason": PUBLISHED,
+        }),
+        json!({
+            "path": "/options/rpcAuth", "value": true, "checkOnly": true,
+            "when": {"/options/ingress": ["one-to-one", "one-to-many"]},
             "reason": PUBLISHED,
         }),
         json!({
             "path": "/options/exposePeersOnly", "value": true, "checkOnly": true,
             "when": {"/expose/type": ["NodePort", "LoadBalancer"]},
-            "reason": PUBLISHED,
+            "reason": "every client port is published",
         }),
         json!({
             "path": "/expose/type", "value": "ClusterIP",

@@ -6,7 +6,7 @@ use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
 use plugin_pods::non_voters;
 use quorum_service::network::{NetworkView, member_id};
-use quorum_service::nodes::is_initial_validator;
+use quorum_service::nodes::{is_initial_validator, is_rpc_node};
 use quorum_service::probe::{ChainProbe, NodeState};
 use quorum_service::vote::supporters;
 
@@ -40,6 +40,20 @@ pub async fn check(
         }
         return notes;
     }
+    let voting = probe
+        .nodes
+        .own()
+        .filter(|node| is_rpc_node(node) && votes(&node.id));
+    let misplaced = voting.map(|node| {
+        let remedy = probe
+            .nodes
+            .command(&format!("run remove-validator validator={}", node.name));
+        let message = format!(
+            "the RPC node {} is a validator, so applications can disturb the consensus",
+            node.name
+        );
+        warning("rpc-nodes", "", message).hint(format!("to remove its vote, run: {remedy}"))
+    });
     let is_candidate = |node: &&Subject| {
         is_initial_validator(node)
             && view.is_alive(&node.id)
@@ -47,12 +61,13 @@ pub async fn check(
             && !votes(&node.id)
     };
     let candidates: Vec<&Subject> = probe.nodes.own().filter(is_candidate).collect();
-    non_voters::warnings(
+    let missing = non_voters::warnings(
         validators.len(),
         &candidates,
         |count| probe.consensus.needed(count),
         |words| probe.nodes.command(words),
-    )
+    );
+    misplaced.chain(missing).collect()
 }
 
 /// Returns whether an IBFT 2.0 vote has a majority but no effect yet. Besu lists the new validators only after the next block.

@@ -34,18 +34,22 @@ fn variables(answer: &Answer) -> Vec<String> {
 
 #[test]
 fn published_json_rpc_leads_to_the_proxy() {
-    for (is_enabled, target) in [(true, 8555), (false, 8545)] {
-        let options = json!({"rpcProxy": is_enabled, "publishRpc": true, "ingress": "one-to-one", "ingressHost": "a.example"});
+    for (is_enabled, has_keys, name, target, ws) in [
+        (true, true, "rpc-auth", 8565, 8566),
+        (true, false, "rpc-proxy", 8555, 8546),
+        (false, false, "", 8545, 8546),
+    ] {
+        let options = json!({"rpcProxy": is_enabled, "rpcAuth": has_keys, "publishRpc": true, "ingress": "one-to-one", "ingressHost": "a.example"});
         let expose = json!({"type": "LoadBalancer"});
         let objects = rendered(&proxied(), &options, &expose, "node/node1");
         let services = of_kind(&objects, "Service");
         assert_eq!(services[0]["spec"]["ports"][0]["targetPort"], 8545);
         let outside = services[1]["spec"]["ports"].as_array().unwrap();
         let targets: Vec<&Value> = outside.iter().map(|port| &port["targetPort"]).collect();
-        assert_eq!(json!(targets), json!([target, 8546, 30303]));
+        assert_eq!(json!(targets), json!([target, ws, 30303]));
         let route = &of_kind(&objects, "Ingress")[0]["spec"]["rules"][0]["http"]["paths"][0];
         let port = if is_enabled {
-            json!({"name": "rpc-proxy"})
+            json!({"name": name})
         } else {
             json!({"number": target})
         };
@@ -91,7 +95,7 @@ fn ingresses_publish_the_service_of_all_nodes_unless_nodes_have_private_state() 
         };
         let objects = rendered(&proxied(), &options, &json!({}), CHAIN);
         let rule = &of_kind(&objects, "Ingress")[0]["spec"]["rules"][0];
-        let backend = json!({"service": {"name": "demo-rpc", "port": {"number": 8545}}});
+        let backend = json!({"service": {"name": "demo-rpc", "port": {"number": 8565}}});
         assert_eq!(rule["host"], host);
         assert_eq!(rule["http"]["paths"][index]["path"], path);
         assert_eq!(rule["http"]["paths"][index]["backend"], backend);
@@ -165,10 +169,22 @@ fn connect_returns_the_urls_and_the_funded_account() {
     assert_eq!(full.endpoints[1].outside, "wss://a.example/rpc/quorum-ws");
     assert!(full.snippets[1].text.ends_with("\"$PRIVATE_KEY\""));
     assert_eq!(variables(&ask(json!({})).unwrap()), expected);
+    let id = "rpc-client/app-0";
+    let host = TestHost::new().kept(id, CLIENT, &[item("api-key", "K", true)]);
+    let args = json!({"credentials": true, "user": "app"});
+    let client = answer(topology(proxied(), &options, &json!({})), &host, &args).unwrap();
+    let published = [
+        "ETH_RPC_URL=https://a.example/rpc/quorum-rpc?key=K",
+        "ETH_WS_URL=wss://a.example/rpc/quorum-ws?key=K",
+        "FOUNDRY_ETH_RPC_URL=https://a.example/rpc/quorum-rpc?key=K",
+        "HARDHAT_NETWORK=demo",
+        "RPC_API_KEY=K",
+    ];
+    assert_eq!(variables(&client), published);
     let unknown = ask(json!({"user": "node0"})).unwrap_err();
     assert_eq!(
         unknown[0].message,
-        "user node0 does not exist: the only user is funded"
+        "user node0 does not exist: the users are funded, app"
     );
 }
 

@@ -14,7 +14,7 @@ use quorum_formats::extra_data::bft::Dialect;
 use quorum_formats::genesis::besu;
 use quorum_formats::live_objects::{LiveObjects, text};
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
-use quorum_service::{CLIENT, CONSENSUS, EVM};
+use quorum_service::{CLIENT, CONSENSUS, EVM, rpc_policy};
 use serde_json::{Map, Value, json};
 
 use self::node::OldNode;
@@ -30,9 +30,6 @@ pub const KEYS: [&str; 2] = [
 
 pub const EXPORT_HINT: &str =
     "to export all required objects, run: kubectl get statefulsets,configmaps,secrets,pvc -o yaml";
-
-/// The JSON-RPC namespaces that the option `rpcAdmin` keeps open.
-const ADMIN_APIS: [&str; 3] = ["ADMIN", "IBFT", "QBFT"];
 
 /// Returns the chain file, or all reasons why nodes cannot be taken over.
 pub fn read(texts: &[&str]) -> Result<(Value, Diagnostics), Diagnostics> {
@@ -150,8 +147,12 @@ fn spec(first: &OldNode, nodes: &[OldNode], partners: &[String]) -> Result<Value
         client.insert("options".into(), options.into());
         let mut entry = json!({"name": node.name, "services": {CLIENT: client}});
         let votes_later = has_founders && !is_founder(node);
+        let mut own = Map::new();
+        own.extend(votes_later.then(|| ("validator".to_owned(), json!(false))));
+        // The node's own list keeps its old Service from serving more than before.
+        own.extend((!node.is_open()).then(|| (rpc_policy::APIS.to_owned(), json!(node.apis))));
         let optional = [
-            ("options", votes_later.then(|| json!({"validator": false}))),
+            ("options", (!own.is_empty()).then(|| own.into())),
             ("storage", (!storage.is_empty()).then(|| storage.into())),
             (
                 "placement",
@@ -185,13 +186,12 @@ fn spec(first: &OldNode, nodes: &[OldNode], partners: &[String]) -> Result<Value
     }
     client.insert("plugin".into(), "besu".into());
     client.insert("options".into(), options.into());
-    let mut apis = nodes.iter().flat_map(|node| &node.apis);
     let secrets: BTreeSet<&String> = nodes.iter().flat_map(|node| &node.pull_secrets).collect();
     Ok(json!({
         "stack": EVM,
         "stopped": true,
         // The old pods and the applications must be able to reach the new pods as they reached the old ones.
-        "options": {"networkPolicy": false, "rpcAdmin": apis.any(|api| ADMIN_APIS.contains(&api.as_str()))},
+        "options": {"networkPolicy": false, "rpcAdmin": nodes.iter().any(OldNode::is_open)},
         "images": {"pullSecrets": secrets},
         "services": {CLIENT: client, CONSENSUS: {"plugin": consensus}},
         "storage": storage,
@@ -215,6 +215,21 @@ fn notes(nodes: &[OldNode], partners: &[String]) -> Diagnostics {
             .extend(names.clone());
     }
     let mut messages = all.notes();
+    let gains = |node: &&OldNode| {
+        node.is_open()
+            && !["admin", "debug"]
+                .iter()
+                .all(|api| node.apis.contains(*api))
+    };
+    let gaining: Vec<&String> = nodes.iter().filter(gains).map(|node| &node.name).collect();
+    if !gaining.is_empty() {
+        let message = format!(
+            "other pods can already administer {}, and will get all of ADMIN, DEBUG and the votes",
+            join(gaining)
+        );
+        let hint = "to close these APIs, add `--rpc-admin=false` to `create`";
+        messages.push(warning(CODE, "", message).hint(hint));
+    }
     let images = nodes.iter().map(|node| &node.image);
     let unnamed = images.filter(|image| besu_releases::of_image(image).is_none());
     let unnamed: BTreeSet<&String> = unnamed.collect();

@@ -155,3 +155,25 @@ fn an_error_does_not_quote_the_file() {
         "{text}"
     );
 }
+
+#[test]
+fn a_node_without_administrative_apis_keeps_its_own_list() {
+    let public = release(2).replace(r#""ADMIN", "QBFT", "#, "");
+    let (chain, notes) = chart::read(&[GENESIS, &release(1), &public]).unwrap();
+    let spec = &chain["spec"];
+    assert_eq!(spec["options"]["rpcAdmin"], true);
+    assert_eq!(
+        spec["nodes"][1]["options"]["rpcApis"],
+        json!(["eth", "net", "trace"])
+    );
+    assert!(messages(&notes).contains("can already administer v1, and"));
+}
+
+#[test]
+fn the_proxy_serves_the_harmless_apis_of_a_configuration_file() {
+    let file =
+        "rpc-http-enabled=true\nrpc-http-host='0.0.0.0'\nrpc-http-api=['ETH', 'TRACE', 'ADMIN']";
+    let apis = |file: &str| settings_of(file).unwrap().0["spec"]["options"]["rpcApis"].take();
+    assert_eq!(apis(file), json!(["eth", "net", "web3", "txpool", "trace"]));
+    assert_eq!(apis(&file.replace("0.0.0.0", "127.0.0.1")), Value::Null);
+}

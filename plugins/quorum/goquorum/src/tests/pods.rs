@@ -358,9 +358,13 @@ fn arguments_that_a_version_dropped_get_their_new_names_with_a_warning() {
 #[test]
 fn a_node_of_clique_seals_blocks_but_signs_for_no_caller() {
     let account = |options: Value, kind: &str| {
-        let account = crate::access::Account::of(&serde_json::from_value(options).unwrap(), kind);
-        let refuses = account.signing == quorum_service::rpc_proxy::Signing::Refused;
-        [account.is_unlocked, !account.needs_proxy, refuses]
+        let account =
+            crate::access::Account::of(&serde_json::from_value(options).unwrap(), kind == "clique");
+        [
+            account.is_unlocked,
+            !account.needs_proxy,
+            account.refuses_signing,
+        ]
     };
     assert_eq!(account(json!({}), "clique"), [true, false, true]);
     assert_eq!(

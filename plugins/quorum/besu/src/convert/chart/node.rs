@@ -1,5 +1,7 @@
 //! Reads one release of the chart `besu-node` from its StatefulSet, and from the objects that its pod mounts.
 
+use std::collections::BTreeSet;
+
 use chain_plugin_sdk::container::Variable;
 use chain_plugin_sdk::{Diagnostics, error};
 use quorum_formats::besu_releases::{self, Feature};
@@ -13,7 +15,7 @@ use serde_json::{Map, Value, json};
 
 use super::EXPORT_HINT;
 use crate::convert::translation::{Omission, Translation, join};
-use crate::convert::{CODE, config_file};
+use crate::convert::{CODE, config_file, is_administrative, served_apis};
 use crate::settings::{Setting, Settings};
 
 /// The pod labels that the host sets to its own values.
@@ -44,8 +46,8 @@ pub struct OldNode {
     pub claim: String,
     /// The enode URLs of the node's static nodes and bootnodes.
     pub peers: Vec<String>,
-    /// The JSON-RPC namespaces that the node serves over HTTP.
-    pub apis: Vec<String>,
+    /// The JSON-RPC namespaces that the node serves to other pods. WebSocket adds no administrative ones.
+    pub apis: BTreeSet<String>,
     pub pull_secrets: Vec<String>,
     pub translation: Translation,
     /// The `image`, `resources` and `env` fields for the Besu container.
@@ -122,6 +124,11 @@ impl OldNode {
         };
         let (variables, env) = environment(&container);
         let mut settings = Settings::new(&arguments, &variables);
+        // Besu's image has variables for these hosts, which override a configuration file.
+        let mut with_image = settings.clone();
+        with_image.0.extend(
+            ["rpc-http-host", "rpc-ws-host"].map(|flag| Setting::argument(flag, "0.0.0.0")),
+        );
         if let Some(path) = settings.get("config-file").map(Setting::text) {
             let file = container
                 .file(path)
@@ -131,6 +138,7 @@ impl OldNode {
                 .0
                 .extend(read.map_err(|reason| vec![fault(format!("has {reason}"), EXPORT_HINT)])?);
         }
+        with_image.0.extend(settings.0.clone());
         let path = |flag: &str| settings.get(flag).map_or("", Setting::text);
         let used = [
             "config-file",
@@ -244,7 +252,7 @@ impl OldNode {
             namespace: text(set, &["metadata", "namespace"])
                 .unwrap_or_default()
                 .to_owned(),
-            apis: listed("rpc-http-api").collect(),
+            apis: apis(&with_image, &mut translation.options),
             pull_secrets: names("imagePullSecrets").map(str::to_owned).collect(),
             container: present(client),
             storage: present([("size", size.map(Value::from))]),
@@ -258,6 +266,13 @@ impl OldNode {
             peers,
             translation,
         })
+    }
+
+    /// Returns whether the node serves a namespace that only the option `rpcAdmin` should keep open.
+    pub fn is_open(&self) -> bool {
+        ["admin", "ibft", "qbft"]
+            .iter()
+            .any(|api| self.apis.contains(*api))
     }
 
     /// Returns the host name of the old pod, which resolves only while that pod runs.
@@ -275,6 +290,16 @@ impl OldNode {
             },
         })
     }
+}
+
+/// Returns the namespaces that a node serves to other pods. Turns off a WebSocket that they cannot reach, because the new pod would open it.
+fn apis(settings: &Settings, options: &mut Map<String, Value>) -> BTreeSet<String> {
+    let websocket = served_apis(settings, "ws");
+    if websocket.is_empty() {
+        options.insert("ws".to_owned(), false.into());
+    }
+    let websocket = websocket.into_iter().filter(|api| !is_administrative(api));
+    websocket.chain(served_apis(settings, "http")).collect()
 }
 
 /// Finds the URL in `peers` that points to the pod or the Service of `workload`, and returns the public key in that URL.
