@@ -31,11 +31,10 @@ fn a_closed_chain_survives_a_rollback_and_a_restore_names_what_it_opens() {
     let rollback = world.succeed("rollback 1").unwrap().output;
     rollback.assert_contains("spec.options.clientsFrom keeps its closed value");
     services().assert_lacks("NodePort");
-    let exposed = world
-        .user
-        .output("apply c67 --expose-type NodePort --dry-run")
-        .2;
-    exposed.assert_contains("spec.options.publishExecutor keeps its closed value");
+    let exposed = "apply c67 --expose-type NodePort --dry-run -o yaml";
+    let objects = world.user.output(exposed).1;
+    let published = objects.matches("\n  type: NodePort").count();
+    assert_eq!(published, 1, "only the RPC, and no executor");
 
     world.succeed("delete --purge").unwrap();
     let restore = world.succeed("restore").unwrap().output;
