@@ -2,9 +2,11 @@ package real
 
 import (
 	"bufio"
+	"fmt"
 	"log"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -95,22 +97,53 @@ func addRPCNodes(r *run) {
 	if r.protocol == "besu" {
 		validators := "chain.dev/kind=node,chain.dev/spread-group!=non-validator"
 		before := r.pods(validators)
-		r.queryAllEvents("90")
+		r.emitEvents()
+		memory := r.residentMiB("node0")
+		r.queryAllEvents("90", "http://"+service.Address)
+		after := r.residentMiB("node0")
+		log.Printf("a validator used %d MiB before the queries, and %d MiB afterward", memory, after)
+		if after > memory+100 {
+			r.errorf("the memory of a validator grew from %d to %d MiB", memory, after)
+		}
 		if after := r.pods(validators); after != before {
 			r.errorf("the validators changed from %s to %s", before, after)
 		}
 	}
 }
 
-func runIndexer(r *run) {
-	r.queryAllEvents("300")
+// residentMiB returns the memory of all processes in a node's main container.
+func (r *run) residentMiB(node string) int {
+	script := `cat /proc/[0-9]*/status 2>/dev/null | awk '/^VmRSS/ { sum += $2 } END { print int(sum / 1024) }'`
+	output, err := r.cluster.Command(interrupted, "kubectl", "exec", chainName+"-"+node+"-0", "--", "sh", "-c", script).Output()
+	r.check(err)
+	size, err := strconv.Atoi(strings.TrimSpace(string(output)))
+	r.check(err)
+	return size
 }
 
-// queryAllEvents asks the Service for more events than Besu's heap can hold, and retries for some seconds.
-func (r *run) queryAllEvents(seconds string) {
+// runIndexer sends the retries to one node after another, like an Ingress controller. The Service would keep a client on one node.
+func runIndexer(r *run) {
+	r.admitOutsideClients()
+	r.emitEvents()
+	for _, format := range []string{"http://%s:8555", "ws://%s:8546"} {
+		var urls []string
+		for _, address := range strings.Fields(r.stdout("kubectl", "get", "pods", "-l", "chain.dev/kind=node", "-o", "jsonpath={.items[*].status.podIP}")) {
+			urls = append(urls, fmt.Sprintf(format, address))
+		}
+		r.queryAllEvents("300", urls...)
+	}
+}
+
+// emitEvents emits more events than Besu's heap can hold.
+func (r *run) emitEvents() {
 	r.succeed(r.connect("node", "contracts/indexer.mjs", "emit"))
+	r.awaitHealthy()
+}
+
+// queryAllEvents asks for all events, and retries for some seconds.
+func (r *run) queryAllEvents(seconds string, urls ...string) {
 	start := time.Now()
-	log.Print(r.stdout("node", "contracts/indexer.mjs", "query", "http://"+r.failoverEndpoint().Address, seconds))
+	log.Print(r.stdout("node", "contracts/indexer.mjs", "query", seconds, strings.Join(urls, ",")))
 	if pause := r.traffic.Settle(start, time.Now()).LongestPause; pause > 30*time.Second {
 		r.errorf("no transaction was committed for %.1fs", pause.Seconds())
 	}

@@ -46,10 +46,12 @@ pub struct Policy {
     pub refuses_signing: bool,
     /// Whether the proxy refuses large log queries while a peer is missing.
     pub limits_logs: bool,
+    /// The other ports that the proxy closes while a node recovers from an exhausted heap, each with the client's port behind it.
+    pub guarded_ports: Vec<(u16, u16)>,
 }
 
 impl Policy {
-    /// Returns the policy of the nodes that have no options of their own, or `None` if the proxy is disabled.
+    /// Returns the policy of the nodes without node options, or `None` if the proxy is disabled.
     pub fn of_chain(extra: &Extra) -> Option<Self> {
         let default = || APPLICATION_APIS.map(str::to_owned).into();
         rpc_proxy::is_enabled(extra).then(|| Self {
@@ -59,6 +61,7 @@ impl Policy {
             has_websocket: true,
             refuses_signing: false,
             limits_logs: false,
+            guarded_ports: Vec::new(),
         })
     }
 

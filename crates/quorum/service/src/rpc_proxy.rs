@@ -22,10 +22,11 @@ pub const CPU_REQUEST: &str = "125m";
 /// The folder of [`FILES`] in the container.
 const FOLDER: &str = "/etc/rpc-proxy";
 
-const FILES: [(&str, &str); 11] = [
+const FILES: [(&str, &str); 12] = [
     ("client.js", include_str!("rpc_proxy/client.js")),
     ("filter.conf", include_str!("rpc_proxy/filter.conf")),
     ("filter.js", include_str!("rpc_proxy/filter.js")),
+    ("guard.conf", include_str!("rpc_proxy/guard.conf")),
     ("keys.conf", include_str!("rpc_proxy/keys.conf")),
     ("keys.js", include_str!("rpc_proxy/keys.js")),
     ("logs.js", include_str!("rpc_proxy/logs.js")),
@@ -99,6 +100,19 @@ pub fn add_files(
     }))
 }
 
+/// Returns the host and port of each proxy that must learn when a node runs out of heap, one per line.
+pub fn guards(nodes: &Nodes) -> String {
+    let is_guarded = is_enabled(&nodes.extra) && !nodes.has_rpc_nodes;
+    let lines = nodes.own().filter(|_| is_guarded).filter_map(|node| {
+        let proxy = node.endpoints.iter().find(|end| end.port == NAME)?;
+        Some(format!(
+            "{}.{} {}\n",
+            proxy.service, node.namespace, proxy.number
+        ))
+    });
+    lines.collect()
+}
+
 /// Adds the container `client` with its `ports` to the pod of a node. Also adds the proxy, if the node has a `policy`.
 pub fn add_containers(
     builder: RenderedBuilder,
@@ -141,6 +155,8 @@ pub fn add_sidecar(
     let joins = crate::bootnodes::node_joins_network(nodes, at.host, node);
     let peers = min_peers(nodes, node).max(joins.into());
     let if_set = |is_set: bool, value: &str| is_set.then(|| value.to_owned());
+    let guarded = policy.guarded_ports.iter();
+    let guarded = guarded.map(|(outer, inner)| format!("{outer}:{inner}"));
     let variables = [
         ("PORT", Some(port().number.to_string())),
         ("RPC_APIS", Some(policy.apis.join(","))),
@@ -153,6 +169,7 @@ pub fn add_sidecar(
         ("WEBSOCKET", if_set(policy.has_websocket, "true")),
         ("SIGNING", if_set(policy.refuses_signing, "refused")),
         ("LIMIT_LOGS", if_set(policy.limits_logs, "true")),
+        ("GUARDED_PORTS", Some(guarded.collect::<Vec<_>>().join(" "))),
     ];
     let environment: Vec<Value> = variables
         .into_iter()

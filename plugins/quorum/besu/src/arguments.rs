@@ -6,7 +6,7 @@ use quorum_formats::version::Version;
 use quorum_service::external_key::{self, ExternalKey};
 use quorum_service::facts::{ClientChain, ConsensusFacts};
 use quorum_service::fault::refuse_with;
-use quorum_service::rpc_policy::Policy;
+use quorum_service::rpc_policy::{ADMIN_APIS, Policy};
 use quorum_service::{CHAIN, CLIENT, MONITOR, Nodes, admission, bootnodes};
 use serde_json::{Value, json};
 
@@ -23,6 +23,7 @@ pub fn of_node(
     options: &Options,
     discovery: &Discovery,
     consensus: &ConsensusFacts,
+    policy: Option<&Policy>,
 ) -> Result<Vec<String>, Diagnostics> {
     let node = nodes.subject(&at.call.subject)?;
     let (version, mut settings) = (options.release(&at.image(CONTAINER)), options.settings());
@@ -39,7 +40,7 @@ pub fn of_node(
         options,
         &chain,
         &consensus.kind,
-        (nodes, Policy::of(nodes, node)),
+        (nodes, policy),
         version,
         &pool,
         &peering,
@@ -60,10 +61,15 @@ pub fn of_node(
 pub fn enforce(policy: &Policy, arguments: &mut Vec<String>) -> Vec<String> {
     let mut all = Settings::new(arguments, &[]).0;
     let lists = all.iter().filter(|setting| setting.flag == "rpc-ws-api");
-    let added = lists
+    let (allowed, added): (Vec<String>, _) = lists
         .flat_map(Setting::items)
-        .filter(|api| !policy.serves(api));
-    let added = added.map(str::to_owned).collect();
+        .map(str::to_owned)
+        .partition(|api| policy.serves(api));
+    let mut apis = websocket_apis(policy);
+    let named = allowed.iter().map(|api| api.to_ascii_uppercase());
+    let named: Vec<String> = named.filter(|api| !apis.contains(api)).collect();
+    apis.extend(named);
+    let has_websocket = policy.has_websocket && !apis.is_empty();
     let mut fixed = Vec::new();
     if let Some((address, port)) = policy.client_address() {
         fixed.extend([
@@ -71,17 +77,16 @@ pub fn enforce(policy: &Policy, arguments: &mut Vec<String>) -> Vec<String> {
             ("rpc-http-port", port.to_owned()),
         ]);
         // Without the flag, Besu would take the list from a variable or a configuration file.
-        let apis = policy.apis.join(",").to_ascii_uppercase();
-        fixed.extend(policy.has_websocket.then_some(("rpc-ws-api", apis)));
+        fixed.extend(has_websocket.then(|| ("rpc-ws-api", apis.join(","))));
     }
     for (flag, is_open) in [
-        ("rpc-ws-enabled", policy.has_websocket),
+        ("rpc-ws-enabled", has_websocket),
         ("graphql-http-enabled", policy.serves("eth")),
     ] {
         fixed.extend((!is_open).then(|| (flag, "false".to_owned())));
     }
     all.retain(|setting| {
-        let is_unused = !policy.has_websocket && setting.flag.starts_with("rpc-ws-");
+        let is_unused = !has_websocket && setting.flag.starts_with("rpc-ws-");
         !is_unused && fixed.iter().all(|(flag, _)| setting.flag != *flag)
     });
     let fixed = fixed
@@ -95,19 +100,48 @@ pub fn enforce(policy: &Policy, arguments: &mut Vec<String>) -> Vec<String> {
     added
 }
 
+/// Returns the namespaces of WebSocket. A node's own list adds no administrative namespace, because a take-over copies that list from HTTP.
+fn websocket_apis(policy: &Policy) -> Vec<String> {
+    let is_withheld = |api: &str| policy.is_exact && ADMIN_APIS.contains(&api);
+    let apis = policy.apis.iter().filter(|api| !is_withheld(api));
+    apis.map(|api| api.to_ascii_uppercase()).collect()
+}
+
+/// Moves WebSocket and GraphQL behind the proxy, if `arguments` serve them on all addresses. Returns each port, and its replacement.
+pub fn move_behind_proxy(arguments: &mut Vec<String>) -> Vec<(u16, u16)> {
+    let mut moved = Vec::new();
+    for (name, port, inner) in [("rpc-ws", 8546, 8536), ("graphql-http", GRAPHQL_PORT, 8537)] {
+        let [enabled, host, number] =
+            ["enabled", "host", "port"].map(|end| format!("{name}-{end}"));
+        let all = Settings::new(arguments, &[]);
+        let has = |flag: &str, value: &str| all.get(flag).is_some_and(|setting| setting.is(value));
+        if has(&enabled, "true") && has(&host, "0.0.0.0") {
+            replace(
+                arguments,
+                &[format!("--{host}=127.0.0.1"), format!("--{number}={inner}")],
+            );
+            moved.push((port, inner));
+        }
+    }
+    moved
+}
+
+/// Appends `new`, and removes the earlier settings of the same flags.
+fn replace(arguments: &mut Vec<String>, new: &[String]) {
+    let (replacements, mut all) = (Settings::new(new, &[]), Settings::new(arguments, &[]).0);
+    all.retain(|setting| !replacements.has(&setting.flag));
+    let kept = all.into_iter().flat_map(|setting| setting.words);
+    *arguments = kept.chain(new.iter().cloned()).collect();
+}
+
 /// Replaces the arguments that select the node's key.
-pub fn with_external_key(arguments: &[String], key: &ExternalKey) -> Vec<String> {
+pub fn use_external_key(arguments: &mut Vec<String>, key: &ExternalKey) {
     let mut own = key.token_arguments();
     own.push(format!(
         "--node-private-key-file={}",
         external_key::KEY_FILE
     ));
-    let (replacements, mut all) = (Settings::new(&own, &[]), Settings::new(arguments, &[]).0);
-    all.retain(|setting| !replacements.has(&setting.flag));
-    all.into_iter()
-        .flat_map(|setting| setting.words)
-        .chain(own)
-        .collect()
+    replace(arguments, &own);
 }
 
 /// Returns the arguments that decide which nodes may connect.
@@ -139,7 +173,7 @@ fn own_arguments(
     options: &Options,
     chain: &ClientChain,
     kind: &str,
-    (nodes, policy): (&Nodes, Option<Policy>),
+    (nodes, policy): (&Nodes, Option<&Policy>),
     version: Option<&Version>,
     pool: &[(&str, String)],
     peering: &[(&str, String)],
@@ -192,8 +226,8 @@ fn own_arguments(
     if options.ws {
         set("rpc-ws-enabled", "true");
         set("rpc-ws-host", "0.0.0.0");
-        let published = policy.map_or(apis, |policy| policy.apis.join(","));
-        set("rpc-ws-api", &published.to_ascii_uppercase());
+        let published = policy.map_or(apis, |policy| websocket_apis(policy).join(","));
+        set("rpc-ws-api", &published);
         // Besu's default is 80.
         if Feature::WebSocketLimit.is_in(version) {
             set("rpc-ws-max-active-connections", "2048");
@@ -245,8 +279,8 @@ pub fn reserved() -> Value {
         "--rpc-http-port": {"values": ["8545", "8544"]},
         "--rpc-http-authentication-enabled": {"values": ["false"]},
         "--rpc-http-tls-enabled": {"values": ["false"]},
-        "--rpc-ws-port": {"values": ["8546"]},
-        "--graphql-http-port": {"values": [GRAPHQL_PORT.to_string()]},
+        "--rpc-ws-port": {"values": ["8546", "8536"]},
+        "--graphql-http-port": {"values": ["8547", "8537"]},
         "--metrics-port": {"values": ["9545"]},
     })
 }

@@ -36,6 +36,10 @@ pub const FILES: &str = "/etc/besu";
 const LIST: &str = "nodes.json";
 /// The script that starts the client.
 const START: &str = "start.sh";
+/// The script that watches the client's heap.
+const HEAP: &str = "heap.sh";
+/// The file that lists the RPC proxies to warn when the heap is exhausted.
+const PROXIES: &str = "proxies";
 /// The script that imports GoQuorum's blocks before the client starts.
 const IMPORT: &str = "import.sh";
 /// The file that lists the accounts allowed to send transactions. It is in the data directory, because Besu rewrites it at each start
@@ -94,6 +98,8 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes, at)?
         .file(LIST, list.render())
         .file(START, include_str!("start.sh"))
+        .file(HEAP, include_str!("heap.sh"))
+        .file(PROXIES, rpc_proxy::guards(nodes))
         .file(static_peers::NAME, peers_script(nodes, &options));
     if !options.allowed_accounts.is_empty() {
         // Besu exits at startup if an account is listed twice, even in different case.
@@ -193,18 +199,21 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     };
     let discovery = Discovery::of(&options);
     let identity: ClientFacts = at.fact(&node.id, CLIENT)?;
-    let mut arguments = arguments::of_node(nodes, at, &options, &discovery, &consensus)?;
+    let mut policy = Policy::of(nodes, node);
+    let mut arguments =
+        arguments::of_node(nodes, at, &options, &discovery, &consensus, policy.as_ref())?;
     let external = ExternalKey::of(nodes, at)?;
     if let Some(key) = &external {
-        arguments = arguments::with_external_key(&arguments, key);
+        arguments::use_external_key(&mut arguments, key);
     }
-    let policy = Policy::of(nodes, node).map(|policy| Policy {
-        limits_logs: !is_rpc_node(node),
-        ..policy
+    let widened = policy.as_mut().and_then(|policy| {
+        let added = arguments::enforce(policy, &mut arguments);
+        policy.limits_logs = !is_rpc_node(node);
+        if policy.limits_logs && policy.guards_node {
+            policy.guarded_ports = arguments::move_behind_proxy(&mut arguments);
+        }
+        policy.websocket_warning(&added)
     });
-    let widened = policy
-        .as_ref()
-        .and_then(|policy| policy.websocket_warning(&arguments::enforce(policy, &mut arguments)));
     let mut warnings = check::notes(&options, version.as_ref(), &arguments);
     warnings.extend(widened);
     let has_token =
@@ -235,9 +244,9 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
             {"name": "THIS_ENODE", "value": identity.node_id},
         ],
         "ports": container::ports(&ports()),
-        "startupProbe": probe("/liveness", 1, container::STARTUP_SECONDS),
+        "startupProbe": probe("/liveness", container::STARTUP_SECONDS),
         "livenessProbe": liveness_probe(nodes),
-        "readinessProbe": probe(&ready, 1, 10),
+        "readinessProbe": probe(&ready, 10),
     });
     if discovery.peering.discovery {
         bootnodes::add_discovery(&mut client, &ports());
@@ -278,7 +287,7 @@ fn bind_files(
     genesis_file: &str,
 ) -> RenderedBuilder {
     let (mounted, roll) = (Delivery::Mounted, Change::Roll);
-    for (name, file) in [(START, START), (genesis::FILE, genesis_file)] {
+    for (name, file) in [(START, START), (HEAP, HEAP), (genesis::FILE, genesis_file)] {
         let path = format!("{FILES}/{name}");
         builder = builder.bind(CONTAINER, &path, at.own_of(CHAIN, file), mounted, roll);
     }
@@ -287,31 +296,28 @@ fn bind_files(
         let file = at.own_of(CHAIN, PERMISSIONS);
         builder = builder.bind(CONTAINER, &path, file, Delivery::SeedStart, roll);
     }
-    static_peers::mount(builder, at, CONTAINER, FILES).bind(
-        CONTAINER,
-        &format!("{FILES}/nodes/{LIST}"),
-        at.own_of(CHAIN, LIST),
-        Delivery::Live,
-        Change::Wait,
-    )
+    for name in [LIST, PROXIES] {
+        let (path, file) = (format!("{FILES}/nodes/{name}"), at.own_of(CHAIN, name));
+        builder = builder.bind(CONTAINER, &path, file, Delivery::Live, Change::Wait);
+    }
+    static_peers::mount(builder, at, CONTAINER, FILES)
 }
 
 /// Returns the liveness probe. If the RPC proxy is enabled, the probe uses the proxy, which also detects a stalled sync.
 fn liveness_probe(nodes: &Nodes) -> Value {
-    let mut liveness = probe("/liveness", 30, 10);
-    if let Some(request) = liveness
-        .get_mut("httpGet")
-        .filter(|_| rpc_proxy::is_enabled(&nodes.extra))
-    {
-        *request = json!({"path": "/rpc-proxy/alive", "port": rpc_proxy::port().number});
-    }
-    liveness
+    let request = if rpc_proxy::is_enabled(&nodes.extra) {
+        json!({"path": "/rpc-proxy/alive", "port": rpc_proxy::port().number})
+    } else {
+        json!({"path": "/liveness", "port": "rpc"})
+    };
+    // A stalled Besu saves its transaction pool at once, and then never completes its shutdown.
+    json!({"httpGet": request, "periodSeconds": 30, "timeoutSeconds": 5, "failureThreshold": 10, "terminationGracePeriodSeconds": 15})
 }
 
-fn probe(path: &str, period: u32, failures: u32) -> Value {
+fn probe(path: &str, failures: u32) -> Value {
     json!({
         "httpGet": {"path": path, "port": "rpc"},
-        "periodSeconds": period,
+        "periodSeconds": 1,
         "timeoutSeconds": 5,
         "failureThreshold": failures,
     })

@@ -14,6 +14,7 @@ use crate::options::Options;
 mod existing;
 mod forks;
 mod from_goquorum;
+mod scripts;
 
 const IMAGE: (&str, &str) = (CONTAINER, "hyperledger/besu:26.8.0");
 
@@ -338,7 +339,14 @@ fn options_become_arguments() {
     let names: Vec<&str> = chain.files.iter().map(|file| file.name.as_str()).collect();
     assert_eq!(
         names,
-        ["nodes.json", "start.sh", "peers.sh", "permissions.toml"]
+        [
+            "nodes.json",
+            "start.sh",
+            "heap.sh",
+            "proxies",
+            "peers.sh",
+            "permissions.toml"
+        ]
     );
 }
 
@@ -395,48 +403,6 @@ fn defaults_of_the_schema_are_those_of_the_options() {
         .collect();
     let read: Options = serde_json::from_value(Value::Object(defaults)).unwrap();
     assert_eq!(format!("{read:?}"), format!("{:?}", Options::default()));
-}
-
-#[test]
-fn the_script_resolves_names_and_removes_a_dropped_transaction() {
-    let folder = tempfile::tempdir().unwrap();
-    let home = folder.path();
-    let program = |name: &str, body: &str| pod_shell::stub(home.join(name), body);
-    program("getent", "[ \"$2\" = one ] && echo '10.0.0.1 STREAM one'");
-    program("besu", "echo \"$BESU_OPTS$*\"");
-    let url = |host: &str| format!("enode://{}@{host}:30303?discport=0", "a".repeat(128));
-    let list = ["one", "gone"].map(|name| format!("  \"{}\"", url(name)));
-    std::fs::write(
-        home.join("nodes.json"),
-        format!("[\n{}\n]\n", list.join(",\n")),
-    )
-    .unwrap();
-    std::fs::write(home.join("start.sh"), include_str!("start.sh")).unwrap();
-    std::fs::write(home.join("peers.sh"), quorum_service::static_peers::SCRIPT).unwrap();
-    std::fs::write(home.join("txpool.dump"), "127lwQE=\n127rggLA\n").unwrap();
-    std::fs::write(home.join("drop-transaction"), "ggLA\n").unwrap();
-    let output = pod_shell::file(home.join("start.sh"))
-        .arg("--host-allowlist=*")
-        .env("PATH", pod_shell::path_with(home))
-        .env("CHAIN_DATA", home)
-        .env("CHAIN_NODES", home.join("nodes.json"))
-        .env("CHAIN_PAUSE", "never")
-        .env("CHAIN_MEMORY_MIB", "1536")
-        .env_remove("BESU_OPTS")
-        .output()
-        .unwrap();
-    let started = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(
-        started,
-        "-XX:+ExitOnOutOfMemoryError -Xmx768m --host-allowlist=*\n"
-    );
-    assert_eq!(
-        std::fs::read(home.join("txpool.dump")).unwrap(),
-        b"127lwQE=\n"
-    );
-    let given = std::fs::read_to_string(home.join("static-nodes.json")).unwrap();
-    let given: Value = from_str(&given).unwrap();
-    assert_eq!(given, json!([url("10.0.0.1")]));
 }
 
 #[test]

@@ -1,10 +1,12 @@
 // Keeps a client's retries from taking down one validator after another. One log query can exhaust the heap of Besu, and the Service
 // then sends the retry to the next node. So while a peer is missing, a validator answers only the log queries that are certainly small.
+// The proxy does not read WebSocket and GraphQL requests. It refuses those connections, but only if the peer has run out of heap.
 
 import fs from 'fs';
 import client from './client.js';
 
-// Holds the usual number of peers, the time since which one is missing, and the time until which large queries are refused.
+// Holds the full number of peers, the time since which one is missing, the last height, the end of the refusals, and whether a heap was
+// exhausted.
 const PEERS_FILE = '/tmp/peers';
 
 // A peer that has reconnected needs this long to take part in the consensus again.
@@ -24,14 +26,30 @@ function peers() {
     return JSON.parse(fs.readFileSync(PEERS_FILE, 'utf8'));
 }
 
-function notePeers(count) {
+// A peer counts as missing until a block follows its return, because the chain may have halted without it.
+function notePeers(count, height) {
     const known = peers();
     const now = Date.now();
     const since = known.missingSince || now;
-    const state = count < known.count && now - since < REMOVED_MS
-        ? { count: known.count, missingSince: since, limitedUntil: now + REJOIN_MS }
+    const isMissing = count < known.count || (known.missingSince && height === known.height);
+    const state = isMissing && now - since < REMOVED_MS
+        ? { count: known.count, height, missingSince: since, limitedUntil: now + REJOIN_MS }
         : { count, limitedUntil: known.limitedUntil };
+    state.isExhausted = known.isExhausted && now < known.limitedUntil;
     fs.writeFileSync(PEERS_FILE, JSON.stringify(state));
+}
+
+// Handles the report of a node that is running out of heap. The report arrives before the node disconnects.
+function noteExhaustion(r) {
+    const state = Object.assign(peers(), { limitedUntil: Date.now() + REJOIN_MS, isExhausted: true });
+    fs.writeFileSync(PEERS_FILE, JSON.stringify(state));
+    r.return(204);
+}
+
+// Returns a value that is true for nginx while a node recovers from an exhausted heap.
+function isExhausted() {
+    const state = peers();
+    return state.isExhausted && Date.now() < state.limitedUntil ? '1' : '';
 }
 
 function isQuery(call) {
@@ -73,4 +91,4 @@ function refusal(call) {
     return { jsonrpc: '2.0', id: call && call.id, error: { code: -32005, message: REFUSAL } };
 }
 
-export default { notePeers, areLimited, areSmall, refusal };
+export default { notePeers, noteExhaustion, isExhausted, areLimited, areSmall, refusal };

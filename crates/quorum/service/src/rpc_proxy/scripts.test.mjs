@@ -106,7 +106,7 @@ test('while a peer is missing, a validator refuses the log queries that may be l
     const [all, full] = [{ fromBlock: 'earliest' }, { fromBlock: '0x64', toBlock: '0x64' }];
     const after = async (seconds, peers) => {
         t.mock.timers.tick(seconds * 1000);
-        await isReady({ net_peerCount: peers });
+        await isReady({ net_peerCount: peers, eth_blockNumber: Date.now() });
         return isAnswered(all);
     };
     assert.deepEqual([await after(0, '0x3'), await after(1, '0x2')], [true, false]);
@@ -117,6 +117,23 @@ test('while a peer is missing, a validator refuses the log queries that may be l
     }
     assert.deepEqual([await after(5, '0x3'), await after(30, '0x3')], [false, true]);
     assert.deepEqual([await after(1, '0x2'), await after(590, '0x2'), await after(60, '0x2')], [false, false, true]);
+});
+
+test('WebSocket closes only while a node recovers from an exhausted heap', async (t) => {
+    t.mock.timers.enable({ apis: ['Date'], now: 2e12 });
+    const logs = await load('logs.js');
+    const after = (seconds, peers, height = Date.now() + seconds * 1000) => {
+        t.mock.timers.tick(seconds * 1000);
+        logs.notePeers(peers, height);
+        return logs.isExhausted();
+    };
+    assert.deepEqual([after(0, 3), after(1, 2), after(20, 3), after(60, 3)], ['', '', '', '']);
+    logs.noteExhaustion({ return: () => {} });
+    assert.deepEqual([after(1, 3), after(10, 2), after(25, 2), after(25, 3), after(10, 3)], ['1', '1', '1', '1', '']);
+    assert.equal(after(1, 2), '');
+    logs.noteExhaustion({ return: () => {} });
+    const halted = [after(1, 2, 7), after(25, 3, 7), after(25, 3, 7), after(25, 3, 8), after(10, 3, 9)];
+    assert.deepEqual(halted, ['1', '1', '1', '1', '']);
 });
 
 test('an allowed request keeps its text', () => {
