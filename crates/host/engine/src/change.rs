@@ -8,6 +8,7 @@ mod capacity;
 mod checks;
 mod chosen_options;
 mod diff;
+mod disposable_keys;
 mod disruption;
 mod downtime;
 mod error;

@@ -63,7 +63,10 @@ pub fn expand(
         .exposure
         .check(places.last().map_or(0, |place| place.ordinal))?;
     check_names(spec, &places)?;
-    let mut subjects = vec![new_subjects.single(CHAIN, CHAIN, &spec.chain, None)];
+    let mut subjects = vec![Subject {
+        extra: json!({"disposableKinds": [api_keys::KIND]}).to_string(),
+        ..new_subjects.single(CHAIN, CHAIN, &spec.chain, None)
+    }];
     let has_rpc_nodes = with_rpc_nodes.nodes.iter().any(rpc_nodes::is_declared);
     for place in &places {
         let serves_applications = !has_rpc_nodes || rpc_nodes::is_declared(place.entry);
@@ -131,6 +134,7 @@ impl<'a> NewSubjects<'a> {
             .iter()
             .collect();
         // The host passes a removed subject without its parent. After a `delete` or the loss of the state, that applies to all subjects.
+        // The host has deleted the revoked keys by then.
         let is_active = |subject: &Subject| subject.parent.is_some();
         let is_rebuilt = !self.existing.iter().any(is_active);
         let mut ordinals = self.next(api_keys::KIND)..;

@@ -355,6 +355,7 @@ impl<'a> Rollout<'a> {
 
     async fn mark_applied(&self) -> Result<()> {
         let (store, revision) = (&self.plan.chain.store, &self.plan.prepared.revision);
+        super::disposable_keys::delete(self.plan).await?;
         // Until now, a rollback would have returned to the outdated spec.
         if self.plan.replaces_outdated_spec() {
             transaction::edit_head(store, |head| head.mark_outdated_spec(false)).await?;
