@@ -97,7 +97,7 @@ fn no_setting_widens_websocket_beyond_the_policy() {
 
 #[test]
 fn a_node_serves_only_its_own_list_even_with_rpc_admin() {
-    let nodes = "nodes: [{name: a}, {name: b, options: {rpcApis: [net]}}]";
+    let nodes = "nodes: [{name: a}, {name: b, options: {rpcApis: [net, qbft]}}]";
     let chain = Chain::new(
         &format!("stack: evm, {nodes}"),
         "--rpc-admin --client-graphql",
@@ -117,7 +117,7 @@ fn a_node_serves_only_its_own_list_even_with_rpc_admin() {
     );
     assert_eq!(
         ["RPC_APIS", "ONLY_RPC_APIS"].map(|name| chain.proxy("b")[name]),
-        ["net", "true"]
+        ["net,qbft", "true"]
     );
 }
 
@@ -285,4 +285,23 @@ fn the_peer_list_of_besu_stays_open_unless_its_peers_are_observed() {
         stored(&home)["services"]["client"]["options"]["permissioned"],
         false
     );
+}
+
+#[test]
+fn a_chain_from_a_take_over_gets_its_network_policy_with_its_peer_list() {
+    for (flag, has_policy) in [("", false), ("--client-permissioned", true)] {
+        let home = tempdir().unwrap();
+        let run = |stopped: bool, line: &str| {
+            let spec = format!(
+                "metadata: {{name: demo}}\nspec: {{stack: evm, nodes: 1, stopped: {stopped}, options: {{networkPolicy: false}}, \
+                 services: {{client: {{options: {{dataAtRoot: true, permissioned: false}}}}}}}}"
+            );
+            std::fs::write(home.path().join("chain.yaml"), spec).unwrap();
+            applied(&home, &format!("-f chain.yaml {line}"));
+        };
+        run(true, "");
+        run(false, &format!("--old-defaults close {flag}"));
+        let objects = std::fs::read_to_string(home.path().join("out/demo.yaml")).unwrap();
+        assert_eq!(objects.contains("kind: NetworkPolicy"), has_policy);
+    }
 }

@@ -53,7 +53,7 @@ impl Account {
         let flag = if has_new_names { "ws.addr" } else { "wsaddr" };
         arguments.push(format!("--{flag}=127.0.0.1"));
         self.needs_proxy.then(|| if policy.is_some_and(|policy| policy.guards_node) {
-            let message = "the signers' accounts are unlocked, so only `connect` reaches their WebSocket; applications can use that of `--rpc-nodes`";
+            let message = "the signers' accounts are unlocked, so only `connect` reaches their WebSocket; to serve WebSocket to applications, add `--rpc-nodes`";
             Diagnostic {
                 severity: Severity::Info,
                 ..warning("unlock", "", message)

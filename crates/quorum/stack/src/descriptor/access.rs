@@ -8,7 +8,9 @@ pub(super) const UNKNOWN_PEERS: &str =
 pub(super) const UNLOCKED: &str = "any client can send transactions from a node's account";
 const ADMIN: &str = "other pods can administer the nodes and vote on validators";
 const UNFILTERED: &str = "any client can administer the nodes and vote on validators";
+const NO_POLICY: &str = "pods in every namespace can reach all ports";
 
+const TAKEN_OVER: &str = "/services/client/options/dataAtRoot";
 const PERMISSIONED: &str = "/services/client/options/permissioned";
 const AUTH: &str = "/options/rpcAuth";
 const UNLOCK: &str = "/services/client/options/unlock";
@@ -76,11 +78,21 @@ fn old_defaults() -> Value {
         },
         // Closing the peer list of a running chain could disconnect a peer, so the client looks at the peers first.
         {
+            "path": PERMISSIONED, "value": true, "byHook": true,
+            "reason": "the nodes accept any peer, and have no NetworkPolicy against pods in other namespaces",
+            "when": {TAKEN_OVER: [true], "/options/networkPolicy": [false], "/services/client/options/bootnodes": [null, []]},
+        },
+        {
             "path": PERMISSIONED, "value": true, "byHook": true, "reason": UNKNOWN_PEERS,
             "when": {"/services/client/plugin": ["besu"], "/services/client/options/bootnodes": [null, []]},
         },
+        // With a closed peer list, the policy disconnects no peer.
         {
-            "path": "/options/networkPolicy", "value": true, "checkOnly": true, "reason": "pods in every namespace can reach all ports",
+            "path": "/options/networkPolicy", "value": true, "reason": NO_POLICY,
+            "when": {TAKEN_OVER: [true], PERMISSIONED: [true], "/stopped": [null, false]},
+        },
+        {
+            "path": "/options/networkPolicy", "value": true, "checkOnly": true, "reason": NO_POLICY,
             "hint": "if every peer is in the node list, apply `--network-policy`",
         },
     ])

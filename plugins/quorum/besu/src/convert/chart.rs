@@ -215,21 +215,6 @@ fn notes(nodes: &[OldNode], partners: &[String]) -> Diagnostics {
             .extend(names.clone());
     }
     let mut messages = all.notes();
-    let gains = |node: &&OldNode| {
-        node.is_open()
-            && !["admin", "debug"]
-                .iter()
-                .all(|api| node.apis.contains(*api))
-    };
-    let gaining: Vec<&String> = nodes.iter().filter(gains).map(|node| &node.name).collect();
-    if !gaining.is_empty() {
-        let message = format!(
-            "other pods can already administer {}, and will get all of ADMIN, DEBUG and the votes",
-            join(gaining)
-        );
-        let hint = "to close these APIs, add `--rpc-admin=false` to `create`";
-        messages.push(warning(CODE, "", message).hint(hint));
-    }
     let images = nodes.iter().map(|node| &node.image);
     let unnamed = images.filter(|image| besu_releases::of_image(image).is_none());
     let unnamed: BTreeSet<&String> = unnamed.collect();

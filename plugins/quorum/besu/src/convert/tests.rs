@@ -157,16 +157,20 @@ fn an_error_does_not_quote_the_file() {
 }
 
 #[test]
-fn a_node_without_administrative_apis_keeps_its_own_list() {
-    let public = release(2).replace(r#""ADMIN", "QBFT", "#, "");
-    let (chain, notes) = chart::read(&[GENESIS, &release(1), &public]).unwrap();
+fn a_node_gains_no_administrative_api() {
+    let with = |index, apis| release(index).replace(r#""ADMIN", "DEBUG", "QBFT", "#, apis);
+    let lists = [release(1), with(2, ""), with(3, r#""QBFT", "#)];
+    let (chain, _) = chart::read(&[GENESIS, &lists[0], &lists[1], &lists[2]]).unwrap();
     let spec = &chain["spec"];
     assert_eq!(spec["options"]["rpcAdmin"], true);
     assert_eq!(
-        spec["nodes"][1]["options"]["rpcApis"],
-        json!(["eth", "net", "trace"])
+        json!([0, 1, 2].map(|index| &spec["nodes"][index]["options"]["rpcApis"])),
+        json!([
+            null,
+            ["eth", "net", "trace"],
+            ["eth", "net", "qbft", "trace"]
+        ])
     );
-    assert!(messages(&notes).contains("can already administer v1, and"));
 }
 
 #[test]

@@ -112,7 +112,7 @@ impl Translation {
                 ),
                 Omission::NoEffect => ("no effect on this network", None),
                 Omission::Genesis => (
-                    "the path is that of another computer",
+                    "the path belongs to another computer",
                     Some("to keep the network, pass its genesis file with `--client-genesis FILE`"),
                 ),
                 Omission::NodeKey => (

@@ -268,11 +268,10 @@ impl OldNode {
         })
     }
 
-    /// Returns whether the node serves a namespace that only the option `rpcAdmin` should keep open.
+    /// Returns whether the node already serves everything that the option `rpcAdmin` opens.
     pub fn is_open(&self) -> bool {
-        ["admin", "ibft", "qbft"]
-            .iter()
-            .any(|api| self.apis.contains(*api))
+        let has = |api: &str| self.apis.contains(api);
+        has("admin") && has("debug") && (has("ibft") || has("qbft"))
     }
 
     /// Returns the host name of the old pod, which resolves only while that pod runs.
