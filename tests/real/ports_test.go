@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"log"
 	"maps"
+	"net"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"chain.dev/real/client"
 )
@@ -25,8 +27,8 @@ func init() {
 
 var listeningSocket = regexp.MustCompile(`:([0-9A-F]{4}) 0+:0000 0A`)
 
-// scanPorts connects from another namespace to every TCP port on which a pod of the chain listens. It expects the given open ports
-// for each kind of pod.
+// scanPorts connects from another namespace, and from outside the cluster, to every TCP port on which a pod of the chain listens. It
+// expects the given open ports for each kind of pod.
 func scanPorts(expected map[string][]int) func(*run) {
 	return func(r *run) {
 		foreign := r.foreignPod()
@@ -63,14 +65,31 @@ func scanPorts(expected map[string][]int) func(*run) {
 			answer := foreign(script + "wait")
 			open := slices.DeleteFunc(slices.Clone(tried), func(port int) bool { return !strings.Contains(answer, fmt.Sprintf("<%d>", port)) })
 			log.Printf("%s: tried %v, open %v", pod.Metadata.Name, tried, open)
+			for _, port := range tried {
+				if !slices.Contains(open, port) && isOpen(pod.Status.PodIP, port) {
+					r.errorf("a client outside the cluster reaches port %d of %s", port, pod.Metadata.Name)
+				}
+			}
 			if wanted := expected[pod.Metadata.Labels["chain.dev/kind"]]; !slices.Equal(open, wanted) {
 				r.errorf("%s has the open ports %v, expected %v", pod.Metadata.Name, open, wanted)
 			}
+		}
+		published := "jsonpath={.items[*].spec.ports[*].nodePort}{.items[*].spec.containers[*].ports[*].hostPort}{.items[*].spec.rules}"
+		if found := r.stdout("kubectl", "get", "services,pods,ingresses", "-l", "chain.dev/chain="+chainName, "-o", published); found != "" {
+			r.errorf("the chain publishes %s", found)
 		}
 		if vote, ok := map[string]string{"besu": "qbft_discardValidatorVote", "goquorum-qbft": "istanbul_discard"}[r.protocol]; ok {
 			r.expectAdminRefused(foreign, vote)
 		}
 	}
+}
+
+func isOpen(host string, port int) bool {
+	connection, err := net.DialTimeout("tcp", net.JoinHostPort(host, strconv.Itoa(port)), 500*time.Millisecond)
+	if err == nil {
+		_ = connection.Close()
+	}
+	return err == nil
 }
 
 func (r *run) expectAdminRefused(foreign func(string) string, vote string) {
