@@ -33,7 +33,7 @@ fn each_node_keeps_its_key_volume_image_and_storage_format() {
         json!([
             "--max-peers=40",
             "--revert-reason-enabled=true",
-            "--rpc-http-api=ETH,NET,ADMIN,QBFT,TRACE"
+            "--rpc-http-api=ETH,NET,ADMIN,DEBUG,QBFT,TRACE"
         ])
     );
     assert_eq!(client["options"].get("bootnodes"), None);

@@ -86,7 +86,9 @@ fn only_futile_collections_end_besu() {
         ))
     };
     assert_eq!(collecting("768M", 700, 2000), (Some(137), 3));
-    for (max, left, period_ms) in [("768M", 500, 2000), ("768M", 700, 60000), ("2G", 700, 2000)] {
-        assert_eq!(collecting(max, left, period_ms), (Some(0), 0));
-    }
+    // Only the first collection of a slow series shows a fast growth.
+    assert_eq!(collecting("768M", 700, 60000), (Some(0), 1));
+    assert_eq!(collecting("768M", 500, 2000), (Some(0), 4));
+    assert_eq!(collecting("768M", 300, 2000), (Some(0), 0));
+    assert_eq!(collecting("2G", 700, 2000), (Some(0), 0));
 }
