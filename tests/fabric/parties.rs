@@ -186,13 +186,9 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     assert_eq!(seen.members, members.into());
     assert_eq!(seen.nodes.len(), 3, "{seen:?}");
 
-    // The approval file keeps the name that it had in version 0.2.0, so that existing scripts still find it.
     let mut sent = Vec::new();
     beta.run("run chaincode-deploy kv --chain pair");
-    let approval = carry(&beta, &alpha, "kv-approve-1-PtwoMSP-ready.pb", &mut sent);
-    let submit = format!("run channel-submit shared --chain pair --file {approval}");
     for _ in 0..2 {
-        alpha.run(&submit);
         beta.run("run chaincode-deploy kv --chain pair");
         let seen = picture(&front.ledger(), "shared");
         let approved = seen.lifecycle.contains("approval/PtwoMSP/kv/1");
@@ -214,19 +210,8 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         assert_eq!(said.trim(), "1");
     }
 
-    // Beta replaces its key without alpha's signature. If a script repeats the command, the same output file always holds the latest config
-    // update.
-    let update = beta.home.path().join("shared-update.pb");
-    for _ in 0..2 {
-        beta.run("rotate User1@ptwo");
-        alpha
-            .run(&format!(
-                "run channel-submit shared --file {}",
-                update.display()
-            ))
-            .assert_contains("already has this configuration");
-    }
-    std::fs::remove_file(update).unwrap();
+    // Beta replaces its key without alpha's signature.
+    beta.run("rotate User1@ptwo");
 
     // An update that both parties must sign: one party signs it, and the other submits it.
     let sequence = picture(&front.ledger(), "shared").sequence;

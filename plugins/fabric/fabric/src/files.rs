@@ -4,5 +4,4 @@ pub mod invocation;
 pub mod missing_endorsements;
 pub mod pending;
 pub mod proposed;
-pub mod receipts;
 pub mod update;

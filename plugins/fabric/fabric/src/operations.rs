@@ -30,7 +30,6 @@ use self::identities::{profile, register, rotate};
 use crate::client::context::OperationContext;
 use crate::client::dial;
 use crate::config::roster::Roster;
-use crate::files::receipts::Receipts;
 use crate::hooks::AFTER_READY;
 use chain_plugin_sdk::descriptor::Changes;
 
@@ -157,27 +156,14 @@ impl Start<'_> {
         let mut context =
             OperationContext::gather(self.network, &self.what, self.host, self.signs)?;
         let what = self.what;
-        let receipts = Receipts::default();
-        if ![AFTER_READY, BRING_UP].contains(&what.operation.as_str()) {
-            context.receipts = Some(Receipts::clone(&receipts));
-        }
+        context.writes_files = ![AFTER_READY, BRING_UP].contains(&what.operation.as_str());
         Ok(AsyncOperation::new(what.now_ms, move |runner| {
-            let work = Box::pin(work(Run {
+            Box::pin(work(Run {
                 context: context.with_runner(runner),
                 roster,
                 args: serde_json::from_str(&what.args).unwrap_or_default(),
                 what,
-            }));
-            async move {
-                let mut report = work.await?;
-                // Keep only the newest file of each name, because a later update of a channel makes the earlier file outdated.
-                for file in receipts.take().into_iter().rev() {
-                    if report.files.iter().all(|other| other.name != file.name) {
-                        report.files.push(file);
-                    }
-                }
-                Ok(report)
-            }
+            }))
         }))
     }
 

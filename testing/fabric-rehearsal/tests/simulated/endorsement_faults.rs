@@ -28,19 +28,7 @@ fn stands(steps: &[Step]) {
             let mut failed = Vec::new();
             let told = format!("{number} {}, {fault:?} at {at}", steps[number].operation);
             let first = steps[number].run(&mut parties, &made, &Faults::one(*at, *fault));
-            match first {
-                Err(why) => failed.push(format!("{told}: {why:?}")),
-                // The operation writes its `-ready.pb` file only once, so keep the files of this run for the next steps.
-                Ok(report)
-                    if report
-                        .files
-                        .iter()
-                        .any(|file| file.name.ends_with("-ready.pb")) =>
-                {
-                    made.push(report.files);
-                }
-                Ok(_) => {}
-            }
+            failed.extend(first.err().map(|why| format!("{told}: {why:?}")));
             run_steps(&mut parties, steps, &mut made);
             if parties.ledger.summary() != wanted {
                 failed.push(format!("{told}: another end"));

@@ -21,57 +21,20 @@ fn sums(parties: &mut Parties) -> Vec<String> {
     all
 }
 
-/// Returns a signed transaction that is not submitted yet, as version 0.2.0 writes it.
+/// Returns the file with a signed transaction that is not submitted yet, as a party without a Gateway writes it.
 fn signed_only(parties: &Parties, party: usize, endorsed: &[Blob]) -> Vec<Blob> {
-    parties
-        .clone()
-        .run_operation(party, "chaincode-endorse", CHANNEL, &json!({}), endorsed)
-        .unwrap()
-        .files
+    let mut copy = parties.clone();
+    copy.run_operation(party, "chaincode-endorse", CHANNEL, &json!({}), endorsed)
+        .unwrap();
+    vec![Blob {
+        name: "basic-commit-1-ready.pb".to_owned(),
+        bytes: last_transaction(&copy),
+    }]
 }
 
-/// Scripts written for version 0.2.0 must keep working. That version endorses only uncommitted definitions. Also, a script may select each
-/// step's output file with the pattern `*.pb`.
-#[test]
-fn each_command_writes_the_files_of_version_0_2_0() {
-    let approval = "optional/basic-approve-1-Org2MSP-ready.pb";
-    let proposal = "basic-commit-1.pb";
-    for (steps, names) in [
-        (
-            &BY_ONE[1..5],
-            [approval, "", proposal, "basic-commit-1-Org2MSP.pb"].as_slice(),
-        ),
-        (
-            &BY_TWO[..5],
-            [
-                approval,
-                "",
-                proposal,
-                proposal,
-                "basic-commit-1-Org1MSP.pb",
-            ]
-            .as_slice(),
-        ),
-    ] {
-        let mut parties = both().parties();
-        for operation in ["after-ready", "bring-up"] {
-            for party in [ONE, TWO] {
-                let report = parties.run_operation(party, operation, "chain", &json!({}), &[]);
-                assert_eq!(report.unwrap().files, []);
-            }
-        }
-        let mut made = vec![Vec::new(); 5 - steps.len()];
-        for (step, name) in steps.iter().zip(names) {
-            let files = step
-                .run(&mut parties, &made, &Faults::none())
-                .unwrap()
-                .files;
-            let written: String = files.iter().map(|file| file.name.as_str()).collect();
-            assert_eq!(written, *name);
-            made.push(files);
-        }
-        assert!(parties.ledger.audit.raised.is_empty());
-    }
+fn last_transaction(parties: &Parties) -> Vec<u8> {
+    let block = parties.ledger.chains["mychannel"].blocks.last().unwrap();
+    block.data.as_ref().unwrap().data[0].clone()
 }
 
 #[test]
@@ -126,15 +89,7 @@ fn two_parties_commit_a_chaincode_and_call_it() {
         for step in steps.iter().filter(|step| step.call.is_empty()) {
             let again = step.run(&mut parties, &made, &Faults::none());
             let report = again.unwrap_or_else(|why| panic!("{}: {why:?}", step.operation));
-            assert!(
-                report
-                    .files
-                    .iter()
-                    .all(|file| file.name.starts_with("optional/")),
-                "{}: {}",
-                step.operation,
-                report.text
-            );
+            assert_eq!(report.files, [], "{}: {}", step.operation, report.text);
             assert_eq!(parties.ledger.blocks(), blocks, "{}", step.operation);
         }
         assert_eq!(parties.ledger.summary(), before);
@@ -150,9 +105,8 @@ fn each_file_says_what_it_does_and_what_is_typed() {
         "chaincode basic 1.0, sequence 1, with policy AND('Org1MSP.peer', 'Org2MSP.peer')";
     for (number, words) in [
         (0, vec!["is approved by this party"]),
-        (1, vec!["approves, for Org2MSP,", "is already in channel"]),
         (
-            3,
+            2,
             vec![
                 "commits",
                 definition,
@@ -161,7 +115,7 @@ fn each_file_says_what_it_does_and_what_is_typed() {
             ],
         ),
         (
-            4,
+            3,
             vec![
                 "commits",
                 definition,
@@ -170,17 +124,17 @@ fn each_file_says_what_it_does_and_what_is_typed() {
                 "basic-commit-1-Org1MSP.pb back to Org2MSP",
             ],
         ),
-        (5, vec!["commits", definition, "is committed in block"]),
+        (4, vec!["commits", definition, "is committed in block"]),
         (
-            7,
+            5,
             vec![
                 "calls chaincode basic: add n 1",
                 "endorsements from Org1MSP",
             ],
         ),
-        (8, vec!["calls chaincode basic: add n 1"]),
+        (6, vec!["calls chaincode basic: add n 1"]),
         (
-            9,
+            7,
             vec![
                 "calls chaincode basic: add n 1",
                 "is committed in block",
@@ -243,22 +197,24 @@ fn files_of_another_kind_say_where_they_belong() {
     let mut parties = both().parties();
     parties.all_join();
     let mut made = Vec::new();
-    run_steps(&mut parties, &BY_TWO[..6], &mut made);
+    run_steps(&mut parties, &BY_TWO[..4], &mut made);
+    let ready = signed_only(&parties, TWO, &made[3]);
+    run_steps(&mut parties, &BY_TWO[..5], &mut made);
     let wish = json!({"policies": {"Endorsement": "ANY Endorsement"}});
     let change = parties
         .run_operation(ONE, "channel-update", CHANNEL, &wish, &[])
         .unwrap();
     let none = json!({});
-    let other = [&made[3][..1], &made[5][..]].concat();
+    let other = [&made[2][..1], &ready[..]].concat();
     for (operation, files, word) in [
         (
             "chaincode-endorse",
-            &made[5],
-            "channel-submit mychannel --file optional/basic-commit-1-ready.pb",
+            &ready,
+            "channel-submit mychannel --file basic-commit-1-ready.pb",
         ),
         (
             "channel-submit",
-            &made[4],
+            &made[3],
             "chaincode-endorse mychannel --file basic-commit-1-Org1MSP.pb",
         ),
         (
@@ -285,11 +241,11 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
     parties.all_join();
     let none = json!({});
     let mut made = Vec::new();
-    run_steps(&mut parties, &BY_ONE[..4], &mut made);
+    run_steps(&mut parties, &BY_ONE[..3], &mut made);
     let second = parties
         .run_operation(TWO, "chaincode-commit", BASIC, &none, &[])
         .unwrap();
-    run_steps(&mut parties, &BY_ONE[..7], &mut made);
+    run_steps(&mut parties, &BY_ONE[..6], &mut made);
     let blocks = parties.ledger.blocks();
     for party in [ONE, TWO] {
         let late = parties.run_operation(party, "chaincode-endorse", CHANNEL, &none, &second.files);
@@ -298,7 +254,7 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
             .assert_contains("already committed on channel mychannel with sequence 1");
         assert_eq!(late.files, []);
     }
-    let call = made[6].clone();
+    let call = made[5].clone();
     let next = File {
         version: "2.0",
         ..both()
@@ -307,7 +263,7 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
     for home in &mut parties.homes {
         home.runs = 50;
     }
-    run_steps(&mut parties, &BY_ONE[..6], &mut Vec::new());
+    run_steps(&mut parties, &BY_ONE[..5], &mut Vec::new());
     let raised: Vec<i64> = parties
         .ledger
         .audit
@@ -346,7 +302,7 @@ fn both_parties_commit_at_once_and_it_is_done_once() {
     parties.all_join();
     let none = json!({});
     let mut made = Vec::new();
-    run_steps(&mut parties, &BY_ONE[..3], &mut made);
+    run_steps(&mut parties, &BY_ONE[..2], &mut made);
     let wishes = [ONE, TWO].map(|party| {
         let wish = parties
             .run_operation(party, "chaincode-commit", BASIC, &none, &[])
@@ -387,8 +343,9 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
         report.unwrap().text
     };
     for party in [1, 2] {
-        let approval = parties.run_operation(party, "chaincode-deploy", BASIC, &none, &[]);
-        assert_eq!(approval.unwrap().files.len(), 1);
+        parties
+            .run_operation(party, "chaincode-deploy", BASIC, &none, &[])
+            .unwrap();
     }
     let wish = parties
         .run_operation(1, "chaincode-deploy", BASIC, &none, &[])
@@ -420,11 +377,11 @@ fn a_proposal_grows_old_where_peers_look_at_its_time() {
         let mut parties = file.parties();
         parties.all_join();
         let mut made = Vec::new();
-        let reports = run_steps(&mut parties, &BY_ONE[..4], &mut made);
+        let reports = run_steps(&mut parties, &BY_ONE[..3], &mut made);
         let ages = release == Release::V3_1;
-        assert_eq!(reports[3].text.contains("for only 15 minutes"), ages);
+        assert_eq!(reports[2].text.contains("for only 15 minutes"), ages);
         fabric_rehearsal::driver::Responder::sleep(&mut parties.ledger, 20 * 60 * 1000);
-        let late = BY_ONE[4].run(&mut parties, &made, &Faults::none());
+        let late = BY_ONE[3].run(&mut parties, &made, &Faults::none());
         if ages {
             let text = format!("{:?}", late.unwrap_err());
             text.assert_contains("is 20 minutes old");
@@ -441,7 +398,7 @@ fn a_proposal_grows_old_where_peers_look_at_its_time() {
 fn private_input_goes_into_no_file() {
     let mut parties = both().parties();
     parties.all_join();
-    run_steps(&mut parties, &BY_ONE[..6], &mut Vec::new());
+    run_steps(&mut parties, &BY_ONE[..5], &mut Vec::new());
     let call = json!({"call": "add n 1", "transient": "{\"k\": \"c2VjcmV0\"}"});
     let fault = parties.run_operation(ONE, "chaincode-invoke", BASIC, &call, &[]);
     let text = format!("{:?}", fault.unwrap_err());
@@ -456,23 +413,14 @@ fn private_input_goes_into_no_file() {
     for home in &mut parties.homes {
         home.runs = 50;
     }
-    run_steps(&mut parties, &BY_ONE[..6], &mut Vec::new());
-    let done = parties
-        .run_operation(ONE, "chaincode-invoke", BASIC, &call, &[])
-        .unwrap();
-    assert_eq!(done.files, []);
-    let ready = parties
-        .run_operation(TWO, "chaincode-invoke", BASIC, &call, &[])
-        .unwrap();
-    let bytes = &ready.files[0].bytes;
-    assert!(!bytes.windows(6).any(|window| window == b"secret"));
-    ready.text.assert_contains("is committed in block");
-    let done = parties.run_operation(ONE, "channel-submit", CHANNEL, &json!({}), &ready.files);
-    assert!(
-        done.unwrap()
-            .text
-            .ends_with("is already in channel mychannel\n2")
-    );
-    assert_eq!(sums(&mut parties), ["2", "2"]);
-    assert_eq!(audit_faults(&parties.ledger), None);
+    run_steps(&mut parties, &BY_ONE[..5], &mut Vec::new());
+    for party in [ONE, TWO] {
+        let done = parties
+            .run_operation(party, "chaincode-invoke", BASIC, &call, &[])
+            .unwrap();
+        done.text.assert_contains("is committed in block");
+        assert_eq!(done.files, []);
+        let transaction = last_transaction(&parties);
+        assert!(!transaction.windows(6).any(|window| window == b"secret"));
+    }
 }

@@ -30,7 +30,7 @@ pub struct Step {
 
 pub const fn step(party: usize, operation: &'static str, files: &'static [usize]) -> Step {
     let subject = match operation.as_bytes() {
-        b"channel-submit" | b"chaincode-endorse" => CHANNEL,
+        b"chaincode-endorse" => CHANNEL,
         _ => BASIC,
     };
     Step {
@@ -51,31 +51,27 @@ pub const fn add(party: usize) -> Step {
 
 /// The steps from a chaincode's approval to a committed call. In this variant, the party that owns the orderers commits and invokes the
 /// chaincode.
-pub const BY_ONE: [Step; 9] = [
+pub const BY_ONE: [Step; 8] = [
     step(ONE, "chaincode-deploy", &[]),
     step(TWO, "chaincode-deploy", &[]),
-    step(ONE, "channel-submit", &[1]),
     step(ONE, "chaincode-commit", &[]),
-    step(TWO, "chaincode-endorse", &[3]),
-    step(ONE, "chaincode-endorse", &[3, 4]),
+    step(TWO, "chaincode-endorse", &[2]),
+    step(ONE, "chaincode-endorse", &[2, 3]),
     add(ONE),
-    step(TWO, "chaincode-endorse", &[6]),
-    step(ONE, "chaincode-endorse", &[7]),
+    step(TWO, "chaincode-endorse", &[5]),
+    step(ONE, "chaincode-endorse", &[6]),
 ];
 
 /// Like [`BY_ONE`], but the party without orderers commits and invokes the chaincode.
-pub const BY_TWO: [Step; 11] = [
+pub const BY_TWO: [Step; 8] = [
     step(TWO, "chaincode-deploy", &[]),
-    step(ONE, "channel-submit", &[0]),
     step(ONE, "chaincode-deploy", &[]),
     step(TWO, "chaincode-deploy", &[]),
-    step(ONE, "chaincode-endorse", &[3]),
-    step(TWO, "chaincode-endorse", &[3, 4]),
-    step(ONE, "channel-submit", &[5]),
+    step(ONE, "chaincode-endorse", &[2]),
+    step(TWO, "chaincode-endorse", &[2, 3]),
     add(TWO),
-    step(ONE, "chaincode-endorse", &[7]),
-    step(TWO, "chaincode-endorse", &[8]),
-    step(ONE, "channel-submit", &[9]),
+    step(ONE, "chaincode-endorse", &[5]),
+    step(TWO, "chaincode-endorse", &[6]),
 ];
 
 impl Step {

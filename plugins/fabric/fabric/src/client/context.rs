@@ -20,7 +20,6 @@ use crate::client::journal::Journal;
 use crate::config::history::History;
 use crate::config::revoked::remembered;
 use crate::config::votes::Votes;
-use crate::files::receipts::Receipts;
 use crate::first_block::CREATION;
 use crate::imported_channel;
 
@@ -140,8 +139,8 @@ pub struct OperationContext {
     pub deadline_ms: u64,
     /// The recorded orderer endpoints of past configurations.
     pub history: History,
-    /// The receipt files for the user, or `None` if the operation returns none.
-    pub receipts: Option<Receipts>,
+    /// Whether the user receives the files of the operation. A hook has no way to write them.
+    pub writes_files: bool,
     runner: Option<StepRunner>,
     journals: BTreeMap<String, Journal>,
     seed: Vec<u8>,
@@ -282,7 +281,7 @@ impl OperationContext {
             chaincodes,
             deadline_ms: u64::MAX,
             history: remembered(host, CHAIN),
-            receipts: None,
+            writes_files: false,
             runner: None,
             journals,
             seed: what.seed.clone(),

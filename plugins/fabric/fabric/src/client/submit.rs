@@ -22,7 +22,6 @@ use fabric_transaction::transaction;
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::{NodeError, error_chain};
 use crate::client::retry::{NodeRetry, PAUSES_MS};
-use crate::files::receipts;
 
 /// A proposal for which all endorsers returned the same result.
 #[derive(Debug, Clone)]
@@ -93,7 +92,6 @@ impl OperationContext {
                 .await
             {
                 Ok(agreed) => {
-                    receipts::record(self, channel, &agreed.prepared).await?;
                     self.commit_endorsed(channel, &agreed, signer, endorsers, &mut retry)
                         .await
                 }

@@ -26,7 +26,6 @@ use crate::client::error::NodeError;
 use crate::client::retry::NodeRetry;
 use crate::config::describe::differences;
 use crate::config::{parties, waits};
-use crate::files::receipts;
 use crate::files::update::{UpdateFile, next_step};
 use crate::names::comma_separated;
 use crate::report::report;
@@ -136,8 +135,6 @@ pub async fn apply_with(
             return Ok(ChangeOutcome::Pending(Box::new(pending)));
         }
         submit(context, channel, &envelope, &block).await?;
-        let copy = UpdateFile::new(&channel.name, block.config.sequence, &envelope, &[]);
-        receipts::add_submitted(context, channel, &copy.alias, copy.bytes);
         sent = Some(summary);
     }
     let message = format!(

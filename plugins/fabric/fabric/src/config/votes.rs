@@ -13,7 +13,6 @@ use crate::client::context::{Channel, OperationContext};
 use crate::config::parties::Parties;
 use crate::config::revoked::remember;
 use crate::config::waits::Waits;
-use crate::files::receipts::Unwritten;
 
 /// The stored state of a channel.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,10 +30,6 @@ pub struct Votes {
     /// The steps that this party is waiting for other parties to perform.
     #[serde(skip_serializing_if = "Waits::is_empty")]
     pub waits: Waits,
-    /// The chaincode approvals and commits for which no receipt has been written yet. A receipt is a file that holds the committed
-    /// transaction.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub receipts: Vec<Unwritten>,
     /// Maps a chaincode ID to a chaincode version. The next deployment of that version may commit its definition through the Gateway.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub gateway_commits: BTreeMap<String, String>,

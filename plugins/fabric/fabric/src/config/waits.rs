@@ -79,11 +79,7 @@ pub async fn record(
     pending: &PendingChange,
     update: &ConfigUpdate,
 ) -> Result<(), Diagnostics> {
-    let Some(missing) = pending
-        .missing
-        .as_ref()
-        .filter(|_| context.receipts.is_some())
-    else {
+    let Some(missing) = pending.missing.as_ref().filter(|_| context.writes_files) else {
         return Ok(());
     };
     let (party, verb) = if missing.is_empty() {

@@ -8,8 +8,10 @@ use fabric_proto::configuration::ConfigUpdateEnvelope;
 use sha2::{Digest as _, Sha256};
 
 use crate::client::journal::hex;
-use crate::files::receipts;
 use crate::names::comma_separated;
+
+/// The prefix of a file that only scripts need.
+pub const OPTIONAL: &str = "optional/";
 
 /// An update with its signatures, in the format of `peer channel update`.
 #[derive(Debug)]
@@ -50,7 +52,10 @@ impl UpdateFile {
     /// Returns the file under both names.
     pub fn into_blobs(self) -> Vec<Blob> {
         vec![
-            receipts::optional(&self.alias, self.bytes.clone()),
+            Blob {
+                name: format!("{OPTIONAL}{}", self.alias),
+                bytes: self.bytes.clone(),
+            },
             Blob {
                 name: self.name,
                 bytes: self.bytes,

@@ -113,17 +113,6 @@ fn the_new_member_completes_its_admission_alone() {
 }
 
 #[test]
-fn a_script_that_deploys_receives_only_the_approval() {
-    let mut parties = added(&json!({}));
-    let report = parties
-        .run_operation(BETA, "chaincode-deploy", BASIC, &json!({}), &[])
-        .unwrap();
-    let names: Vec<&str> = report.files.iter().map(|file| file.name.as_str()).collect();
-    assert_eq!(names, ["optional/basic-approve-1-Org2MSP-ready.pb"]);
-    assert!(!commits_alone(&mut parties));
-}
-
-#[test]
 fn a_member_without_the_chaincode_is_not_required() {
     for chaincodes in [
         json!([]),

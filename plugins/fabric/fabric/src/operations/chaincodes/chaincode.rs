@@ -27,7 +27,6 @@ use crate::client::retry::NodeRetry;
 use crate::config::waits::{self, Until};
 use crate::config::{policy_check, votes};
 use crate::files::pending::Pending;
-use crate::files::receipts::{self, Kind};
 use crate::operations::chaincodes::current_peers::CurrentPeers;
 use crate::operations::{chaincodes::new_servers, chaincodes::old_servers, channels::admission};
 use crate::report::report;
@@ -124,7 +123,7 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
             )
         }
     };
-    let result = match deployed {
+    Ok(match deployed {
         Deployed::Committed(sequence) => {
             let mut done = report(
                 format!(
@@ -142,9 +141,7 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
         }
         Deployed::Approved => uncommitted(missing_commit(chaincode), &[]),
         Deployed::Pending(pending) => pending.report(),
-    };
-    receipts::add_recorded(context, channel, name, &[Kind::Approval, Kind::Commit]).await?;
-    Ok(result)
+    })
 }
 
 /// The warning that an approved definition is not committed.
@@ -292,13 +289,7 @@ async fn run_steps(
                 let open =
                     commit(context, channel, &peers, &definition, whose, use_gateway).await?;
                 if let Some(pending) = open {
-                    // Write the proposal to a file only under two conditions.
-                    // First, this is not a hook, because hooks cannot write files.
-                    // Second, the approval files were already written, because scripts expect them before the proposal.
-                    let writes_file = context.receipts.is_some()
-                        && receipts::unwritten(context, channel, &definition.name, Kind::Approval)
-                            .is_empty();
-                    return Ok(if writes_file {
+                    return Ok(if context.writes_files {
                         Deployed::Pending(pending)
                     } else {
                         Deployed::Approved

@@ -12,7 +12,6 @@ use serde_json::{Value, json};
 
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
-use crate::files::receipts;
 use crate::operations::chaincodes::current_peers::CurrentPeers;
 use crate::operations::chaincodes::invoke::committed_definition;
 use crate::report::report;
@@ -91,7 +90,7 @@ pub async fn disable(
                 .await?;
         }
     }
-    receipts::add_recorded(context, channel, name, &[receipts::Kind::Approval]).await
+    Ok(())
 }
 
 /// Returns whether the approval of a peer's organization names a package, or `None` if the peer has no approval.

@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_channel::policy::MemberSet;
 use fabric_identity::identity::Identity;
-use fabric_proto::Message as _;
 use fabric_proto::common::Envelope;
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
@@ -31,7 +30,6 @@ use crate::files::invocation::TransactionKind;
 use crate::files::missing_endorsements::{self, Rule, choose_endorsers};
 use crate::files::pending::{MAX_PROPOSAL_MINUTES, Pending, Wanted, limits_proposal_age};
 use crate::files::proposed::{self, Checked, Proposed};
-use crate::files::receipts;
 use crate::names::comma_separated;
 use crate::operations::chaincodes::chaincode::approvals;
 use crate::operations::chaincodes::invoke::{committed_definition, payload_text, responsive_peer};
@@ -229,17 +227,7 @@ pub async fn endorse(
     let creator = &checked.creator.msp_id;
     let (rule, others) =
         match proposal_state(context, channel, &proposed, creator, peer_query).await? {
-            ProposalState::Done(text) => {
-                // An interrupted run may have submitted the transaction without writing its receipt.
-                if context
-                    .members(channel)
-                    .any(|(org, _)| org.msp_id == *creator)
-                {
-                    let (stem, id) = (proposed.file_stem(), &proposed.prepared.tx_id);
-                    receipts::add_transaction(context, channel, &stem, id).await;
-                }
-                return Ok(done_report(channel, &proposed, &text));
-            }
+            ProposalState::Done(text) => return Ok(done_report(channel, &proposed, &text)),
             ProposalState::Open { rule, others } => (rule, others),
         };
     let chosen = choose_orgs(
@@ -400,8 +388,6 @@ async fn finish(
     let envelope =
         assemble(&proposed.prepared, endorsed, signer).map_err(fault_at("transaction", ""))?;
     let text = submit_transaction(context, channel, proposed, &envelope, peer_query).await?;
-    let name = format!("{}-ready.pb", proposed.file_stem());
-    receipts::add_submitted(context, channel, &name, envelope.encode_to_vec());
     Ok(done_report(channel, proposed, &text))
 }
 

@@ -19,7 +19,6 @@ use crate::client::error::NodeError;
 use crate::client::retry::NodeRetry;
 use crate::files::missing_endorsements::Rule;
 use crate::files::pending::{self, Wanted};
-use crate::files::receipts;
 use crate::operations::chaincodes::current_peers::highest_peer;
 use crate::operations::chaincodes::undefined::wait_until_defined;
 use crate::operations::channels::inherited::has_only_instantiation;
@@ -329,15 +328,6 @@ pub async fn invoke(
         );
         warning("invoke", "", message).hint("to send another transaction, run the same command again")
     });
-    if gateway_orgs.is_empty() {
-        receipts::add_transaction(
-            context,
-            channel,
-            &format!("{name}-invoke-{:.8}", done.transaction),
-            &done.transaction,
-        )
-        .await;
-    }
     Ok(Report {
         notes: resumed.into_iter().chain(write_error).collect(),
         ..report(

@@ -11,7 +11,6 @@ use crate::client::context::{Chaincode, Channel, OperationContext};
 use crate::client::hint;
 use crate::client::retry::NodeRetry;
 use crate::config::votes;
-use crate::files::receipts::{self, Kind};
 use crate::names;
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::chaincodes::chaincode::{
@@ -159,7 +158,6 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
         &json!({"chaincode": name, "version": version, "sequence": sequence, "approvedNow": by}),
     );
     admission::after_approval(context, chaincode, &mut done).await?;
-    receipts::add_recorded(context, channel, name, &[Kind::Approval]).await?;
     Ok(done)
 }
 
@@ -212,7 +210,6 @@ pub async fn commit(
         }
         Step::Done => {}
     }
-    receipts::add_recorded(context, channel, name, &[Kind::Commit]).await?;
     old_servers::remove(context, chaincode).await?;
     let (sequence, version) = (goal.sequence, &goal.version);
     let word = if now {

@@ -38,7 +38,6 @@ use crate::config::pinned;
 use crate::config::veto;
 use crate::config::waits::{self, Until};
 use crate::files::missing_endorsements::Rule;
-use crate::files::receipts;
 use crate::names::comma_separated;
 use crate::operations::chaincodes::current_peers::highest_peer;
 
@@ -366,15 +365,11 @@ pub async fn complete(
             .filter(|signed| signed.config_update == envelope.config_update)
             .unwrap_or(envelope))
     });
-    // Do not write the extra files that exist for compatibility with version 0.2.0. Scripts for that version do not expect this update.
-    let earlier = context.receipts.as_ref().map(|files| (files, files.take()));
     let mut outcome = change_report(channel, outcome.await?);
-    if let Some((files, earlier)) = earlier {
-        files.replace(earlier);
-    }
+    // A script expects `CHANNEL-update.pb` to hold the update that it has requested.
     outcome
         .files
-        .retain(|file| !file.name.starts_with(receipts::OPTIONAL));
+        .retain(|file| !file.name.starts_with(crate::files::update::OPTIONAL));
     report.text = format!("{}\n{}", report.text, outcome.text);
     report.notes.extend(outcome.notes);
     report.files.extend(outcome.files);
