@@ -30,7 +30,7 @@ struct Accept {
 
 #[derive(Deserialize)]
 struct Args {
-    #[serde(alias = "patience", default = "timeout::default_seconds")]
+    #[serde(default = "timeout::default_seconds")]
     timeout: u64,
 }
 
@@ -41,7 +41,7 @@ pub fn operation(summary: &str) -> Operation {
         summary: summary.to_owned(),
         args: json!({
             "type": "object", "additionalProperties": false, "x-chain-hidden": true,
-            "properties": {"timeout": timeout::schema(), "patience": timeout::alias_schema()},
+            "properties": {"timeout": timeout::schema()},
         }),
         ..Operation::default()
     }
@@ -164,17 +164,4 @@ impl Accept {
 async fn call(client: &Client, node: &str, method: &str, params: &Value) -> RpcResult {
     let says = format!("calling {method}");
     client.call(node, &says, method, params).await
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Args;
-
-    #[test]
-    fn patience_is_an_alias_of_timeout() {
-        let seconds = |text: &str| serde_json::from_str::<Args>(text).unwrap().timeout;
-        assert_eq!(seconds("{}"), 180);
-        assert_eq!(seconds(r#"{"timeout": 7}"#), 7);
-        assert_eq!(seconds(r#"{"patience": 7}"#), 7);
-    }
 }

@@ -67,7 +67,7 @@ pub(crate) struct Contract {
 struct Args {
     #[serde(default)]
     private: bool,
-    #[serde(alias = "patience", default = "timeout::default_seconds")]
+    #[serde(default = "timeout::default_seconds")]
     timeout: u64,
 }
 
@@ -350,18 +350,5 @@ impl Contract {
     async fn store(&self, client: &Client, state: &Value) -> Result<Response, Failure> {
         let step = step(&self.node, "", 0, Act::Remember(state.to_string()));
         client.runner.act(step).await.answer
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Args;
-
-    #[test]
-    fn patience_is_an_alias_of_timeout() {
-        let seconds = |text: &str| serde_json::from_str::<Args>(text).unwrap().timeout;
-        assert_eq!(seconds("{}"), 180);
-        assert_eq!(seconds(r#"{"timeout": 7}"#), 7);
-        assert_eq!(seconds(r#"{"patience": 7}"#), 7);
     }
 }

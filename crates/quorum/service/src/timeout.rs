@@ -1,4 +1,4 @@
-//! The `timeout` argument of operations that wait for the chain, and its deprecated alias `patience`.
+//! The `timeout` argument of operations that wait for the chain.
 
 use chain_plugin_sdk::Request;
 use chain_plugin_sdk::async_operation::{Retry, StepRunner};
@@ -32,13 +32,5 @@ pub fn schema() -> Value {
     json!({
         "type": "integer", "minimum": 1, "maximum": MAX_SECONDS, "default": DEFAULT_SECONDS,
         "description": "seconds to wait before the operation fails",
-    })
-}
-
-/// Returns the schema of `patience`.
-pub fn alias_schema() -> Value {
-    json!({
-        "type": "integer", "minimum": 1, "maximum": MAX_SECONDS, "deprecated": true,
-        "description": "deprecated alias of `timeout`",
     })
 }

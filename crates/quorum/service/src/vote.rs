@@ -73,7 +73,7 @@ pub(crate) struct Vote {
 struct Args {
     #[serde(default)]
     validator: String,
-    #[serde(alias = "patience", default = "timeout::default_seconds")]
+    #[serde(default = "timeout::default_seconds")]
     timeout: u64,
     #[serde(default)]
     allow_quorum_loss: bool,
@@ -449,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_accepts_timeout_and_its_deprecated_alias() {
+    fn a_vote_accepts_timeout() {
         let facts = json!({
             "kind": "qbft", "blockPeriodMs": 5000, "identity": "node", "members": [],
             "genesis": {"difficulty": "0x1", "mixHash": "0x", "extraData": "0x"},
@@ -461,11 +461,10 @@ mod tests {
             vote.ok().map(|vote| vote.deadline_ms)
         };
         assert_eq!(deadline(json!({"validator": "node3"})), Some(180_000));
-        for name in ["timeout", "patience"] {
-            assert_eq!(deadline(json!({"validator": "node3", name: 7})), Some(7000));
-        }
-        let both = json!({"validator": "node3", "timeout": 7, "patience": 9});
-        assert_eq!(deadline(both), None);
+        assert_eq!(
+            deadline(json!({"validator": "node3", "timeout": 7})),
+            Some(7000)
+        );
     }
 
     #[test]

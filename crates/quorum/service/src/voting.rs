@@ -84,7 +84,6 @@ pub fn operations() -> Vec<Operation> {
                     "type": "string", "description": "node name, or the address or enode URL of another party's validator",
                 },
                 "timeout": timeout::schema(),
-                "patience": timeout::alias_schema(),
                 "allowQuorumLoss": {
                     "type": "boolean", "default": false,
                     "description": "proceed even if the chain loses quorum and halts",

@@ -131,7 +131,6 @@ pub fn operations() -> Vec<Operation> {
                             "description": "make the contract private to this node and the next one, and check that no other node can read it",
                         },
                         "timeout": timeout::schema(),
-                        "patience": timeout::alias_schema(),
                     },
                 }),
             )

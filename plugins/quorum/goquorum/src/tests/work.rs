@@ -487,7 +487,7 @@ fn a_vote_after_which_too_few_run_is_not_cast() {
 }
 
 #[test]
-fn operations_that_wait_declare_timeout_and_its_deprecated_alias() {
+fn operations_that_wait_declare_timeout() {
     let operations = crate::operations::operations();
     for name in [
         "add-validator",
@@ -498,6 +498,5 @@ fn operations_that_wait_declare_timeout_and_its_deprecated_alias() {
         let operation = operations.iter().find(|found| found.name == name).unwrap();
         let properties = &operation.args["properties"];
         assert_eq!(properties["timeout"]["default"], 180, "{name}");
-        assert_eq!(properties["patience"]["deprecated"], true, "{name}");
     }
 }
