@@ -1,6 +1,6 @@
 //! Tracks the private keys and passwords that are used in requests to nodes, and masks these secrets in the responses.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 
 use chain_plugin_sdk::CallContext;
@@ -8,6 +8,9 @@ use minijinja::Value;
 use serde_json::Value as Json;
 
 use crate::{Failure, TemplatePlugin, keys, stack};
+
+/// How many forms of a secret are masked: as it is, and inside up to three JSON strings.
+const MAX_NESTING: usize = 4;
 
 /// Words in a secret value are masked only if they have at least this many bytes. Shorter words are fixed text, such as `Basic`. Every
 /// generated key has at least this length.
@@ -18,6 +21,8 @@ const MIN_PART_BYTES: usize = 16;
 
 /// Holds the template variable `secrets`. Also collects all text that templates compute from the secrets, so that it can be masked.
 pub struct Secrets {
+    /// Whether a request contains a secret as numbers.
+    has_numbers: Cell<bool>,
     pub variable: Value,
     texts: RefCell<BTreeSet<String>>,
     /// The name of a required secret that the host could not load, if any.
@@ -43,6 +48,7 @@ impl Secrets {
             texts: RefCell::new(texts.map(str::to_owned).collect()),
             variable: Value::from_pairs(values),
             missing,
+            has_numbers: Cell::default(),
         }
     }
 
@@ -70,6 +76,8 @@ impl Secrets {
                 let words = words.chain(parts.filter(|part| part.len() >= MIN_PART_BYTES));
                 self.texts.borrow_mut().extend(words.map(str::to_owned));
             }
+            // A node can print a list of bytes in many ways, so every digit of its response is masked.
+            Json::Number(_) if is_secret => self.has_numbers.set(true),
             Json::Array(items) => {
                 for (index, item) in items.iter().enumerate() {
                     self.record(inner(declared.get(index).unwrap_or(&Json::Null)), item);
@@ -96,13 +104,46 @@ impl Secrets {
         let mut secrets: Vec<&String> = secrets.collect();
         // Replace longer secrets first, because a derived text can contain a key.
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-        secrets.into_iter().fold(text.to_owned(), |text, secret| {
-            let escaped = Json::from(secret.as_str()).to_string();
-            let text = text.replace(secret, "***");
-            let inner = escaped
-                .strip_prefix('"')
-                .and_then(|rest| rest.strip_suffix('"'));
-            text.replace(inner.unwrap_or(secret), "***")
-        })
+        let text = secrets.into_iter().fold(text.to_owned(), |text, secret| {
+            // Each JSON document around the secret escapes it once more.
+            let forms = std::iter::successors(Some(secret.clone()), |form| {
+                let quoted = Json::from(form.as_str()).to_string();
+                Some(quoted.strip_prefix('"')?.strip_suffix('"')?.to_owned())
+            });
+            forms
+                .take(MAX_NESTING)
+                .fold(text, |text, form| text.replace(&form, "***"))
+        });
+        if self.has_numbers.get() {
+            text.replace(|c: char| c.is_ascii_digit(), "*")
+        } else {
+            text
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_secret_is_masked_as_numbers_and_inside_nested_json() {
+        let secrets = Secrets {
+            texts: RefCell::new(["pass\"word".to_owned()].into()),
+            variable: Value::UNDEFINED,
+            missing: None,
+            has_numbers: Cell::default(),
+        };
+        assert_eq!(
+            secrets.mask(r#"7: pass"word pass\"word pass\\\"word"#),
+            "7: *** *** ***"
+        );
+        secrets.record(&json!([{"$secret": ""}]), &json!([[171, 9]]));
+        assert_eq!(
+            secrets.mask("invalid params: [171, 9]"),
+            "invalid params: [***, *]"
+        );
     }
 }
