@@ -221,7 +221,7 @@ async fn a_chain_that_was_created_from_files_works_without_them() {
 async fn a_file_takes_precedence_over_a_built_in_plugin_with_its_name() {
     let user = User::new("versions-name").await;
     // This plugin is built from source code that was written for the first release.
-    let client = SampleNames::Renamed.plugin("plain_client");
+    let client = super::guests::first_release_client();
     user.write_plugin("besu.wasm", &client, "name", "besu");
     let create =
         "create demo --stack quorum --consensus qbft --client ./besu.wasm --output-dir out";
@@ -246,23 +246,6 @@ async fn a_file_takes_precedence_over_a_built_in_plugin_with_its_name() {
     user.run(&apply);
     let manifests = std::fs::read_to_string(user.0.path("out/demo.yaml")).unwrap();
     assert!(manifests.contains("plain-client"));
-}
-
-#[test]
-fn the_sdk_is_still_at_the_path_that_the_first_release_documented() {
-    // Returns the features of a crate, and the names of its dependencies.
-    let interface = |folder: &str| -> Vec<String> {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
-        let manifest = std::fs::read_to_string(path.join("Cargo.toml")).unwrap();
-        let lines = manifest.lines().skip_while(|line| *line != "[features]");
-        lines
-            .take_while(|line| !line.starts_with("[package"))
-            .filter(|line| !line.is_empty() && !line.starts_with('#'))
-            .map(|line| line.split('{').next().unwrap().to_owned())
-            .collect()
-    };
-    assert!(interface("crates/sdk").len() > 2);
-    assert_eq!(interface("plugins/sdk"), interface("crates/sdk"));
 }
 
 /// Runs the command under a limit on virtual memory.

@@ -5,7 +5,6 @@ use chain_plugin_toolchain::section;
 use chain_rehearsal::TextAssertions as _;
 
 use super::addon_features::{fail_job, install_cache, with_cache};
-use super::guests::SampleNames;
 use super::plugin_defaults::{VERSION_2, stored_addon};
 use super::*;
 use crate::backup::{PUBLIC, write_keys};
@@ -89,7 +88,7 @@ async fn a_schedule_runs_only_approved_builds_and_does_not_block_the_role_edit()
     );
     author.run(&format!(
         "create demo -f chain.yaml --consensus qbft --client {} --wait",
-        SampleNames::Renamed.plugin("plain_client").display()
+        super::guests::first_release_client().display()
     ));
     plane().user(&author.admin, "eddie", "edit").await;
     let editor = teammate(&author);
@@ -133,7 +132,7 @@ async fn a_schedule_runs_only_approved_builds_and_does_not_block_the_role_edit()
 async fn a_build_above_the_limit_needs_a_source() {
     let author = Operator::new(plane(), "stored-large").await;
     write_keys(&author);
-    let mut component = std::fs::read(SampleNames::Renamed.plugin("plain_client")).unwrap();
+    let mut component = std::fs::read(super::guests::first_release_client()).unwrap();
     section::append(&mut component, "padding", &vec![0; 16 << 20]);
     guests::put(&author.home.path().join("large.wasm"), &component);
     author
@@ -195,7 +194,10 @@ async fn a_preview_stores_no_grant_and_a_name_never_downgrades() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[allow(deprecated, reason = "the test writes a revision of the first release")]
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the test writes a revision of the first release"
+)]
 async fn a_path_that_the_first_release_stored_for_a_node_blocks_no_backup() {
     let user = Operator::new(plane(), "stored-path").await;
     write_keys(&user);

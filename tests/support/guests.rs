@@ -9,16 +9,15 @@ use chain_plugin_toolchain::{CONTRACT_VERSION, component, guest, index, section}
 use chain_runtime::{Plugin, Runtime};
 use sha2::{Digest as _, Sha256};
 
-/// Selects a variant of the sample plugins. One variant uses the current sources. The other variants use the SDK 1.0 sources, with
-/// different names for the stack, roles, plugins, containers and kinds. A test that passes with every variant shows two things. The host
-/// does not depend on these names, and existing third-party code still builds and runs.
+/// Selects a variant of the sample plugins. The variants have different names for the stack, roles, plugins, containers and kinds, so a
+/// test that passes with each of them shows that the host does not depend on these names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SampleNames {
-    /// The current sources in `sample-plugins`.
+    /// The sources in `sample-plugins`.
     Pebble,
-    /// The SDK 1.0 sources in `tests/fixtures/sdk-1.0`, renamed.
+    /// The same sources, renamed.
     Renamed,
-    /// The SDK 1.0 sources, renamed so that their names collide with names that newer versions of the host use.
+    /// The same sources, with names that the host also uses.
     Colliding,
 }
 
@@ -53,6 +52,12 @@ impl SampleNames {
     pub fn plugin(self, name: &str) -> PathBuf {
         built(self).join(format!("{}.wasm", self.translate(name)))
     }
+}
+
+/// Returns the sample `plain_client`, as built from the SDK of release 0.1.0 (commit 22a52ba). Never rebuild it: it shows that old
+/// components still run.
+pub fn first_release_client() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/contract-1.0/plain_client.wasm")
 }
 
 /// Returns the runtime that a test binary shares. It caches compiled code under `target`, not in the user's cache.
@@ -128,15 +133,12 @@ fn built(words: SampleNames) -> &'static Path {
             SampleNames::Pebble => home,
             SampleNames::Renamed | SampleNames::Colliding => {
                 let copy = out.join("source");
-                let older = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/sdk-1.0");
-                rename(&older, &copy, words);
+                rename(&home, &copy, words);
                 copy
             }
         };
-        let more = (words == SampleNames::Renamed).then_some("plain_client");
         let crates: Vec<PathBuf> = ["pebble", "pebble_talker", "pebble_chorus"]
             .into_iter()
-            .chain(more)
             .map(|name| workspace.join(words.translate(name)))
             .collect();
         build_plugins(&crates, &out);
@@ -203,13 +205,18 @@ pub fn target() -> &'static Path {
 /// Copies a workspace with all names replaced, in the files and in their paths. Only files that differ are written, so cargo
 /// compiles only what changed.
 fn rename(from: &Path, to: &Path, words: SampleNames) {
-    let sdk = Path::new(env!("CARGO_MANIFEST_DIR")).join("plugins/sdk");
+    let sdk = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/sdk");
     let mut copied = BTreeMap::new();
     collect(from, Path::new(""), &mut copied);
+    copied.retain(|path, _| {
+        ["Cargo.", "pebble", "plain_client"]
+            .iter()
+            .any(|start| path.starts_with(start))
+    });
     for (path, text) in copied {
         let text = words
             .translate(&text)
-            .replace("../plugins/sdk", sdk.to_str().unwrap());
+            .replace("../crates/sdk", sdk.to_str().unwrap());
         put(&to.join(words.translate(&path)), text.as_bytes());
     }
 }

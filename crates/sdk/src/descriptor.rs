@@ -184,10 +184,6 @@ pub struct SecretRequest {
     pub phases: Vec<Phase>,
 }
 
-/// The name of [`SecretRequest`] in older releases.
-#[deprecated(note = "renamed to `SecretRequest`")]
-pub type Take = SecretRequest;
-
 /// A container image that a plugin uses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -366,10 +362,6 @@ pub struct CompanionLocation {
     /// The default path, relative to the directory of the converted file.
     pub usual: String,
 }
-
-/// The name of [`CompanionLocation`] in older releases.
-#[deprecated(note = "renamed to `CompanionLocation`")]
-pub type Beside = CompanionLocation;
 
 /// One release of a stack.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -64,38 +64,6 @@ mod test_host;
 #[cfg(feature = "guest")]
 pub use call_context::{CallContext, Host, LogLevel};
 
-/// The names of [`companion_files`] in older releases.
-#[deprecated(note = "renamed to `companion_files`")]
-pub mod beside {
-    #[cfg(feature = "guest")]
-    pub use crate::companion_files::take_listing as take;
-    pub use crate::companion_files::{LISTING_NAME as NAME, LocationListing as Found};
-}
-
-/// The name of [`LogLevel`] in older releases.
-#[cfg(feature = "guest")]
-#[deprecated(note = "renamed to `LogLevel`")]
-pub type HostLevel = LogLevel;
-
-/// The name of [`CallContext`] in older releases.
-#[cfg(feature = "guest")]
-#[deprecated(note = "renamed to `CallContext`")]
-pub type At<'a> = CallContext<'a>;
-
-/// The names of [`async_operation`] in older releases.
-#[cfg(feature = "guest")]
-#[deprecated(note = "renamed to `async_operation`")]
-pub mod doing {
-    pub use crate::async_operation::{join, join_all};
-
-    /// The name of [`AsyncOperation`](crate::async_operation::AsyncOperation) in older releases.
-    #[deprecated(note = "renamed to `async_operation::AsyncOperation`")]
-    pub type Doing = crate::async_operation::AsyncOperation;
-    /// The name of [`StepRunner`](crate::async_operation::StepRunner) in older releases.
-    #[deprecated(note = "renamed to `async_operation::StepRunner`")]
-    pub type Hands = crate::async_operation::StepRunner;
-}
-
 #[cfg(feature = "guest")]
 pub use bindings::chain::plugin::types::{
     Blob, Diagnostic, Endpoint, Ref, Severity, Subject, Topology,

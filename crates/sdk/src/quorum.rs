@@ -28,10 +28,6 @@ pub struct Arguments {
     pub ready: Option<Vec<String>>,
 }
 
-/// The name of [`Arguments`] in older releases.
-#[deprecated(note = "renamed to `Arguments`")]
-pub type Asked = Arguments;
-
 /// The result of the operation, returned as the table of its report.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
