@@ -9,7 +9,7 @@ use chain_plugin_sdk::{Change, Delivery, RenderedBuilder, reference};
 use crate::{CHAIN, STACK_ROLE};
 
 /// The text of the script.
-pub const SCRIPT: &str = include_str!("run.sh");
+pub const SCRIPT: &str = pod_script::include!("run.sh");
 
 /// The file name of the run script. The stack plugin renders one copy for the whole chain.
 pub const FILE: &str = "run.sh";

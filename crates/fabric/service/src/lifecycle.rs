@@ -6,12 +6,12 @@
 
 use serde_json::{Value, json};
 
-const CAUGHT_UP: &str = include_str!("lifecycle/caught-up.sh");
-const KEEPS_QUORUM: &str = include_str!("lifecycle/keeps-quorum.sh");
-const METRICS: &str = include_str!("lifecycle/metrics.sh");
-const SERVES: &str = include_str!("lifecycle/serves.sh");
-const RUN_PEER: &str = include_str!("lifecycle/run-peer.sh");
-const POLL: &str = include_str!("lifecycle/poll.sh");
+const CAUGHT_UP: &str = pod_script::include!("lifecycle/caught-up.sh");
+const KEEPS_QUORUM: &str = pod_script::include!("lifecycle/keeps-quorum.sh");
+const METRICS: &str = pod_script::include!("lifecycle/metrics.sh");
+const SERVES: &str = pod_script::include!("lifecycle/serves.sh");
+const RUN_PEER: &str = pod_script::include!("lifecycle/run-peer.sh");
+const POLL: &str = pod_script::include!("lifecycle/poll.sh");
 
 const STARTUP_SECONDS: u32 = 60;
 /// The maximum duration of [`wait_for_consenters`], which counts against the pod's grace period.

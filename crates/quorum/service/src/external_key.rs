@@ -311,7 +311,7 @@ impl ExternalKey {
         let memory =
             json!({"name": "node-key", "emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}});
         pod.pod(&json!({"spec": {"volumes": [memory, volume]}}))
-            .file(SCRIPT, include_str!("external_key/key.sh"))
+            .file(SCRIPT, pod_script::include!("external_key/key.sh"))
             .bind(
                 &container,
                 SCRIPT_PATH,

@@ -23,18 +23,27 @@ pub const CPU_REQUEST: &str = "125m";
 const FOLDER: &str = "/etc/rpc-proxy";
 
 const FILES: [(&str, &str); 12] = [
-    ("client.js", include_str!("rpc_proxy/client.js")),
-    ("filter.conf", include_str!("rpc_proxy/filter.conf")),
-    ("filter.js", include_str!("rpc_proxy/filter.js")),
-    ("guard.conf", include_str!("rpc_proxy/guard.conf")),
-    ("keys.conf", include_str!("rpc_proxy/keys.conf")),
-    ("keys.js", include_str!("rpc_proxy/keys.js")),
-    ("logs.js", include_str!("rpc_proxy/logs.js")),
-    ("nginx.conf", include_str!("rpc_proxy/nginx.conf")),
-    ("readiness.js", include_str!("rpc_proxy/readiness.js")),
-    ("start.sh", include_str!("rpc_proxy/start.sh")),
-    ("websocket.conf", include_str!("rpc_proxy/websocket.conf")),
-    ("websocket.sh", include_str!("rpc_proxy/websocket.sh")),
+    ("client.js", pod_script::include!("rpc_proxy/client.js")),
+    ("filter.conf", pod_script::include!("rpc_proxy/filter.conf")),
+    ("filter.js", pod_script::include!("rpc_proxy/filter.js")),
+    ("guard.conf", pod_script::include!("rpc_proxy/guard.conf")),
+    ("keys.conf", pod_script::include!("rpc_proxy/keys.conf")),
+    ("keys.js", pod_script::include!("rpc_proxy/keys.js")),
+    ("logs.js", pod_script::include!("rpc_proxy/logs.js")),
+    ("nginx.conf", pod_script::include!("rpc_proxy/nginx.conf")),
+    (
+        "readiness.js",
+        pod_script::include!("rpc_proxy/readiness.js"),
+    ),
+    ("start.sh", pod_script::include!("rpc_proxy/start.sh")),
+    (
+        "websocket.conf",
+        pod_script::include!("rpc_proxy/websocket.conf"),
+    ),
+    (
+        "websocket.sh",
+        pod_script::include!("rpc_proxy/websocket.sh"),
+    ),
 ];
 
 /// The name of the file with the digests of the API keys, and its path in the container.

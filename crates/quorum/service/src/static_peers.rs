@@ -9,10 +9,7 @@ use crate::CHAIN;
 pub const NAME: &str = "peers.sh";
 
 /// The source of the script that updates the static peers. Any edit to the script restarts all nodes.
-///
-/// One comment in the script is wrong about how often Besu dials. Besu remembers a failed attempt, and dials each peer at most once in 30
-/// s.
-pub const SCRIPT: &str = include_str!("static_peers/peers.sh");
+pub const SCRIPT: &str = pod_script::include!("static_peers/peers.sh");
 
 /// Mounts the static peers script in `folder`. The client plugin renders that script once for the whole chain.
 pub fn mount(

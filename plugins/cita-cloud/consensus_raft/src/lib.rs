@@ -227,7 +227,7 @@ impl Consensus {
         let script = readiness::script_v5(&log, SERVICE.grpc_port(), &blocks, VOLUME_PATH);
         let image = IMAGES.chosen(at, Release::V5);
         Ok(readiness::rendered(&container, at, &image, script)?
-            .file(SHOW_LOG, include_str!("show-log.sh"))
+            .file(SHOW_LOG, pod_script::include!("show-log.sh"))
             .bind(
                 "consensus",
                 SHOW_LOG_PATH,

@@ -12,9 +12,9 @@ const FILE: &str = "takes-part.sh";
 /// The mount path of the probe script.
 pub const PATH: &str = "/opt/cita-cloud/probe/takes-part.sh";
 
-const SCRIPT: &str = include_str!("takes-part.sh");
+const SCRIPT: &str = pod_script::include!("takes-part.sh");
 
-const SCRIPT_V5: &str = include_str!("catches-up.sh");
+const SCRIPT_V5: &str = pod_script::include!("catches-up.sh");
 
 /// The number of seconds without progress after which a v5.0.0 node is assumed to be a non-voter.
 const PATIENCE: u32 = 60;

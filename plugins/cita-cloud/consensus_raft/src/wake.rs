@@ -16,7 +16,7 @@ pub const FILE: &str = "wake.sh";
 /// The mount path of the script.
 pub const PATH: &str = "/opt/cita-cloud/wake/wake.sh";
 
-const SCRIPT: &str = include_str!("wake.sh");
+const SCRIPT: &str = pod_script::include!("wake.sh");
 
 /// Patterns for the last line in the log of a Raft service that is waiting for its leader. The service writes these lines concurrently, so
 /// any of them may be last. Some patterns match connection attempts, which occur because the controller starts after Raft. The official

@@ -12,7 +12,7 @@ use cita_cloud_service::v6::container::PATIENCE;
 /// The file name of the probe script.
 pub const FILE: &str = "probe.sh";
 
-const SCRIPT: &str = include_str!("probe.sh");
+const SCRIPT: &str = pod_script::include!("probe.sh");
 
 /// Returns the probe script for a controller that listens on `port`.
 ///

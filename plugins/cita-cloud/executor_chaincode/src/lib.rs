@@ -20,15 +20,14 @@ const SERVICE: Service = Service::Executor;
 
 /// The name of the adapter's container and image.
 const ADAPTER: &str = "executor-adapter";
-const ADAPTER_SCRIPT: &str = "run-adapter.sh";
 /// The name under which `run.sh` runs the executor process. The name `executor` is given to the nginx proxy in front of that process. As a
 /// result, the controller waits for both the proxy and the executor.
 const PROGRAM: &str = "executor-program";
 /// The port on which the executor listens behind the nginx proxy. The executor derives its chaincode port, 7152, from this port.
 const INNER_PORT: u16 = 51002;
 const FILES: [(&str, &str); 2] = [
-    ("nginx.conf", include_str!("adapter/nginx.conf")),
-    ("root.js", include_str!("adapter/root.js")),
+    ("nginx.conf", pod_script::include!("adapter/nginx.conf")),
+    ("root.js", pod_script::include!("adapter/root.js")),
 ];
 
 #[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
@@ -110,16 +109,16 @@ fn add_adapter(builder: RenderedBuilder, at: &CallContext<'_>) -> RenderedBuilde
         "command": Run::new(SERVICE.name(), &nginx).after(PROGRAM, INNER_PORT).command(),
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
     }));
-    // Make the script also handle SIGQUIT, which is the stop signal of the nginx image. Use a separate copy of the script, because a change
-    // to the shared script would restart all nodes.
-    let script = run::SCRIPT.replace("' HUP INT TERM\n", "' HUP INT QUIT TERM\n");
     let builder = builder
         .volume(ADAPTER, run::VOLUME_PATH, run::VOLUME, "")
-        .file(ADAPTER_SCRIPT, script)
         .bind(
             ADAPTER,
             run::PATH,
-            at.own(ADAPTER_SCRIPT),
+            chain_plugin_sdk::reference(
+                cita_cloud_service::STACK_ROLE,
+                cita_cloud_service::CHAIN,
+                run::FILE,
+            ),
             Delivery::Mounted,
             Change::Roll,
         );
@@ -167,18 +166,6 @@ mod tests {
         let ports = executor["ports"].as_array().unwrap().iter();
         let ports: Vec<&Value> = ports.map(|port| &port["containerPort"]).collect();
         assert_eq!(ports, [50002, 7052]);
-    }
-
-    #[test]
-    fn the_adapter_handles_the_stop_signal_of_its_image() {
-        let call = TestHost::call("node/node0", "executor", &json!({}), &[]);
-        let files = Executor.render(&TestHost::new().at(&call)).unwrap().files;
-        let script = files.into_iter().find(|file| file.name == ADAPTER_SCRIPT);
-        let chain_plugin_sdk::Content::Bytes(bytes) = script.unwrap().content else {
-            panic!("expected the text of the script");
-        };
-        let text = String::from_utf8(bytes).unwrap();
-        assert!(text.contains("trap 'stopping=1; end' HUP INT QUIT TERM\n"));
     }
 
     #[test]

@@ -18,7 +18,7 @@ const BUILD_DIR: &str = "/build";
 const SOURCE_DIR: &str = "/source";
 const SCRIPT_DIR: &str = "/scripts";
 /// The file name and content of the wrapper script. The wrapper runs the language-specific build script and reports any errors.
-const BUILD_SCRIPT: (&str, &str) = ("build.sh", include_str!("source/build.sh"));
+const BUILD_SCRIPT: (&str, &str) = ("build.sh", pod_script::include!("source/build.sh"));
 
 /// How the chaincode of one language is built and started.
 struct Toolchain {
@@ -35,22 +35,25 @@ struct Toolchain {
 const GO: Toolchain = Toolchain {
     image: "go",
     default_image: "golang:1.27.4-alpine3.24",
-    script: ("go.sh", include_str!("source/go.sh")),
+    script: ("go.sh", pod_script::include!("source/go.sh")),
     start: ("start.go", include_str!("source/start.go")),
     command: &["/build/chaincode"],
 };
 
 /// The toolchain for Go projects. It has its own build script, because a change to `go.sh` would restart existing chaincode servers.
 const GO_PROJECT: Toolchain = Toolchain {
-    script: ("go-project.sh", include_str!("source/go-project.sh")),
+    script: (
+        "go-project.sh",
+        pod_script::include!("source/go-project.sh"),
+    ),
     ..GO
 };
 
 const NODE: Toolchain = Toolchain {
     image: "node",
     default_image: "node:22.23.4-alpine3.24",
-    script: ("node.sh", include_str!("source/node.sh")),
-    start: ("start.js", include_str!("source/start.js")),
+    script: ("node.sh", pod_script::include!("source/node.sh")),
+    start: ("start.js", pod_script::include!("source/start.js")),
     // Start the chaincode with the same command as Fabric. The shim requires `--peer.address`, but never connects to that address.
     command: &[
         "npm",
@@ -65,7 +68,7 @@ const NODE: Toolchain = Toolchain {
 const MAVEN: Toolchain = Toolchain {
     image: "maven",
     default_image: "maven:3.9.11-eclipse-temurin-21",
-    script: ("java.sh", include_str!("source/java.sh")),
+    script: ("java.sh", pod_script::include!("source/java.sh")),
     start: ("StartServer.java", include_str!("source/StartServer.java")),
     command: &[
         "java",

@@ -189,7 +189,7 @@ impl Plugin for Dind {
             )
         });
         Ok(builder
-            .file(SCRIPT, include_str!("supervisor.sh"))
+            .file(SCRIPT, pod_script::include!("supervisor.sh"))
             .file(PEERS, names)
             .object(&network_policy(here, &peers)?)
             .container(&json!({

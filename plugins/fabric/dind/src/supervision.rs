@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-const SCRIPT: &str = include_str!("supervisor.sh");
+const SCRIPT: &str = pod_script::include!("supervisor.sh");
 
 /// A fake `docker` that keeps its state in a directory. `exited` has a file for each stopped container, and the file `down` makes the
 /// daemon unreachable. Commands that would change a container are logged in `touched`.

@@ -247,13 +247,13 @@ impl Plugin for FabricCa {
         }
         let mut builder = RenderedBuilder::new()
             .file(CONFIG, config.text())
-            .file(SCRIPT, include_str!("start.sh"));
+            .file(SCRIPT, pod_script::include!("start.sh"));
         let mut script = SCRIPT;
         if let Some(text) = config.tls_text() {
             script = TLS_SCRIPT;
             builder = builder
                 .file(TLS_CONFIG, text)
-                .file(TLS_SCRIPT, include_str!("start-tlsca.sh"));
+                .file(TLS_SCRIPT, pod_script::include!("start-tlsca.sh"));
             files.extend([
                 (
                     "tlsca-cert.pem",

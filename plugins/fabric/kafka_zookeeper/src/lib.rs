@@ -294,7 +294,7 @@ impl KafkaZooKeeper {
                 container.insert("startupProbe".to_owned(), turn_probe(1, 300));
                 container.insert("readinessProbe".to_owned(), turn_probe(5, 3));
             }
-            let text = include_str!("join.sh");
+            let text = pod_script::include!("join.sh");
             builder = file(builder.file(JOIN, text), at, ZOOKEEPER, JOIN_FILES, JOIN);
         }
         let folder = ensemble::folder(at.host, here);

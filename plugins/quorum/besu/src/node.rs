@@ -97,8 +97,8 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
     let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes, at)?
         .file(LIST, list.render())
-        .file(START, include_str!("start.sh"))
-        .file(HEAP, include_str!("heap.sh"))
+        .file(START, pod_script::include!("start.sh"))
+        .file(HEAP, pod_script::include!("heap.sh"))
         .file(PROXIES, rpc_proxy::guards(nodes))
         .file(static_peers::NAME, peers_script(nodes, &options));
     if !options.allowed_accounts.is_empty() {
@@ -119,7 +119,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     let warnings = warnings.into_iter().chain(external.warnings());
     builder = warnings.fold(builder, RenderedBuilder::note);
     if options.from_goquorum {
-        builder = builder.file(IMPORT, include_str!("import.sh"));
+        builder = builder.file(IMPORT, pod_script::include!("import.sh"));
     }
     // Reserve the chain ID in this cluster only for a new, standalone chain. A joined or migrated chain has the same ID as the original
     // chain, which may have reserved that ID already.

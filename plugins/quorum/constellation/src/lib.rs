@@ -84,7 +84,7 @@ impl Plugin for Constellation {
             });
             return Ok(RenderedBuilder::new()
                 .file(LIST, urls.collect::<Result<String, Diagnostics>>()?)
-                .file(SCRIPT, include_str!("constellation.sh"))
+                .file(SCRIPT, pod_script::include!("constellation.sh"))
                 .build());
         }
         let options: Options = at.options()?;

@@ -64,7 +64,12 @@ pub fn enable(client: &mut Value, options: &Options, host: &str) {
         variables.push(json!({"name": "CHAIN_BOOTNODES", "value": urls.join(" ")}));
     }
     if let Some(Value::Array(command)) = client.get_mut("command") {
-        let wrapper = ["sh", "-c", include_str!("bootnodes.sh"), "bootnodes"];
+        let wrapper = [
+            "sh",
+            "-c",
+            pod_script::include!("bootnodes.sh"),
+            "bootnodes",
+        ];
         command.splice(..0, wrapper.map(Value::from));
     }
 }

@@ -62,7 +62,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
     let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes, at)?
         .file(peers::LIST, list.render())
-        .file(START, include_str!("start.sh"))
+        .file(START, pod_script::include!("start.sh"))
         .file(static_peers::NAME, static_peers::SCRIPT);
     for file in helpers::files(nodes, at)? {
         builder = builder.add(File {

@@ -51,7 +51,7 @@ pub fn add_files(
     let consensus: ConsensusFacts = at.fact(CHAIN, CONSENSUS)?;
     check(&all, &consensus, &Options::of(at)?.version(at)?)?;
     let builder = builder.file(FILE, extended(at, &all)?);
-    Ok(builder.file(SCRIPT, include_str!("transitions.sh")))
+    Ok(builder.file(SCRIPT, pod_script::include!("transitions.sh")))
 }
 
 /// Returns the genesis file with the transitions, if the chain has any.

@@ -202,9 +202,9 @@ impl Tessera {
         let text = config.render(shape).map_err(fault_at("config", ""))?;
         let mut builder = RenderedBuilder::new()
             .file(CONFIG, text.as_bytes().to_vec())
-            .file(SCRIPT, include_str!("tessera.sh"));
+            .file(SCRIPT, pod_script::include!("tessera.sh"));
         if options.has_own_settings() {
-            builder = builder.file(SETTINGS, include_str!("settings.sh"));
+            builder = builder.file(SETTINGS, pod_script::include!("settings.sh"));
         }
         if let Some(authority) = &options.tls_authority {
             builder = builder.file(AUTHORITY, authority.as_bytes().to_vec());

@@ -16,7 +16,7 @@ use crate::paths::DATA;
 use crate::{CHAIN, STACK, STACK_ROLE, run};
 
 /// The script that assembles `config.toml` at container startup.
-pub const SCRIPT: &str = include_str!("config.sh");
+pub const SCRIPT: &str = pod_script::include!("config.sh");
 
 /// The file name of the script that assembles `config.toml`. The stack plugin renders one copy for the whole chain.
 pub const SCRIPT_FILE: &str = "config.sh";

@@ -13,13 +13,13 @@ use super::input::{ChainLayout, Storage, VolumeDecl, VolumeMedium};
 use super::parsed::parse_workload;
 
 /// The script, run by `sh`.
-pub const SCRIPT: &str = include_str!("seed.sh");
+pub const SCRIPT: &str = pod_script::include!("seed.sh");
 /// A variant of the init script that first checks the folders on a shared PVC.
-pub const CHECKING_SCRIPT: &str = concat!(include_str!("seed_check.sh"), include_str!("seed.sh"));
+pub const CHECKING_SCRIPT: &str = pod_script::include!("seed_check.sh", "seed.sh");
 /// The name of the init container.
 pub const CONTAINER: &str = "chain-init";
 /// The mount path of the script.
-pub const SCRIPT_PATH: &str = "/chain/seed.sh";
+pub(crate) const SCRIPT_PATH: &str = "/chain/seed.sh";
 /// The mount path of the file that lists the init script's steps.
 pub const MANIFEST_PATH: &str = "/chain/manifest";
 
@@ -31,18 +31,18 @@ pub(crate) fn script_address(subject: &str) -> ItemAddress {
 
 /// Returns a volume's mount path in the init container. The container mounts the volume's root, even if services mount only a
 /// subfolder.
-pub fn volume_path(volume: &str) -> String {
+pub(crate) fn volume_path(volume: &str) -> String {
     format!("/chain/volumes/{volume}")
 }
 
 /// Returns the path in the init container of a file that must be copied to a volume. `number` is the index of the copy step.
-pub fn source_path(number: usize) -> String {
+pub(crate) fn source_path(number: usize) -> String {
     format!("/chain/sources/{number}")
 }
 
 /// Returns the folder that holds a subject's volume on a shared PVC, or "" for a dedicated PVC. The first disk volume uses the
 /// subject's folder itself. Other volumes use subfolders with their names.
-pub fn claim_folder(
+pub(crate) fn claim_folder(
     plan: &PodPlan<'_>,
     volume: &VolumeDecl,
     first_disk: Option<&str>,

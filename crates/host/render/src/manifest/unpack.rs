@@ -15,11 +15,11 @@ use super::bind::PodPlan;
 use super::init;
 use super::input::SubjectSettings;
 
-const SCRIPT: &str = include_str!("unpack.sh");
+const SCRIPT: &str = pod_script::include!("unpack.sh");
 const CONTAINER: &str = "chain-unpack";
 
 /// Returns the name of the volume with the unpacked content. Secret files have their own volume, in memory.
-pub fn volume_name(secret: bool) -> &'static str {
+pub(crate) fn volume_name(secret: bool) -> &'static str {
     if secret {
         "chain-unpacked-secrets"
     } else {
@@ -29,7 +29,7 @@ pub fn volume_name(secret: bool) -> &'static str {
 
 /// Adds the init container `chain-unpack` to a pod that mounts archives, before all other init containers. Also adds the volumes that
 /// hold the compressed data.
-pub fn add_to_pod(plan: &PodPlan<'_>, settings: &SubjectSettings, template: &mut Value) {
+pub(crate) fn add_to_pod(plan: &PodPlan<'_>, settings: &SubjectSettings, template: &mut Value) {
     if plan.archives.is_empty() {
         return;
     }

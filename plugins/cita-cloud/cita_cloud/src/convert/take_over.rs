@@ -20,7 +20,7 @@ use crate::roles::ROLES;
 const CODE: &str = "take-over";
 const USAGE: &str = "in the folder of create_k8s_config.py, run: kubectl get -f CHAIN.yaml -o yaml > live.yaml && kubectl chain convert \
     service-config.toml live.yaml cita-cloud/CHAIN/node0/genesis.toml cita-cloud/CHAIN/node0/init_sys_config.toml";
-const PREPARE: &str = include_str!("take_over/prepare.sh");
+const PREPARE: &str = pod_script::include!("take_over/prepare.sh");
 
 /// The genesis settings. Each entry maps a setting in one of the two genesis files to an option of the chain.
 const GENESIS: [(&str, &str); 6] = [
