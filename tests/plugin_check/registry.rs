@@ -367,3 +367,44 @@ fn an_index_leads_to_a_plugin_and_says_which_it_must_be() {
     user.run("plugin index remove acme");
     assert!(user.path("index/hostile.toml").exists());
 }
+
+#[test]
+fn a_version_tag_names_one_checked_build_of_that_version() {
+    let (user, registry, _) = pushed();
+    let push = |file: &str, tag: &str, code| {
+        user.fails(
+            &format!(
+                "plugin push {file} oci://{}/team/hostile:{tag}",
+                registry.address
+            ),
+            code,
+        )
+    };
+    push("good.wasm", "0.3.0", 1).assert_contains("use the tag 0.0.0");
+    push("good.wasm", "0.0.0", 0);
+    push("good.wasm", "0.0.0", 0);
+    let mut newer = hostile_component("good");
+    section::append(&mut newer, "build", b"2");
+    user.write("newer.wasm", &newer);
+    push("newer.wasm", "0.0.0", 1).assert_contains("already holds another build");
+
+    let manifest =
+        b"name: v\nversion: 1.0.0\nstack: '*'\nrole: addon\nimages: {web: 'nginx:latest'}";
+    guests::put(&user.path("v/plugin.yaml"), manifest);
+    push("./v", "1.0.0", 1).assert_contains("kubectl chain plugin check ./v");
+}
+
+#[test]
+fn an_index_gets_no_signature_of_an_earlier_build() {
+    let user = User::new();
+    user.write("good.wasm", &hostile_component("good"));
+    user.write("good.wasm.minisig", b"signature");
+    let signature = std::fs::File::options()
+        .append(true)
+        .open(user.path("good.wasm.minisig"))
+        .unwrap();
+    signature.set_modified(std::time::UNIX_EPOCH).unwrap();
+    std::fs::create_dir(user.path("index")).unwrap();
+    user.fails("plugin index add-entry index good.wasm", 1)
+        .assert_contains("is older than the plugin");
+}

@@ -1,6 +1,8 @@
 //! `kubectl chain plugin push`: uploads a plugin to an OCI registry.
 
 use anyhow::bail;
+use chain_authoring::check::{self, CheckedPlugin};
+use chain_process::suggestion::suggest;
 use chain_process::text::{HINT, compose};
 use clap::Args;
 
@@ -13,6 +15,9 @@ use chain_registry::source::{OciReference, Source};
 ///
 /// Uses the credentials from `docker login`. Other users can then install the
 /// plugin from the registry, or pull it with wkg or oras.
+///
+/// The plugin must pass `plugin check`. A tag such as 1.2.3 must equal the
+/// plugin's version, and is never replaced.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   kubectl chain plugin push ./storage.wasm oci://registry.example/storage:1.0")]
@@ -39,7 +44,29 @@ impl Push {
                 plugin.name()
             ));
         };
-        let interfaces = plugin.interfaces(&context.engine.runtime()?)?;
+        let runtime = context.engine.runtime()?;
+        let subject = CheckedPlugin {
+            plugin: &plugin,
+            catalog: &context.engine.catalog,
+            against: None,
+            chain: None,
+        };
+        let checks = check::check(&subject, &runtime).await;
+        // The check `stack` needs the plugin's stack, which an author may publish later, or from another computer.
+        let stack = &plugin.descriptor.stack;
+        let lacks_stack = !plugin.descriptor.role.is_empty()
+            && stack != "*"
+            && context.engine.catalog.stack(stack).is_err();
+        let mut failed = checks.iter().filter(|check| !check.passed());
+        if let Some(failed) = failed.find(|check| !(lacks_stack && check.name == "stack")) {
+            bail!(compose!(
+                "cannot push {}: it fails the check `{}`{HINT}to see why, run: {}",
+                self.plugin,
+                failed.name,
+                suggest!("plugin", "check", self.plugin)
+            ));
+        }
+        let interfaces = plugin.interfaces(&runtime)?;
         let http = HttpClient::new(self.plain_http)?;
         let pushed = oci::push(&http, &target, &plugin, &component, &interfaces).await?;
         context.printer.line(&format!("{pushed} pushed"))?;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use chain_process::text::{HINT, compose};
 use http::header::{ACCEPT, CONTENT_TYPE, LOCATION};
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use serde::{Deserialize, Serialize};
@@ -216,6 +217,23 @@ pub async fn push(
     let config = serde_json::to_vec(&config(plugin, interfaces)).map_err(content)?;
     let manifest = manifest(plugin, &config, component);
     let manifest = serde_json::to_vec(&manifest).map_err(content)?;
+    if let Some(version) = full_version(reference.version()) {
+        let (what, own) = (reference.to_string(), &plugin.descriptor.version);
+        // A tag cannot contain `+`, so registries spell build metadata with `_`.
+        if version != own.replace('+', "_") {
+            return Err(RegistryError::Index(compose!(
+                "cannot push version {own} as {what}{HINT}use the tag {own}, or change the version of the plugin"
+            )));
+        }
+        let existing = read_manifest_at(&mut session, &what, reference.version()).await?;
+        if existing
+            .is_some_and(|existing| !String::from_utf8_lossy(&existing).contains(&plugin.digest))
+        {
+            return Err(RegistryError::Index(compose!(
+                "{what} already holds another build{HINT}increase the version of the plugin"
+            )));
+        }
+    }
     upload(&mut session, component).await?;
     upload(&mut session, &config).await?;
     let mut headers = HeaderMap::new();
@@ -232,6 +250,14 @@ pub async fn push(
         digest: Some(digest),
         ..reference.clone()
     })
+}
+
+/// Returns the version that a tag such as `v1.2.3` names. Other tags, such as `1` and `latest`, may move between builds.
+fn full_version(tag: &str) -> Option<&str> {
+    let version = tag.strip_prefix('v').unwrap_or(tag);
+    let numbers: Vec<&str> = version.split(['-', '_']).next()?.split('.').collect();
+    (numbers.len() == 3 && numbers.iter().all(|part| part.parse::<u64>().is_ok()))
+        .then_some(version)
 }
 
 fn config<'a>(plugin: &'a Plugin, interfaces: &'a Interfaces) -> Config<'a> {
@@ -313,13 +339,12 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use chain_runtime::builtin::Code;
 
     #[test]
     fn an_artifact_has_the_layout_of_components() {
         let about = r#"{"name": "stone", "version": "1.0", "stack": "brook", "role": "bed"}"#;
         let digest = digest_of(b"stone");
-        let plugin = Plugin::built_in(about, &digest, Code::Ready(&[])).unwrap();
+        let plugin = Plugin::built_in(about, &digest, &[]).unwrap();
         let interfaces = Interfaces {
             imports: vec!["chain:plugin/host@1.0.0".to_owned()],
             exports: vec!["chain:plugin/plugin@1.0.0".to_owned()],

@@ -44,7 +44,15 @@ pub fn add_entry(
     if let SignaturePlace::File(path) = &fetched.signature {
         let file = component_file(&plugin.digest);
         for ending in SIGNATURES {
-            if let Ok(bytes) = std::fs::read(format!("{}{ending}", path.display())) {
+            let signature = format!("{}{ending}", path.display());
+            if let Ok(bytes) = std::fs::read(&signature) {
+                // Only the signer's key could verify the signature, and the command has none.
+                let modified = |path: &Path| path.metadata().and_then(|file| file.modified()).ok();
+                if modified(Path::new(&signature)) < modified(path) {
+                    return refuse(compose!(
+                        "{signature} is older than the plugin{HINT}sign the plugin again, or delete that file"
+                    ));
+                }
                 files.push((format!("{file}{ending}"), bytes));
             }
         }
@@ -142,7 +150,6 @@ fn with_version(text: &str, entry: &IndexEntry, version: &str, table: &str) -> S
 #[cfg(test)]
 mod tests {
     use chain_runtime::Plugin;
-    use chain_runtime::builtin::Code;
 
     use super::*;
 
@@ -150,7 +157,7 @@ mod tests {
         let about =
             json!({"name": "brook", "stack": "brook", "version": version, "summary": "a \"b\"\nc"});
         let digest = format!("sha256:{}", digit.to_string().repeat(64));
-        let plugin = Plugin::built_in(&about.to_string(), &digest, Code::Ready(&[])).unwrap();
+        let plugin = Plugin::built_in(&about.to_string(), &digest, &[]).unwrap();
         let fetched = FetchedPlugin::new(plugin, format!("oci://registry.example/brook:{version}"));
         add_entry(folder, &fetched, None).map(|files| files.len())
     }
