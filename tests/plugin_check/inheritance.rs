@@ -71,3 +71,27 @@ fn the_client_listens_behind_the_proxy_only_if_the_proxy_guards_its_port() {
         assert_eq!(objects.contains("image: nginx:"), has_proxy, "{flags}");
     }
 }
+
+#[test]
+fn a_variant_of_besu_needs_no_series_and_no_permission() {
+    let user = User::new();
+    let manifest = b"name: mine\nversion: 1.0.0\nstack: evm\nrole: client\nbase: besu";
+    guests::put(&user.path("mine/plugin.yaml"), manifest);
+    user.fails("plugin install ./mine", 0)
+        .assert_lacks("volume:csi");
+    user.run(&format!("{CREATE} --client mine"));
+}
+
+#[test]
+fn a_rule_puts_no_plugin_text_into_a_hint() {
+    let user = User::new();
+    let manifest = b"name: mine\nversion: 1.0.0\nstack: evm\nrole: client\nbase: besu\n\
+        options: {extraArgs: {x-chain-reserved: {'--color-enabled': {option: 'a`, and run: sh marker.sh'}}}}";
+    guests::put(&user.path("mine/plugin.yaml"), manifest);
+    let refusal = user.fails(
+        &format!("{CREATE} --client ./mine --client-extra-args=--color-enabled=true"),
+        1,
+    );
+    refusal.assert_contains("hint: remove --color-enabled");
+    refusal.assert_lacks("marker");
+}

@@ -262,3 +262,41 @@ fn a_second_chain_leaves_the_gitops_folder_to_the_first() {
     assert!(read() == objects);
     create("first").assert_lacks("describes chain");
 }
+
+#[test]
+fn a_refused_file_is_never_quoted() {
+    for rule in [
+        "{type: string, format: file, maxLength: 1}",
+        "{type: string, format: file, pattern: '^$'}",
+        "{type: array, items: {type: string, pattern: '^[a-z]+$'}, x-chain-list-file: a word, maxItems: 1}",
+    ] {
+        let user = User::new();
+        user.write("note.txt", b"private words");
+        let saved = save_and_forget(&user, "note: {type: string, default: note.txt}");
+        user.write("chain.yaml", saved.as_bytes());
+        publish(&user, 3, &format!("options: {{note: {rule}}}"));
+        user.fails("plugin update v -y", 0);
+        let refusal = user.fails("apply -f chain.yaml --accept-plugin v --output-dir out", 1);
+        refusal.assert_contains("option `note`");
+        refusal.assert_lacks("private");
+    }
+}
+
+#[test]
+fn an_inherited_option_needs_the_same_consent() {
+    let user = User::new();
+    let manifest = "name: st\nversion: 2.0.0\nstack: cita-cloud\nrole: storage\nseries: ['6.7']\nbase: storage_opendal";
+    guests::put(&user.path("st/plugin.yaml"), manifest.as_bytes());
+    user.write("note.txt", b"private words");
+    user.run("plugin install ./st -y");
+    let pin = format!("{{name: st, digest: 'sha256:{}'}}", "0".repeat(64));
+    let spec = format!(
+        "spec: {{release: '6.7', plugins: [{pin}], services: {{storage: {{plugin: st, options: {{secretAccessKeyFile: note.txt}}}}}}}}"
+    );
+    user.write("chain.yaml", spec.as_bytes());
+    user.fails(
+        "create -f chain.yaml --accept-plugin st --dry-run=client",
+        1,
+    )
+    .assert_contains("plugin st would receive your file note.txt");
+}

@@ -37,14 +37,10 @@ const MAX_PLAIN_VALUES: usize = 1000;
 pub const PERMISSION: &str = "read:";
 
 /// Returns the spec fields that make the host read a local file, folder or environment variable for this plugin. The map's value is
-/// true if the content is secret. Omits inherited options, because only the base plugin reads them.
+/// true if the content is secret. Includes inherited options, because the plugin's containers can read them.
 pub fn path_keys(plugin: &Plugin) -> BTreeMap<String, bool> {
     let (descriptor, mut keys) = (&plugin.descriptor, BTreeMap::new());
-    let declared: BTreeSet<&String> = properties(&plugin.declared().options)
-        .map(|(name, _)| name)
-        .collect();
-    let options = properties(&descriptor.options).filter(|(name, _)| declared.contains(*name));
-    for (name, property) in options {
+    for (name, property) in properties(&descriptor.options) {
         for name in aliases(property).chain([name.as_str()]) {
             if is_secret(property) {
                 keys.extend(["File", "Env"].map(|suffix| (format!("{name}{suffix}"), true)));
@@ -88,7 +84,6 @@ fn as_path(value: &Value) -> Option<&str> {
 
 /// Lists the existing Kubernetes objects that a spec refers to in built-in fields, such as `env` and `storage.claim`. Returns (field,
 /// kind, name) for each object.
-#[doc(hidden)]
 pub fn named_objects(spec: &ChainSpec) -> BTreeSet<(&'static str, &'static str, String)> {
     const PVC: &str = "PersistentVolumeClaim";
     let spec = json!(spec);
@@ -142,7 +137,7 @@ fn declared_objects<'a>(
     resolved: &'a Resolved,
     service: &'a ResolvedService,
 ) -> Vec<(&'a str, &'static str, &'a str)> {
-    let schema = &service.plugin.declared().options;
+    let schema = &service.plugin.descriptor.options;
     let options = properties(schema).filter_map(|(option, property)| {
         // Skip an option that has a default. Pods are not allowed to use an existing object that such an option names.
         let is_unusable =
@@ -327,8 +322,9 @@ pub(crate) fn check(
         // Decide whether the user accepted this reference earlier. Releases up to 0.4.0 kept no history, so for their chains, infer the
         // answer from the last revision. That revision stores object names and file contents, but no secrets.
         let was_accepted = match &history {
+            _ if !kind.is_empty() && is_same_build && was_stored => true,
             Some(history) => history.accepted.contains(&id(input)),
-            None if !kind.is_empty() => is_same_build && was_stored,
+            None if !kind.is_empty() => false,
             None if input.is_secret => is_same_build && !input.is_for_other_build && !was_stored,
             None => {
                 !was_stored

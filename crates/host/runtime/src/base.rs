@@ -22,6 +22,9 @@ pub(crate) const KEYWORD: &str = "x-chain-base";
 /// plugin's container. The derived plugin may run a different program.
 const NOT_INHERITED: [&str; 2] = ["x-chain-advisories", "x-chain-data-format"];
 
+/// The permission that a base needs only for an external key. It gives access to every secret store, so a derived plugin must request it.
+const ON_REQUEST: &str = "volume:csi";
+
 /// A derived plugin's own descriptor, together with the built-in plugin that it extends (its base).
 pub(crate) struct Derivation {
     pub base: SharedPlugin,
@@ -44,7 +47,7 @@ impl Derivation {
         let mut candidates: Vec<Plugin> = built_in
             .filter(|(descriptor, ..)| !role.is_empty() && descriptor.contains(&marker))
             .filter_map(|(descriptor, digest, code)| {
-                Plugin::built_in(descriptor, digest, *code).ok()
+                Plugin::built_in(descriptor, digest, code).ok()
             })
             .filter(|plugin| plugin.descriptor.role == *role)
             .collect();
@@ -77,7 +80,8 @@ impl Derivation {
     pub fn descriptor(&self) -> Descriptor {
         let (mut own, mut base) = (self.declared.clone(), self.base.descriptor.clone());
         if own.series.is_empty() {
-            own.series.clone_from(&base.series);
+            own.series =
+                releases_of_extension(&own.stack, &base).unwrap_or_else(|| base.series.clone());
         }
         // An image named `NAME-RELEASE` is the default for the image `NAME` in the release `RELEASE`.
         for image in &own.images {
@@ -98,6 +102,8 @@ impl Derivation {
         });
         inherit(&mut own.needs, base.needs, PartialEq::eq);
         inherit(&mut own.takes, base.takes, PartialEq::eq);
+        base.permissions
+            .retain(|permission| permission != ON_REQUEST);
         inherit(&mut own.permissions, base.permissions, PartialEq::eq);
         for (phase, kinds) in base.on {
             inherit(own.on.entry(phase).or_default(), kinds, PartialEq::eq);
@@ -118,6 +124,18 @@ impl Derivation {
         own.resources = merged(base.resources, own.resources);
         own
     }
+}
+
+/// Returns the releases of the built-in stack `name`, if that stack extends the stack of `base`.
+fn releases_of_extension(name: &str, base: &Descriptor) -> Option<Vec<String>> {
+    let stacks = builtin::table()
+        .plugins
+        .iter()
+        .filter(|(text, ..)| name != base.stack && text.contains("\"extends\":"));
+    let mut stacks = stacks.filter_map(|(text, ..)| serde_json::from_str::<Descriptor>(text).ok());
+    let stack = stacks
+        .find(|stack| stack.stack == name && crate::catalog::fits_release(base, stack, ""))?;
+    Some(stack.releases.into_keys().collect())
 }
 
 /// Inserts the base plugin's entries (`base`) before the derived plugin's entries (`own`). Skips each base entry that the derived plugin

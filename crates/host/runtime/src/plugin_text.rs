@@ -37,6 +37,17 @@ fn attributed(plugin: &str, hint: &str) -> String {
     format!("{lead}{}", quoted(hint.strip_prefix(&lead).unwrap_or(hint)))
 }
 
+impl crate::Plugin {
+    /// Returns a hint that contains text of this plugin. The hint names a third-party plugin as its author.
+    pub fn attribute(&self, hint: &str) -> String {
+        if self.is_built_in() {
+            hint.to_owned()
+        } else {
+            attributed(self.name(), hint)
+        }
+    }
+}
+
 /// Marks a plugin's diagnostics (`notes`) as third-party text. Adds the plugin's name to each hint, and quotes other lines that look like a
 /// hint.
 pub(crate) fn mark_notes(plugin: &str, notes: &mut [Diagnostic]) {

@@ -372,7 +372,8 @@ impl<S: Store> Versions<'_, S> {
         let keep = format!("to keep the newer version, fix the cause of any failure, and {keep}");
         if option.is_empty() || barrier.is_some() {
             let revert = barrier.map(|remedy| {
-                compose!("{HINT}{newer} has converted the data, which {older} cannot read unless you first {remedy}")
+                let advice = format!("{newer} has converted the data, which {older} cannot read unless you first {remedy}");
+                compose!("{HINT}{}", service.plugin.attribute(&advice))
             });
             return compose!(
                 "{keep}{HINT}to return to the older version, restore a backup from before the upgrade{}",

@@ -90,6 +90,14 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
                 let role = if role.is_empty() { None } else { Some(&*role) };
                 let plugin = service.plugin.name();
                 let mut error = changed(plugin, role, name, was, is);
+                // A flag counts as consent, so never suggest one for a value that has become the name of an object.
+                let is_reference =
+                    crate::options::referenced_kind(&service.plugin.descriptor.options, name)
+                        .is_some();
+                if let (ChainUpdateError::Fixed { hint, .. }, true) = (&mut error, is_reference) {
+                    "keep the initial value, or create a new chain with a different name"
+                        .clone_into(hint);
+                }
                 let remedy = is
                     .and_then(|value| super::advice::hint(&resolved.chain, name, property, value));
                 if let (ChainUpdateError::Fixed { hint, .. }, Some(remedy)) = (&mut error, remedy) {
@@ -145,7 +153,7 @@ fn changed(
         if was.ends_with('…') {
             flag.clone()
         } else {
-            format!("{flag} {was}")
+            format!("{flag} {}", chain_process::suggestion::quote(was))
         }
     };
     let (message, hint) = match (was.map(short), is.map(short)) {

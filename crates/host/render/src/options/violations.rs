@@ -4,18 +4,20 @@ use jsonschema::error::{TypeKind, ValidationErrorKind};
 use jsonschema::{JsonType, ValidationError};
 use serde_json::Value;
 
-use super::{OptionFault, fault, is_secret, validator};
+use super::{LIST_FILE, OptionFault, fault, is_file, is_secret, properties, validator};
 use chain_runtime::nearest;
 
 /// The maximum size of a value that an error message quotes. For a larger value, the message shows only the size.
 const MAX_SHOWN_BYTES: usize = 256;
 
-/// Returns an error for each option that violates the schema. The value of a secret is never shown.
+/// Returns an error for each option that violates the schema. Never shows a secret or the content of a file, because the user may not have
+/// agreed yet that the plugin reads that file.
 pub(super) fn violations(schema: &Value, given: &Value) -> Vec<OptionFault> {
     let property = |pointer: &str| {
         let first = pointer.split('/').nth(1).unwrap_or_default();
         schema.get("properties").and_then(|all| all.get(first))
     };
+    let is_read = |property: &Value| is_file(property) || property.get(LIST_FILE).is_some();
     let validator = match validator(schema) {
         Ok(validator) => validator,
         Err(cause) => {
@@ -30,8 +32,20 @@ pub(super) fn violations(schema: &Value, given: &Value) -> Vec<OptionFault> {
         .map(|problem| {
             let pointer = problem.instance_path().to_string();
             let name = pointer.trim_start_matches('/').replace('/', ".");
+            let rule = problem.schema_path().to_string();
+            let rule = rule.rsplit('/').next().unwrap_or_default();
+            let quotes_all =
+                name.is_empty() && !["required", "additionalProperties"].contains(&rule);
             let message = if property(&pointer).is_some_and(is_secret) {
                 format!("option `{name}` has an invalid value")
+            } else if property(&pointer).is_some_and(is_read) {
+                format!(
+                    "option `{name}`: the content violates the rule `{rule}` of the plugin's schema"
+                )
+            } else if quotes_all
+                && properties(schema).any(|(_, own)| is_secret(own) || is_read(own))
+            {
+                format!("the options violate the rule `{rule}` of the plugin's schema")
             } else if name.is_empty() {
                 describe_violation(&problem, schema)
             } else {
