@@ -328,11 +328,11 @@ mod tests {
 
     #[test]
     fn a_plugin_option_named_v_gets_a_longer_flag() {
-        use chain_runtime::{Plugin, builtin::Code};
+        use chain_runtime::Plugin;
         let descriptor =
             r#"{"name": "brook", "stack": "brook", "options": {"properties": {"v": {}}}}"#;
         let mut catalog = Catalog::default();
-        catalog.add(Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap());
+        catalog.add(Plugin::built_in(descriptor, "sha256:0", &[]).unwrap());
         let words = ["kubectl-chain", "create", "--v=6", "--stack-v=1"];
         let (cli, matches) = parse(words, &catalog).unwrap();
         assert_eq!(cli.verbosity, Some(6));

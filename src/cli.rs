@@ -13,6 +13,7 @@ pub(crate) mod input_file;
 pub mod number;
 pub mod output_file;
 pub mod passphrase;
+pub mod plugin_files;
 pub(crate) mod positionals;
 pub mod selector;
 pub mod signal;
@@ -20,6 +21,3 @@ pub mod spec_flags;
 pub mod unlock;
 
 pub(crate) use self::positionals::CHAIN_FLAG;
-// Re-exports the top-level parser, so that its former import paths keep working.
-#[doc(hidden)]
-pub use crate::app::{Cli, Command, command, grouped, parse};

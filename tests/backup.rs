@@ -1,6 +1,9 @@
 //! Tests `backup` and `restore` on two real control planes: the commands of the backup guide, and the failure cases. Volumes are local
 //! folders, which the copy pod reaches through a wrapper around `sh`.
-#![allow(deprecated, reason = "a test forges the lock of another command")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "a test forges the lock of another command"
+)]
 
 mod checkpoints;
 mod consistency;

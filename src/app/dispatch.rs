@@ -70,7 +70,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     let color = parsed.as_ref().map(|(cli, _)| cli.color);
     let printer = Printer::new(color.unwrap_or_default());
     if let Some(error) = unread.filter(|_| misses_installed(&parsed)) {
-        printer.message(&Message::from_error(&error).as_warning());
+        printer.message(&Message::from_error(&error).into_warning());
     }
     if lacks_plugins(&parsed, &args, &catalog) {
         printer.message(&without_plugins(Level::Error));
@@ -110,7 +110,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         ui::plugin_review::review(offer, &reviewer)
     }));
     crate::cli::consent::read(&matches, &mut engine);
-    engine.intent.confirm = Some(ui::question::confirm_steps(&printer));
+    engine.consent.confirm = Some(ui::question::confirm_steps(&printer));
     engine.hook_timeout = typed_timeout(&matches);
     let context = Context {
         progress: ui::events::to(&printer),

@@ -147,7 +147,7 @@ fn needs_plugins(command: &Command) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chain_runtime::{Plugin, builtin::Code};
+    use chain_runtime::Plugin;
 
     fn lacks(line: &str, catalog: &Catalog) -> bool {
         let words = std::iter::once("kubectl-chain").chain(line.split_whitespace());
@@ -189,7 +189,7 @@ mod tests {
     #[test]
     fn one_stack_from_a_file_is_enough_and_one_service_is_not() {
         let of_file = |descriptor: &str| {
-            let mut plugin = Plugin::built_in(descriptor, "sha256:0", Code::Ready(&[])).unwrap();
+            let mut plugin = Plugin::built_in(descriptor, "sha256:0", &[]).unwrap();
             plugin.origin = "./plugin.wasm".to_owned();
             let mut catalog = Catalog::default();
             catalog.add(plugin);

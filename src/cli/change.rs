@@ -120,7 +120,7 @@ impl Settings {
     }
 
     /// Returns whether the command changes a cluster, and therefore locks the chain.
-    pub fn changes_cluster(&self) -> bool {
+    pub(crate) fn changes_cluster(&self) -> bool {
         self.dry_run == DryRun::None
             && !self.options.dry_run
             && self.folder.is_none()
@@ -130,7 +130,7 @@ impl Settings {
 
 impl Change {
     /// Splits the flags into spec fields and command settings.
-    pub fn into_settings(self, verb: Verb) -> (SpecFlags, Settings) {
+    pub(crate) fn into_settings(self, verb: Verb) -> (SpecFlags, Settings) {
         let options = Options {
             verb,
             wait: self.wait == Some(true),

@@ -61,7 +61,7 @@ pub(crate) fn with_flags(mut command: Command) -> Command {
 
 /// Copies the flags of a parsed command line into the engine.
 pub(crate) fn read(matches: &ArgMatches, engine: &mut chain_engine::Engine) {
-    let (intent, approval) = (&mut engine.intent, &mut engine.acceptance.approval);
+    let (consent, approval) = (&mut engine.consent, &mut engine.acceptance.approval);
     for matches in std::iter::successors(Some(matches), |parent| Some(parent.subcommand()?.1)) {
         let is_set = |long| {
             matches!(
@@ -72,17 +72,7 @@ pub(crate) fn read(matches: &ArgMatches, engine: &mut chain_engine::Engine) {
         if let Ok(Some(permissions)) = matches.try_get_many::<String>(&format!("{PREFIX}{GRANT}")) {
             approval.patches.extend(permissions.cloned());
         }
-        intent.yes |= is_set(YES);
-        intent.allow_data_loss |= is_set(ALLOW_DATA_LOSS);
-        intent.allow_quorum_loss |=
-            matches!(matches.try_get_one("allow-quorum-loss"), Ok(Some(true)));
+        consent.yes |= is_set(YES);
+        consent.allow_data_loss |= is_set(ALLOW_DATA_LOSS);
     }
-}
-
-/// Returns `--allow-data-loss` for a command that lists the flag in its help.
-pub(crate) fn allow_data_loss(help: &'static str) -> Arg {
-    let flag = Arg::new(format!("{PREFIX}{ALLOW_DATA_LOSS}"));
-    flag.long(ALLOW_DATA_LOSS)
-        .action(ArgAction::SetTrue)
-        .help(help)
 }

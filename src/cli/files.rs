@@ -329,7 +329,7 @@ impl<'a> SortedDocuments<'a> {
         }
         files.extend(self.unknown.into_iter().map(|(raw, _)| raw));
         let paths: Vec<PathBuf> = files.iter().map(|raw| raw.path.clone()).collect();
-        let (converted, is_partial) = convert::convert_partial(reader, files, &engine.runtime()?)?;
+        let (converted, is_partial) = convert::convert(reader, files, &engine.runtime()?)?;
         let chain = self.chains.pop();
         if chain.is_some() && !is_partial {
             return Err(unrelated);

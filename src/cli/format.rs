@@ -26,7 +26,7 @@ pub enum Format {
 
 impl Format {
     /// Returns whether this format shows the command's document instead of a table or names.
-    pub fn is_document(&self) -> bool {
+    pub(crate) fn is_document(&self) -> bool {
         !matches!(self, Self::Wide | Self::Name)
     }
 
@@ -45,7 +45,7 @@ impl Format {
     }
 
     /// Prints one document of a watch.
-    pub fn print_streamed(&self, document: &Value, printer: &Printer) -> anyhow::Result<()> {
+    pub(crate) fn print_streamed(&self, document: &Value, printer: &Printer) -> anyhow::Result<()> {
         if *self == Self::Yaml {
             printer.data(b"---\n")?;
         }
@@ -59,11 +59,11 @@ pub struct Formats(&'static [&'static str]);
 
 impl Formats {
     /// JSON, YAML and `jsonpath`.
-    pub const DOCUMENT: Self = Self(&["json", "yaml", "jsonpath="]);
+    pub(crate) const DOCUMENT: Self = Self(&["json", "yaml", "jsonpath="]);
     /// All document formats (JSON, YAML and `jsonpath`), plus `wide`.
     pub const TABLE: Self = Self(&["wide", "json", "yaml", "jsonpath="]);
     /// All document formats (JSON, YAML and `jsonpath`), plus `wide` and `name`.
-    pub const LIST: Self = Self(&["wide", "json", "yaml", "name", "jsonpath="]);
+    pub(crate) const LIST: Self = Self(&["wide", "json", "yaml", "name", "jsonpath="]);
 
     fn values(self) -> impl Iterator<Item = PossibleValue> {
         self.0.iter().map(|name| {

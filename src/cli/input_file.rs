@@ -1,21 +1,10 @@
-//! Reads the files that the user passes in flags. Handles byte order marks and UTF-16, because Windows programs often save text that way.
+//! Reads the files that the user passes in flags.
 
 use std::path::Path;
 
 use anyhow::Context as _;
-use chain_model::spec::text::decode_unicode;
+use chain_model::spec::text::decode;
 use chain_signature::{SignatureError, Signer};
-
-/// Returns the text of a file that starts with a byte order mark.
-fn marked_text(bytes: &[u8]) -> Option<String> {
-    match bytes {
-        [0xef, 0xbb, 0xbf, text @ ..] => String::from_utf8(text.to_vec()).ok(),
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            decode_unicode(bytes.to_vec()).ok()?.ok()
-        }
-        _ => None,
-    }
-}
 
 fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
     std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))
@@ -23,28 +12,19 @@ fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
 
 /// Reads a text file. An error does not quote the content, which may be secret.
 pub(crate) fn text(path: &Path) -> anyhow::Result<String> {
-    let bytes = read(path)?;
-    let text = marked_text(&bytes).or_else(|| String::from_utf8(bytes).ok());
-    text.with_context(|| format!("cannot read {}: save the file as UTF-8", path.display()))
+    decode(&read(path)?).with_context(|| format!("cannot read {}", path.display()))
 }
 
 /// Reads a file that may be binary. Text becomes UTF-8 without a byte order mark.
 pub(crate) fn text_or_binary(path: &Path) -> anyhow::Result<Vec<u8>> {
     let bytes = read(path)?;
-    // Treat the file as text only if the decoded content has enough ASCII characters. Binary data can start with a UTF-16 byte order mark
-    // by chance, but it then decodes to almost no ASCII.
-    let is_text = |text: &String| {
-        text.matches(|c: char| c.is_ascii_graphic()).count() * 4 > text.chars().count()
-    };
-    Ok(marked_text(&bytes)
-        .filter(is_text)
-        .map_or(bytes, String::into_bytes))
+    Ok(decode(&bytes).map_or(bytes, String::into_bytes))
 }
 
 /// Reads the value of `--key`, which is either a public key or the path of a public key file.
 pub(crate) fn signer(key: &str) -> Result<Signer, SignatureError> {
     let path = Path::new(key);
-    let decoded = || Signer::parse(&marked_text(&read(path).ok()?)?).ok();
+    let decoded = || Signer::parse(&text(path).ok()?).ok();
     Signer::named(key).or_else(|error| path.is_file().then(decoded).flatten().ok_or(error))
 }
 
@@ -72,7 +52,7 @@ mod tests {
             );
             assert_eq!(signer(path.to_str().unwrap()).unwrap().to_string(), KEY);
         }
-        for binary in [b"\xff\xfe\x01\x9c\x80\x11", b"\x0a\0\x12\0\x01\x1a"] {
+        for binary in [b"\x30\x82\x01\x9c\x80\x11", b"\x0a\0\x12\0\x01\x1a"] {
             std::fs::write(path, binary).unwrap();
             assert_eq!(text_or_binary(path).unwrap(), binary);
         }

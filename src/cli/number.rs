@@ -16,7 +16,7 @@ pub fn count(text: &str) -> Result<u64, String> {
 }
 
 /// Parses a count that must be at least 1.
-pub fn at_least_one(text: &str) -> Result<usize, String> {
+pub(crate) fn at_least_one(text: &str) -> Result<usize, String> {
     let number = text.parse().ok().filter(|number| *number > 0);
     number.ok_or_else(|| "expected a positive integer, such as 10".to_owned())
 }

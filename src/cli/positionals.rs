@@ -10,7 +10,7 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Command};
 
 /// ID of the `--chain` flag that is added to a command with a positional chain.
-pub const CHAIN_FLAG: &str = "chain_flag";
+pub(crate) const CHAIN_FLAG: &str = "chain_flag";
 
 /// Returns whether an argument of a top-level command is the name of a chain.
 fn is_chain(arg: &Arg) -> bool {

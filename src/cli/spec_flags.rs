@@ -97,7 +97,7 @@ fn reserved_flags(command: &Command) -> BTreeSet<String> {
 }
 
 /// Adds the flags of all plugins in the catalog to `command`. If `stack` is set, adds only that stack's flags.
-pub fn augment(mut command: Command, catalog: &Catalog, stack: Option<&str>) -> Command {
+pub(crate) fn augment(mut command: Command, catalog: &Catalog, stack: Option<&str>) -> Command {
     let mut reserved = reserved_flags(&command);
     reserved.retain(|name| !SHARED.contains(&name.as_str()));
     let flags = plugin_flags(catalog, &reserved, stack);
@@ -170,7 +170,7 @@ impl Overlay {
     }
 
     /// Like [`Self::new`], for a command that accepts only the flags that set a count, such as `--nodes`.
-    pub fn of_counts(nodes: Option<u64>, matches: &ArgMatches) -> Self {
+    pub(crate) fn of_counts(nodes: Option<u64>, matches: &ArgMatches) -> Self {
         let mut overlay = Self::new(SpecFlags::default(), matches);
         overlay.own.nodes = nodes;
         overlay
@@ -217,6 +217,15 @@ impl SpecOverlay for Overlay {
 }
 
 impl SpecFlags {
+    /// Returns the IDs of the flags that change the spec.
+    pub fn ids() -> Vec<clap::Id> {
+        let command = Self::augment_args(Command::new("ids"));
+        let flags = command
+            .get_arguments()
+            .filter(|flag| flag.get_long() != Some("plugin"));
+        flags.map(|flag| flag.get_id().clone()).collect()
+    }
+
     fn overlay_flags(
         &self,
         loaded: &mut LoadedSpec,
@@ -317,7 +326,7 @@ fn removal_warning(
 
 /// Returns the stacks that define a flag called `name`. If both a base stack and a stack that extends it define the flag, returns only the
 /// base stack.
-pub fn stacks_with<'c>(name: &str, catalog: &'c Catalog) -> Vec<&'c str> {
+pub(crate) fn stacks_with<'c>(name: &str, catalog: &'c Catalog) -> Vec<&'c str> {
     let has =
         |stack: &&str| plugin_flags(catalog, &BTreeSet::new(), Some(stack)).contains_key(name);
     let found: Vec<&Descriptor> = catalog

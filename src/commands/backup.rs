@@ -14,6 +14,7 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use super::Context;
 use crate::cli::passphrase::{self, KeyPrompts};
+use crate::cli::plugin_files::PluginFiles;
 use crate::cli::{output_file, signal};
 use crate::ui::Printer;
 use crate::ui::events::backup::size;
@@ -83,9 +84,9 @@ pub struct Backup {
     /// Stop nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 #[derive(Debug, Clone, Subcommand)]
@@ -121,7 +122,7 @@ impl Backup {
         if let Some(BackupCommand::Verify(command)) = self.command {
             return command.run(&context.printer);
         }
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let output = self.output.clone().context("--output is required")?;
         // Open a pipe first, so that its reader also ends if the command fails early.
         let stream = context.output_stream(&output, !self.armor)?;

@@ -67,7 +67,7 @@ pub(super) async fn run_file(
 }
 
 /// Updates an existing chain to match the chain file `file`. The caller has built this file from a stored revision of the chain.
-pub async fn run_stored(
+pub(crate) async fn run_stored(
     file: ChainFile,
     settings: &Settings,
     context: &Context,

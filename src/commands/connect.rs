@@ -16,6 +16,7 @@ use clap::{Args, ValueEnum};
 
 use self::child::Signals;
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use crate::ui::events::{self, change::Style};
 
 /// Connect an application to a chain
@@ -84,9 +85,9 @@ pub struct Connect {
     /// The name of the kubeconfig user to use, which other commands take as --user
     #[arg(long, value_name = "NAME")]
     pub kube_user: Option<String>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
     /// The command to run, and its arguments
     #[arg(value_name = "COMMAND", last = true)]
     pub command: Vec<OsString>,
@@ -115,9 +116,7 @@ impl Connect {
     ///
     /// If the user passed a command to run and that command fails, returns an [`Exit`](super::Exit) error.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let name = self.chain.as_deref();
         let chain = context.read_chain(&connection, name).await?;

@@ -23,6 +23,7 @@ use self::guard::Guard;
 use self::node_log::{Homes, NodeLogs};
 use self::observer::Observer;
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use chain_cluster::Connection;
 
 /// Serve a live dashboard for your browser
@@ -46,17 +47,15 @@ pub struct Dashboard {
     /// Local port to listen on; defaults to a free port
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..))]
     pub port: Option<u16>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 impl Dashboard {
     /// Serves the page until Ctrl-C.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let port = self.port.unwrap_or_default();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))

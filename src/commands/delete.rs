@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{anyhow, bail};
 use chain_process::text::{HINT, LINE, compose};
-use clap::{Arg, ArgAction, Args};
+use clap::Args;
 
 use super::Context;
 use crate::cli::change::DryRun;
@@ -32,8 +32,6 @@ use chain_process::suggestion::suggest;
 
   # Permanently delete the keys and volumes of the removed add-on explorer
   kubectl chain delete test-chain addon/explorer --purge")]
-#[command(arg = Arg::new("allow-quorum-loss").long("allow-quorum-loss").action(ArgAction::SetTrue)
-    .help("Delete the chain even if other parties lose quorum"))]
 pub struct Delete {
     /// Name of the chain
     #[arg(value_name = "NAME")]
@@ -53,6 +51,9 @@ pub struct Delete {
     /// How long to wait for all objects to be deleted
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
+    /// Delete the chain even if other parties lose quorum
+    #[arg(long)]
+    pub allow_quorum_loss: bool,
 }
 
 impl Delete {
@@ -75,10 +76,11 @@ impl Delete {
             chain: name.clone(),
             purge: self.purge,
             timeout: self.timeout,
+            allow_quorum_loss: self.allow_quorum_loss,
         };
         let plan = Box::pin(context.engine.plan_deletion(request)).await;
         let mut plan = plan.map_err(|error| self.with_hint(error))?;
-        if !context.engine.intent.allow_quorum_loss {
+        if !self.allow_quorum_loss {
             Box::pin(context.engine.check_deletion_quorum(&plan)).await?;
         }
         if plan.is_empty() {
@@ -86,8 +88,8 @@ impl Delete {
                 "chain/{name} unchanged (already deleted; keys and volumes kept)"
             ))?;
         } else if self.dry_run == DryRun::None {
-            let intent = context.intent(self.yes);
-            intent.guard(plan.step.clone(), &context.progress).await?;
+            let consent = context.consent(self.yes);
+            consent.guard(plan.step.clone(), &context.progress).await?;
             context.engine.delete(&mut plan, &context.progress).await?;
             printer.line(&self.summary(&plan))?;
             for kept in &plan.kept_folders {
@@ -104,7 +106,7 @@ impl Delete {
         } else {
             context
                 .engine
-                .intent
+                .consent
                 .preview(&plan.step, &context.progress)?;
             self.preview(&plan, printer).await?;
             return Ok(true);
@@ -134,14 +136,15 @@ impl Delete {
                 .try_for_each(|id| printer.line(&format!("{id} deleted (dry run)")))?;
             return Ok(true);
         }
-        let intent = context.intent(self.yes);
-        intent
+        let consent = context.consent(self.yes);
+        consent
             .guard(addon_purge(addon, &objects), &context.progress)
             .await?;
         let request = Request {
             chain: name.clone(),
             purge: true,
             timeout: self.timeout,
+            allow_quorum_loss: self.allow_quorum_loss,
         };
         context
             .engine

@@ -48,11 +48,7 @@ pub struct Diff {
     #[arg(short, long, value_name = "FILE")]
     pub filename: Vec<PathBuf>,
     /// Compare with the configuration of this revision
-    #[arg(long, value_name = "N", value_parser = number::revision, conflicts_with_all = [
-        "filename", "stack", "release", "nodes", "storage_class", "storage_size", "storage_claim", "expose_type",
-        "expose_port", "image_prefix", "image_pull_secret", "seed_image", "platform", "routes_type", "routes_gateway",
-        "routes_listener", "unset",
-    ])]
+    #[arg(long, value_name = "N", value_parser = number::revision, conflicts_with = "filename", conflicts_with_all = SpecFlags::ids())]
     pub revision: Option<u32>,
     #[command(flatten)]
     #[allow(missing_docs)]
@@ -122,7 +118,7 @@ impl Diff {
         }
         // A change that `apply` would refuse can still be shown.
         if let Err(refusal) = plan.check_safety(progress).await {
-            printer.message(&Message::from_error(&refusal).as_warning());
+            printer.message(&Message::from_error(&refusal).into_warning());
         }
         print_diff(&plan.diff().await?, printer)
     }

@@ -2,10 +2,11 @@
 
 use std::fmt::Write as _;
 
-use clap::{Arg, Args, ValueEnum};
+use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use crate::ui::diagnostic::plain;
 use crate::ui::{Printer, program};
 use chain_cluster::Connection;
@@ -34,9 +35,6 @@ use chain_render::manifest::yaml;
 
   # Check whether the chain is ready for production
   kubectl chain doctor test-chain --profile production")]
-// Define this flag here instead of as a struct field. A new field would break callers that construct this struct with a literal.
-#[command(arg = Arg::new("profile").long("profile").value_name("NAME")
-    .help("Also check the chain against a profile, e.g. production"))]
 pub struct Doctor {
     /// Name of the chain, if the namespace has more than one
     #[arg(value_name = "CHAIN")]
@@ -51,9 +49,12 @@ pub struct Doctor {
     /// Output format
     #[arg(short, long, value_enum)]
     pub output: Option<DoctorOutput>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
+    /// Also check the chain against a profile, e.g. production
+    #[arg(long, value_name = "NAME")]
+    pub profile: Option<String>,
 }
 
 /// The values of `-o` for `doctor` and `test`.
@@ -68,7 +69,7 @@ pub enum DoctorOutput {
 impl Doctor {
     /// Prints the findings. Returns `true` if there are no errors.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let request = Request {
             chain: self.chain,
             probe: !self.no_probe,
@@ -77,11 +78,8 @@ impl Doctor {
         if self.no_probe {
             context.printer.note("the nodes are not queried, so block production, forks and other parties are not checked");
         }
-        let matches = context.matches.subcommand();
-        let profile =
-            matches.and_then(|(_, flags)| flags.try_get_one::<String>("profile").ok()?.cloned());
         print(
-            &examine(&request, profile.as_deref(), context).await?,
+            &examine(&request, self.profile.as_deref(), context).await?,
             self.output,
             &context.printer,
         )

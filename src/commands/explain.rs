@@ -3,7 +3,6 @@
 mod field;
 
 use std::fmt::Write as _;
-use std::path::PathBuf;
 
 use anyhow::bail;
 use chain_process::text::{HINT, compose};
@@ -11,6 +10,7 @@ use clap::Args;
 
 use self::field::Field;
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use crate::cli::spec_flags::stack_name;
 use crate::ui::schema_text::first_sentence;
 use crate::ui::{definitions, program};
@@ -39,15 +39,15 @@ pub struct Explain {
     /// A stack, an add-on or `spec`, then field names separated by dots (default: list the stacks)
     #[arg(value_name = "FIELD")]
     pub field: Option<String>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 impl Explain {
     /// Prints the description. Fails if the field does not exist.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let catalog = &context.engine.catalog;
         let text = match &self.field {
             Some(path) => {
@@ -182,7 +182,7 @@ fn describe(field: &Field) -> String {
 
 #[cfg(test)]
 mod tests {
-    use chain_runtime::{Plugin, builtin::Code};
+    use chain_runtime::Plugin;
 
     use super::*;
 
@@ -190,7 +190,7 @@ mod tests {
     fn an_option_of_an_addon_has_its_flag_and_key() {
         let descriptor = r#"{"name": "cache", "stack": "brook", "role": "addon", "options": {"properties": {"maxSize": {}}}}"#;
         let mut catalog = Catalog::default();
-        catalog.add(Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap());
+        catalog.add(Plugin::built_in(descriptor, "sha256:0", &[]).unwrap());
         let roots = field::roots(&catalog);
         let option = find(&roots, "cache.max-size").unwrap()[0];
         assert_eq!(option.flag, "--addon-option cache.maxSize=VALUE");

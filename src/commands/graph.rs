@@ -9,6 +9,7 @@ use chain_process::text::{HINT, compose};
 use clap::{Args, ValueEnum};
 
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use chain_cluster::Connection;
 use chain_cluster::status::ChainStatus;
 use chain_engine::network_graph::{Health, NetworkGraph, Node, Observations};
@@ -41,9 +42,9 @@ pub struct Graph {
     /// Do not query the nodes
     #[arg(long)]
     pub offline: bool,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 /// The values of `-o` for `graph`.
@@ -60,7 +61,7 @@ pub enum Format {
 impl Graph {
     /// Prints the graph.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let selection = Selection::named(self.chain.as_deref());
         let reading = context

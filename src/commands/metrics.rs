@@ -14,6 +14,7 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use crate::ui::plugin_notes;
 use chain_cluster::{ClusterError, Connection};
 use chain_model::state::{Inventory, labels};
@@ -53,9 +54,9 @@ pub struct Metrics {
     /// Fabric, the default is the namespaces in which Prometheus runs
     #[arg(long = "from-namespace", value_name = "NAMESPACE")]
     pub from_namespaces: Vec<String>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 /// How Prometheus discovers pods.
@@ -111,7 +112,7 @@ impl Watched<'_> {
 impl Metrics {
     /// Prints the manifests.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let scrape = match self.scrape {
             Some(scrape) => scrape,

@@ -61,9 +61,6 @@ use clap::ArgMatches;
 use crate::cli::output_file;
 use crate::ui::{Level, Message, Printer};
 
-// Re-exports the entry point, so that its former import path keeps working.
-#[doc(hidden)]
-pub use crate::app::main;
 pub use exit::Exit;
 
 /// The shared state that every command receives.
@@ -81,12 +78,12 @@ pub struct Context {
 impl Context {
     /// Returns the settings that decide how risky steps are confirmed. `yes` is the value of the command's own `--yes` flag. Confirmation
     /// prompts use the terminal, unless the caller has set another prompt.
-    fn intent(&self, yes: bool) -> chain_engine::Intent {
-        let mut intent = self.engine.intent.clone();
-        intent.yes |= yes;
+    fn consent(&self, yes: bool) -> chain_engine::Consent {
+        let mut consent = self.engine.consent.clone();
+        consent.yes |= yes;
         let prompt = || crate::ui::question::confirm_steps(&self.printer);
-        intent.confirm.get_or_insert_with(prompt);
-        intent
+        consent.confirm.get_or_insert_with(prompt);
+        consent
     }
 
     /// Sends all later output to stderr, and returns the printer of stdout. Use this if stdout carries a document or an archive.

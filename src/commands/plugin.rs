@@ -96,7 +96,7 @@ impl PluginCommand {
     }
 
     /// Returns whether the command itself reports problems with the list of installed plugins.
-    pub fn reads_installed(&self) -> bool {
+    pub(crate) fn reads_installed(&self) -> bool {
         match self {
             Self::List(command) => command.rebuild,
             Self::Install(_)

@@ -1,6 +1,5 @@
 //! `kubectl chain repair`: brings back nodes that lost their data or whose data no longer matches the network.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use chain_cluster::Connection;
@@ -10,6 +9,7 @@ use chain_runtime::contract::operate::Report;
 use clap::Args;
 
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use crate::ui::terminal::Stdio;
 use crate::ui::{Printer, sanitize};
 
@@ -34,8 +34,6 @@ use crate::ui::{Printer, sanitize};
 
   # Repair two nodes, one at a time, without confirmation
   kubectl chain repair node2 node3 --chain test-chain -y")]
-#[command(arg = crate::cli::consent::allow_data_loss(
-    "Continue even if no other node has the ledger, which is then lost, and delete old data for which a volume has no room"))]
 pub struct Repair {
     /// Nodes to repair, optionally after the chain name
     #[arg(value_name = "NODE", required = true)]
@@ -65,16 +63,20 @@ pub struct Repair {
     /// Image with sh, used to move data (default: the node's image)
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
+    /// Continue even if no other node has the ledger, which is then lost, and delete old data for which a volume has no room
+    #[arg(long)]
+    pub allow_data_loss: bool,
 }
 
 impl Repair {
     /// Repairs the nodes one after the other, and then checks the network.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
-        context.engine.intent = context.intent(self.yes);
+        self.plugins.add_to(&mut context.engine.catalog)?;
+        context.engine.consent = context.consent(self.yes);
+        context.engine.consent.allow_data_loss = self.allow_data_loss;
         let connection = Connection::open(&context.engine.connect).await?;
         let name = self.chain.as_deref();
         let chain = context

@@ -18,6 +18,7 @@ use super::history::{self, HistoryOutput};
 use super::version::{self, VersionOutput};
 use super::{Context, doctor, status};
 use crate::cli::format::Format;
+use crate::cli::plugin_files::PluginFiles;
 use crate::cli::{number, output_file};
 use crate::ui::{self, Printer};
 use chain_cluster::{ClusterStore, Connection, list_other_namespaces};
@@ -59,15 +60,15 @@ pub struct Report {
     /// How long to wait for each part of the report, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = number::duration)]
     pub timeout: Duration,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 impl Report {
     /// Writes the archive. Fails only if nothing of the chain can be read, or if the file cannot be written.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         self.check_output()?;
         let file = TargetFile::open(&self.output, context.output_stream(&self.output, true)?)?;
         let connection = Connection::open(&context.engine.connect).await?;

@@ -8,6 +8,7 @@ use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use crate::ui::{Level, Message};
 use chain_cluster::Connection;
 use chain_engine::change::{Options, Request};
@@ -54,9 +55,9 @@ pub struct Restart {
     /// Restart the nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 impl Restart {
@@ -66,7 +67,7 @@ impl Restart {
     }
 
     async fn restart(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
         let stored = context

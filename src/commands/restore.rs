@@ -8,6 +8,7 @@ use chain_process::suggestion::suggest;
 use clap::Args;
 
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use crate::cli::signal;
 use crate::cli::unlock::UnlockArgs;
 use crate::ui::{Level, Message};
@@ -35,8 +36,6 @@ use crate::ui::{Level, Message};
 
   # Restore to another cluster, using a private key from age-keygen
   kubectl chain restore test-chain.age -i key.txt --context west -n blocks")]
-#[command(arg = crate::cli::consent::allow_data_loss(
-    "Replace newer blocks of other nodes or parties, and any data on the volumes, with the backup"))]
 pub struct Restore {
     /// The backup file, or `s3://BUCKET/KEY`
     #[arg(value_name = "FILE")]
@@ -66,15 +65,19 @@ pub struct Restore {
     /// repeated
     #[arg(long, value_name = "PLUGIN")]
     pub accept_plugin: Vec<String>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
+    /// Replace newer blocks of other nodes or parties, and any data on the volumes, with the backup
+    #[arg(long)]
+    pub allow_data_loss: bool,
 }
 
 impl Restore {
     /// Restores the chain.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
+        context.engine.consent.allow_data_loss = self.allow_data_loss;
         let printer = &context.printer;
         let request = Request {
             unlock: self.unlock.read(&self.file, printer)?,

@@ -8,6 +8,7 @@ use super::Context;
 use super::change::run_stored;
 use crate::cli::change::{DryRun, Settings};
 use crate::cli::number;
+use crate::cli::plugin_files::PluginFiles;
 use chain_cluster::Connection;
 use chain_engine::Progress;
 use chain_engine::change::Options;
@@ -56,15 +57,15 @@ pub struct Rollback {
     /// build; may be repeated
     #[arg(long, value_name = "PLUGIN")]
     pub accept_plugin: Vec<String>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 impl Rollback {
     /// Applies the configuration of the selected revision.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let options = Options {
             wait: self.wait,
             timeout: self.timeout,

@@ -10,14 +10,11 @@ use chain_engine::rotate::{Request, Update};
 use chain_engine::stored::ChainContext;
 use chain_process::suggestion::suggest;
 use chain_process::text::{HINT, compose};
-use clap::{Arg, ArgAction, Args, value_parser};
+use clap::Args;
 
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use crate::ui::{Printer, sanitize};
-
-const OPTION: &str = "option";
-const ERASE: &str = "erase-copy";
-const FOLDER: &str = "output-dir";
 
 fn assignment(text: &str) -> Result<(String, String), &'static str> {
     let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
@@ -43,12 +40,6 @@ fn assignment(text: &str) -> Result<(String, String), &'static str> {
 
   # Replace the CA of a Fabric organization
   kubectl chain rotate org1 --key ca --chain test-chain")]
-#[command(arg = Arg::new(OPTION).long(OPTION).value_name("NAME=VALUE").value_parser(assignment).action(ArgAction::Append)
-    .help("Option that names the next external key; may be repeated"))]
-#[command(arg = Arg::new(ERASE).long(ERASE).action(ArgAction::SetTrue).conflicts_with(OPTION)
-    .help("Keep the key, and erase the chain's copy after the key has moved to an external store"))]
-#[command(arg = Arg::new(FOLDER).long(FOLDER).value_name("DIR").value_parser(value_parser!(PathBuf)).requires(ERASE)
-    .help("With --erase-copy, the folder from which the chain is applied"))]
 pub struct Rotate {
     /// Node, user, organization or add-on that has the key
     #[arg(value_name = "NAME")]
@@ -65,43 +56,37 @@ pub struct Rotate {
     /// How long a node may take to stop or to become ready, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
+    /// Option that names the next external key; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
+    pub option: Vec<(String, String)>,
+    /// Keep the key, and erase the chain's copy after the key has moved to an external store
+    #[arg(long, conflicts_with = "option")]
+    pub erase_copy: bool,
+    /// With --erase-copy, the folder from which the chain is applied
+    #[arg(long, value_name = "DIR", requires = "erase_copy")]
+    pub output_dir: Option<PathBuf>,
 }
 
 impl Rotate {
     /// Replaces the key.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = context
             .read_chain(&connection, self.chain.as_deref())
             .await?;
-        let flags = context
-            .matches
-            .subcommand()
-            .map(|(_, flags)| flags.clone())
-            .unwrap_or_default();
-        if matches!(flags.try_get_one(ERASE), Ok(Some(true))) {
-            return self
-                .erase(&chain, flags.try_get_one(FOLDER).ok().flatten(), context)
-                .await;
+        if self.erase_copy {
+            return self.erase(&chain, context).await;
         }
-        let options = flags
-            .try_get_many::<(String, String)>(OPTION)
-            .ok()
-            .flatten();
-        context
-            .engine
-            .intent
-            .key_options
-            .extend(options.into_iter().flatten().cloned());
         let request = Request {
             name: &self.owner,
             key: self.key.as_deref(),
             dry_run: self.dry_run,
             timeout: self.timeout,
+            key_options: &self.option,
             observer: &|update| {
                 self.show(update, &context.printer)
                     .map_err(anyhow::Error::reallocate_into_boxed_dyn_error_without_backtrace)
@@ -114,12 +99,8 @@ impl Rotate {
         Ok(true)
     }
 
-    async fn erase(
-        &self,
-        chain: &ChainContext,
-        path: Option<&PathBuf>,
-        context: &Context,
-    ) -> anyhow::Result<bool> {
+    async fn erase(&self, chain: &ChainContext, context: &Context) -> anyhow::Result<bool> {
+        let path = self.output_dir.as_ref();
         let request = Erasure {
             name: &self.owner,
             key: self.key.as_deref(),

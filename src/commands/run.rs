@@ -17,6 +17,7 @@ use self::output::Output;
 use super::Context;
 use crate::cli::arguments::{arguments, positional};
 use crate::cli::format::{Format, Formats};
+use crate::cli::plugin_files::PluginFiles;
 use crate::cli::signal;
 use crate::cli::spec_flags::stack_name;
 use crate::ui::terminal::Stdio;
@@ -67,9 +68,9 @@ pub struct Run {
     /// An input file for the operation; may be repeated
     #[arg(long = "file", value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
     /// Run an offline operation of this stack, without a chain or cluster
     #[arg(long, value_name = "NAME", conflicts_with = "chain")]
     pub stack: Option<String>,
@@ -81,7 +82,7 @@ pub struct Run {
 impl Run {
     /// Runs the operation, or lists the operations if none is given.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let output = Output::new(self.output.clone(), context);
         if let Some(stack) = &self.stack {
             let stack = stack_name(stack, &context.engine.catalog);

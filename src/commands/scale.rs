@@ -10,6 +10,7 @@ use super::Context;
 use super::change::{self, Input};
 use crate::cli::change::{DryRun, Settings};
 use crate::cli::number;
+use crate::cli::plugin_files::PluginFiles;
 use crate::cli::spec_flags::Overlay;
 use chain_cluster::Connection;
 use chain_engine::Progress;
@@ -54,13 +55,13 @@ pub struct Scale {
     /// Remove nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 /// Adds a count flag for each kind of node whose number a stack lets the user set. These flags have the same clap IDs as in `apply`.
-pub fn with_count_flags(mut command: Command, catalog: &Catalog) -> Command {
+pub(crate) fn with_count_flags(mut command: Command, catalog: &Catalog) -> Command {
     for stack in catalog.stacks().map(|plugin| &plugin.descriptor) {
         let has_pods = |name: &String| stack.rollout.iter().any(|group| group.kinds.contains(name));
         for kind in stack.kinds.iter().filter(|kind| has_pods(&kind.name)) {
@@ -99,7 +100,7 @@ impl Scale {
                 suggest!("scale", "--help")
             ));
         }
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         // Print no progress here, because the change prints the same note about the primary namespace later.
         let silent = Progress::default();

@@ -1,10 +1,9 @@
 //! `kubectl chain schema`: prints the JSON schema that editors use to complete and validate `chain.yaml`.
 
-use std::path::PathBuf;
-
 use clap::Args;
 
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use chain_render::chain_schema::chain_schema;
 
 /// Print the JSON schema of chain.yaml
@@ -20,15 +19,15 @@ use chain_render::chain_schema::chain_schema;
   # Include the options of your own plugin
   kubectl chain schema --plugin ./mine.wasm")]
 pub struct Schema {
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 impl Schema {
     /// Prints the schema.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let mut text = serde_json::to_string_pretty(&chain_schema(&context.engine.catalog))?;
         text.push('\n');
         context.printer.data(text.as_bytes())?;

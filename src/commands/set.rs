@@ -4,19 +4,18 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use chain_process::text::{HINT, compose};
-use clap::{Arg, Args, Subcommand, value_parser};
+use clap::{Args, Subcommand};
 use serde_json::{Map, Value, json};
 
 use super::Context;
 use super::change::run_request;
 use crate::cli::change::{DryRun, Settings};
+use crate::cli::plugin_files::PluginFiles;
 use chain_cluster::Connection;
 use chain_engine::change::{Options, Request};
 use chain_engine::node_arguments;
 use chain_engine::transaction::exclusive;
 use chain_render::ResolvedService;
-
-const DRY_RUN: &str = "dry-run";
 
 /// Change one setting of a chain
 #[derive(Debug, Clone, Subcommand)]
@@ -44,10 +43,6 @@ pub enum Set {
 
   # Change two images of the chain demo
   kubectl chain set image demo kms=mirror/kms:v2 network=mirror/net:v2")]
-// Define this flag here instead of as a struct field. A new field would break callers that construct this struct with a literal.
-#[command(arg = Arg::new(DRY_RUN).long(DRY_RUN).value_name("WHERE").value_parser(value_parser!(DryRun))
-    .default_value("none").num_args(0..=1).default_missing_value("client").require_equals(true)
-    .help("Preview the changes without applying them"))]
 pub struct SetImage {
     /// Services and their new images, optionally after the chain's name
     #[arg(value_name = "ROLE=IMAGE", required = true)]
@@ -64,9 +59,12 @@ pub struct SetImage {
     /// Change nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
+    /// Preview the changes without applying them
+    #[arg(long, value_enum, value_name = "WHERE", default_value = "none", num_args = 0..=1, default_missing_value = "client", require_equals = true)]
+    pub dry_run: DryRun,
 }
 
 impl Set {
@@ -80,15 +78,10 @@ impl Set {
 
 impl SetImage {
     async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
-        let flags = context
-            .matches
-            .subcommand()
-            .and_then(|(_, set)| set.subcommand());
-        let dry_run = flags.and_then(|(_, flags)| flags.try_get_one(DRY_RUN).ok()?.copied());
-        let dry_run = dry_run.unwrap_or(DryRun::None);
+        let dry_run = self.dry_run;
         let mut stored = context
             .read_chain_for(&connection, chain, &self.images)
             .await?;

@@ -10,6 +10,7 @@ use kube::core::Selector;
 
 use super::Context;
 use crate::cli::format::{Format, Formats};
+use crate::cli::plugin_files::PluginFiles;
 use crate::cli::selector;
 use crate::ui::plugin_notes::notices;
 use crate::ui::{self, Level, Message, Printer};
@@ -66,14 +67,14 @@ pub struct Status {
     /// health of the network
     #[arg(long)]
     pub probe: bool,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 /// Runs `status`. With `--probe`, adds the columns from the plugins' status hooks.
 pub async fn run(command: Status, context: &mut Context) -> anyhow::Result<bool> {
-    context.engine.catalog.add_files(&command.plugins)?;
+    command.plugins.add_to(&mut context.engine.catalog)?;
     let connection = Connection::open(&context.engine.connect).await?;
     if command.watch {
         return watch::run(&command, context, &connection).await;

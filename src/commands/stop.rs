@@ -6,6 +6,7 @@ use clap::Args;
 
 use super::Context;
 use crate::cli::change::DryRun;
+use crate::cli::plugin_files::PluginFiles;
 use crate::ui::events::change::{Style, print_preview};
 use chain_cluster::Connection;
 use chain_engine::change::Comparison;
@@ -81,9 +82,9 @@ pub struct Selection {
     /// The chain, if the namespace has several
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 impl Stop {
@@ -146,7 +147,7 @@ impl Start {
 
 impl Selection {
     async fn read_chain(&self, context: &mut Context) -> anyhow::Result<ChainContext> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
         context

@@ -1,6 +1,5 @@
 //! `kubectl chain test`: commits a transaction to prove that a chain works.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use chain_cluster::Connection;
@@ -14,6 +13,7 @@ use serde_json::{Value, json};
 
 use super::Context;
 use super::doctor::DoctorOutput;
+use crate::cli::plugin_files::PluginFiles;
 use crate::ui::{Level, Message, Printer, Table};
 
 /// Commit a test transaction and print its latency
@@ -40,15 +40,15 @@ pub struct Test {
     /// Output format
     #[arg(short, long, value_enum)]
     pub output: Option<DoctorOutput>,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 impl Test {
     /// Prints the result. Returns true if the test passed.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = context
             .read_chain(&connection, self.chain.as_deref())

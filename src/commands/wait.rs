@@ -6,6 +6,7 @@ use clap::Args;
 use kube::core::Selector;
 
 use super::Context;
+use crate::cli::plugin_files::PluginFiles;
 use crate::cli::selector;
 use crate::ui::sanitize;
 use chain_cluster::Connection;
@@ -49,9 +50,9 @@ pub struct Wait {
     /// How long to wait, e.g. 90s or 10m; 0 checks once
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_timeout)]
     pub timeout: Duration,
-    /// Load a plugin from a .wasm file; may be repeated
-    #[arg(long = "plugin", value_name = "FILE.wasm")]
-    pub plugins: Vec<std::path::PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub plugins: PluginFiles,
 }
 
 fn parse_timeout(text: &str) -> Result<Duration, String> {
@@ -64,7 +65,7 @@ fn parse_timeout(text: &str) -> Result<Duration, String> {
 impl Wait {
     /// Waits, and then prints a line for each chain.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        context.engine.catalog.add_files(&self.plugins)?;
+        self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let selection = Selection {
             chain: self.chain,

@@ -26,7 +26,7 @@ impl ColorChoice {
     }
 
     /// Returns whether `NO_COLOR` or `TERM` disables color for this process.
-    pub fn no_color_in_environment() -> bool {
+    pub(crate) fn no_color_in_environment() -> bool {
         std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty())
             || std::env::var_os("TERM").is_some_and(|value| value == "dumb")
     }
@@ -48,7 +48,7 @@ pub fn of_name(name: &str) -> u8 {
 }
 
 /// Wraps `text` in the SGR color code `color`, or returns it unchanged if `on` is false.
-pub fn paint(text: &str, color: u8, on: bool) -> String {
+pub(crate) fn paint(text: &str, color: u8, on: bool) -> String {
     if on {
         format!("\u{1b}[{color}m{text}\u{1b}[0m")
     } else {
@@ -57,13 +57,13 @@ pub fn paint(text: &str, color: u8, on: bool) -> String {
 }
 
 /// The SGR color code for errors.
-pub const RED: u8 = 31;
+pub(crate) const RED: u8 = 31;
 /// The SGR color code for warnings.
-pub const YELLOW: u8 = 33;
+pub(crate) const YELLOW: u8 = 33;
 /// The SGR color code for success.
-pub const GREEN: u8 = 32;
+pub(crate) const GREEN: u8 = 32;
 /// The SGR color code for hints.
-pub const CYAN: u8 = 36;
+pub(crate) const CYAN: u8 = 36;
 
 #[cfg(test)]
 mod tests {

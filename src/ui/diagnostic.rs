@@ -69,7 +69,7 @@ impl Message {
 
     /// Creates a message with an error and its causes on one line: `outer: inner: innermost`. Skips a cause that the preceding text
     /// already contains. The hints come from the outermost error that has any.
-    pub fn from_error(error: &(dyn Error + 'static)) -> Self {
+    pub(crate) fn from_error(error: &(dyn Error + 'static)) -> Self {
         let mut text = Text::of(error);
         for cause in std::iter::successors(error.source(), |cause| (*cause).source()) {
             let (inner, outer) = (Text::of(cause), &text.message);
@@ -89,7 +89,7 @@ impl Message {
 
     /// Turns the message into a warning, for a failure that does not stop the command.
     #[must_use]
-    pub fn as_warning(mut self) -> Self {
+    pub(crate) fn into_warning(mut self) -> Self {
         self.level = Level::Warning;
         self
     }
@@ -112,7 +112,7 @@ impl Message {
 
     /// Adds a hint below the message's existing hint, if it has one.
     #[must_use]
-    pub fn add_hint(mut self, hint: &str) -> Self {
+    pub(crate) fn add_hint(mut self, hint: &str) -> Self {
         for hint in Text::hints_in(hint) {
             if !self.text.hints.contains(&hint) {
                 self.text.hints.push(hint);

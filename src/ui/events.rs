@@ -26,7 +26,7 @@ pub fn to(printer: &Printer) -> Progress {
 }
 
 /// Like [`to`], but `style` selects which details of a change are printed.
-pub fn styled(printer: &Printer, style: Style) -> Progress {
+pub(crate) fn styled(printer: &Printer, style: Style) -> Progress {
     let changes = Mutex::new(ChangeDisplay::new(style));
     let (printer, probe) = (printer.clone(), Mutex::default());
     Progress::new(move |event| match event {

@@ -23,7 +23,7 @@ pub fn show(plugin: &str, note: &Diagnostic, printer: &Printer) {
 }
 
 /// Prints each plugin's notice once. A notice tells users what they should know about the software that the plugin runs.
-pub fn notices<'a>(descriptors: impl Iterator<Item = &'a Descriptor>, printer: &Printer) {
+pub(crate) fn notices<'a>(descriptors: impl Iterator<Item = &'a Descriptor>, printer: &Printer) {
     let all: BTreeSet<(&str, &str)> = descriptors
         .filter(|descriptor| !descriptor.notice.is_empty())
         .map(|descriptor| (descriptor.name.as_str(), descriptor.notice.as_str()))

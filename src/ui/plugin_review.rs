@@ -10,7 +10,7 @@ use chain_runtime::Plugin;
 use super::{Printer, question, sanitize};
 
 /// Prints a labeled value, unless it is empty.
-pub fn show_line(label: &str, value: &str, printer: &Printer) {
+pub(crate) fn show_line(label: &str, value: &str, printer: &Printer) {
     if !value.is_empty() {
         printer.note(&format!("{label:<12} {}", sanitize::one_line(value)));
     }
@@ -70,7 +70,7 @@ fn accesses(plugin: &Plugin) -> Vec<Access> {
 }
 
 /// Prints the images, secrets and requested permissions of a plugin.
-pub fn show_access(plugin: &Plugin, printer: &Printer) {
+pub(crate) fn show_access(plugin: &Plugin, printer: &Printer) {
     show_changes(plugin, None, printer);
 }
 

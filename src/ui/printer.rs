@@ -123,7 +123,7 @@ impl Printer {
 
     /// Returns a printer that sends all output to stderr, including data. This keeps stdout free for a JSON or YAML document.
     #[must_use]
-    pub fn redirected_to_stderr(&self) -> Self {
+    pub(crate) fn redirected_to_stderr(&self) -> Self {
         let stream = || Box::new(ErrorStream(self.clone()));
         let mode = (self.shared.err_terminal, self.shared.err_color);
         let mut redirected = Self::with_streams(stream(), stream(), mode, mode);
@@ -166,7 +166,7 @@ impl Printer {
     }
 
     /// Returns a writer for [`Self::data`].
-    pub fn data_stream(&self) -> impl Write + Send + 'static {
+    pub(crate) fn data_stream(&self) -> impl Write + Send + 'static {
         DataStream(self.clone())
     }
 
@@ -176,7 +176,7 @@ impl Printer {
     }
 
     /// Writes several parts to stdout under one lock, so that no other task's output can interleave.
-    pub fn data_parts(&self, parts: &[&[u8]]) -> io::Result<()> {
+    pub(crate) fn data_parts(&self, parts: &[&[u8]]) -> io::Result<()> {
         let mut out = lock(&self.shared.out);
         parts.iter().try_for_each(|part| out.write_all(part))
     }
@@ -242,27 +242,27 @@ impl Printer {
     }
 
     /// Returns whether stdout is a terminal, in which case untrusted data must be sanitized.
-    pub fn out_is_terminal(&self) -> bool {
+    pub(crate) fn out_is_terminal(&self) -> bool {
         self.shared.out_terminal
     }
 
     /// Returns whether both stdin and stdout are terminals, so that a remote command can be attached to them.
-    pub fn in_and_out_are_terminals(&self) -> bool {
+    pub(crate) fn in_and_out_are_terminals(&self) -> bool {
         self.shared.out_terminal && io::stdin().is_terminal()
     }
 
     /// Returns whether stderr is a terminal, which can show live progress.
-    pub fn err_is_terminal(&self) -> bool {
+    pub(crate) fn err_is_terminal(&self) -> bool {
         self.shared.err_terminal
     }
 
     /// Returns whether stdout may use color.
-    pub fn out_color(&self) -> bool {
+    pub(crate) fn out_color(&self) -> bool {
         self.shared.out_color
     }
 
     /// Returns whether stderr may use color.
-    pub fn err_color(&self) -> bool {
+    pub(crate) fn err_color(&self) -> bool {
         self.shared.err_color
     }
 

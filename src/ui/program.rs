@@ -67,7 +67,7 @@ pub fn typed() -> &'static str {
 }
 
 /// Returns whether the program runs under a non-default name.
-pub fn is_renamed() -> bool {
+pub(crate) fn is_renamed() -> bool {
     OTHER.get().is_some()
 }
 
@@ -81,7 +81,7 @@ pub fn renamed(text: &str) -> Cow<'_, str> {
 
 /// Adapts the suggested commands in a message. Adds the user's connection flags to them, and uses the name under which this program was
 /// invoked.
-pub fn localized(text: &str) -> String {
+pub(crate) fn localized(text: &str) -> String {
     renamed(&chain_process::suggestion::complete(text)).into_owned()
 }
 

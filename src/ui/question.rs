@@ -4,12 +4,12 @@ use std::io::{BufRead as _, IsTerminal as _};
 use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
-use chain_engine::intent::{Answer, Confirm};
+use chain_engine::consent::{Answer, Confirm};
 
 use crate::ui::{Printer, sanitize};
 
 /// Returns whether a person can see a question and answer it.
-pub fn is_interactive(printer: &Printer) -> bool {
+pub(crate) fn is_interactive(printer: &Printer) -> bool {
     std::io::stdin().is_terminal() && printer.err_is_terminal()
 }
 

@@ -10,7 +10,7 @@ const ESC: char = '\u{1b}';
 
 /// Sanitizes a log line. Keeps printable text, tabs and SGR sequences, and replaces invalid UTF-8 with U+FFFD. Resets any active color
 /// at the end, so that it cannot affect the next line's prefix.
-pub fn log_line(line: &[u8]) -> Cow<'_, [u8]> {
+pub(crate) fn log_line(line: &[u8]) -> Cow<'_, [u8]> {
     if line
         .iter()
         .all(|byte| (0x20..0x7f).contains(byte) || *byte == b'\t')

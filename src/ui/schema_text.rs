@@ -9,7 +9,7 @@ pub fn description(schema: &Value) -> &str {
 }
 
 /// Returns the first sentence of a description, without its period.
-pub fn first_sentence(text: &str) -> &str {
+pub(crate) fn first_sentence(text: &str) -> &str {
     let mut ends = text.match_indices(". ");
     let first = ends.find_map(|(end, _)| {
         text.get(..end)
@@ -25,7 +25,7 @@ pub fn alternatives(schema: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// Returns the type, such as `string` or `integer or array`.
-pub fn type_name(schema: &Value) -> String {
+pub(crate) fn type_name(schema: &Value) -> String {
     let mut names: Vec<String> = match schema.get("type") {
         Some(Value::Array(names)) => names.iter().map(plain).collect(),
         Some(name) => vec![plain(name)],

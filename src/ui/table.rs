@@ -38,7 +38,7 @@ impl Table {
     }
 
     /// Adds a column that only `-o wide` shows.
-    pub fn wide_column(&mut self, header: &str) -> &mut Self {
+    pub(crate) fn wide_column(&mut self, header: &str) -> &mut Self {
         self.columns.push(Column {
             header: sanitize::one_line(header).to_uppercase(),
             wide: true,

@@ -21,7 +21,7 @@ pub struct Stdio<'a> {
 
 impl<'a> Stdio<'a> {
     /// Passes standard input on, and allocates a TTY if the user has a terminal.
-    pub fn interactive(printer: &'a Printer) -> Self {
+    pub(crate) fn interactive(printer: &'a Printer) -> Self {
         let tty = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
         let streams = Streams { stdin: true, tty };
         Self { printer, streams }

@@ -52,7 +52,7 @@ async fn age_default_image(user: &Operator, place: &str, image: &str) {
     let settings = revision.settings.as_mut().unwrap();
     *settings.get_mut(place).unwrap() = Setting::Default(json!(image));
     user.kubectl(&["delete", "configmap"], "chain.demo.v1.0");
-    #[allow(deprecated, reason = "the test plays another binary")]
+    #[allow(clippy::disallowed_methods, reason = "the test plays another binary")]
     store.write_revision(&revision).await.unwrap();
 }
 

@@ -129,7 +129,7 @@ async fn a_new_binary_keeps_the_image_of_a_node_until_the_user_accepts_the_new_o
             .unwrap() = Setting::Default(json!(OLD));
         revision.settings.take_if(|_| !has_settings);
         user.kubectl(&["delete", "configmap"], "chain.demo.v1.0");
-        #[allow(deprecated, reason = "the test plays another binary")]
+        #[allow(clippy::disallowed_methods, reason = "the test plays another binary")]
         store.write_revision(&revision).await.unwrap();
 
         user.run("apply -f chain.yaml")

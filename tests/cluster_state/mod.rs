@@ -1,5 +1,8 @@
 //! Tests of the cluster layer on a real control plane. This file has the shared helpers.
-#![allow(deprecated, reason = "these tests write to the store directly")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "these tests write to the store directly"
+)]
 
 mod applying;
 mod checks;
@@ -34,7 +37,6 @@ use chain_cluster::stop_order::StopOrder;
 use chain_cluster::watch::{current_progress, wait_ready};
 use chain_cluster::{ClusterError, ClusterStore, Connection, home_of, records};
 use chain_model::state::home_reference::kinds_by_namespace;
-use chain_model::state::lock::{LockError, LockRequest, acquire, fence, release};
 use chain_model::state::{
     ClusterNamespace, Head, HeadCreation, HeadPut, Inventory, KeptItem, ObjectId, Phase,
     PublicData, Revision, Store, StoreError, SubjectRecord, Vault, VaultCreation, VaultRef,

@@ -91,41 +91,6 @@ async fn a_newer_hosts_head_is_read_and_not_written() {
 }
 
 #[tokio::test]
-async fn the_lock_keeps_others_out_until_it_expires() {
-    let connection = plane().namespace("lock").await;
-    let store = ClusterStore::new(&connection, "c", UID, &connection.namespace);
-    let _ = store.create_head(&head("c", UID)).await.unwrap();
-    let claim = |holder: &str| LockRequest {
-        holder: holder.into(),
-        by: format!("{holder}@host"),
-        operation: "apply".into(),
-    };
-    acquire(&store, &claim("alice"), 1_000_000, 60_000)
-        .await
-        .unwrap();
-    fence(&store, "alice").await.unwrap();
-    let error = acquire(&store, &claim("bob"), 1_010_000, 60_000)
-        .await
-        .unwrap_err();
-    assert!(
-        matches!(&error, LockError::Held { by, .. } if by == "alice@host"),
-        "{error}"
-    );
-    error.to_string().assert_contains("1970-01-01T00:17:40Z");
-    acquire(&store, &claim("bob"), 1_070_000, 60_000)
-        .await
-        .unwrap();
-    assert!(fence(&store, "alice").await.is_err());
-    release(&store, "alice").await.unwrap();
-    fence(&store, "bob").await.unwrap();
-    release(&store, "bob").await.unwrap();
-    assert!(matches!(
-        fence(&store, "bob").await,
-        Err(LockError::Lost { .. })
-    ));
-}
-
-#[tokio::test]
 async fn a_vault_is_written_once_and_never_changes() {
     let connection = plane().namespace("vault").await;
     let namespace = connection.namespace.clone();

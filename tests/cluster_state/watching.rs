@@ -78,7 +78,7 @@ async fn waiting_ends_when_all_are_ready_and_says_why_not_otherwise() {
 
 #[tokio::test]
 async fn a_placement_that_takes_too_long_is_a_timeout() {
-    use chain_cluster::{volume_pod, wait::WaitError};
+    use chain_cluster::volume_pod;
     let connection = plane().namespace("watch-place").await;
     let mut workload = stateful_set(&connection, "c-0", "x/node:v1");
     workload["spec"]["template"]["spec"]["nodeSelector"] = json!({"disk": "missing"});
@@ -88,9 +88,9 @@ async fn a_placement_that_takes_too_long_is_a_timeout() {
         claims: &[],
         image: None,
     };
-    let placed = volume_pod::place(&connection, volumes, Duration::ZERO).await;
+    let placed = volume_pod::place(&connection, volumes, None, Duration::ZERO, |_| {}).await;
     assert!(
-        matches!(placed, Err(WaitError::Timeout { .. })),
+        matches!(placed, Err(chain_cluster::ClusterError::NotReady { .. })),
         "{placed:?}"
     );
 }

@@ -63,7 +63,7 @@ fn a_node_overrides_single_variables_of_its_service() {
 fn a_variable_that_cannot_work_is_refused() {
     let place = Place::new();
     for (variables, expected) in [
-        ("[], evn: []", "env, resources"),
+        ("[], evn: []", "resources, env"),
         ("[{name: HOME, value: /x}]", "would replace a variable"),
         (
             "[{name: BESU_DATA_PATH, value: /x}]",

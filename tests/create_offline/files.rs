@@ -63,9 +63,8 @@ impl Place {
     }
 }
 
-fn utf16(text: &str, little: bool, mark: bool) -> Vec<u8> {
-    let mark = mark.then_some(0xfeff);
-    let units = mark.into_iter().chain(text.encode_utf16());
+fn utf16(text: &str, little: bool) -> Vec<u8> {
+    let units = [0xfeff].into_iter().chain(text.encode_utf16());
     let bytes = |unit: u16| {
         if little {
             unit.to_le_bytes()
@@ -82,20 +81,13 @@ fn a_file_is_the_same_however_an_editor_saves_it() {
     place.save("plain.yaml", CHAIN);
     let wanted = place.spec("-f plain.yaml");
     wanted.assert_contains("name: east");
-    let latin: Vec<u8> = CHAIN
-        .chars()
-        .map(|c| u8::try_from(u32::from(c)).unwrap())
-        .collect();
     let nested = CHAIN.replace("    - name", "\u{a0}\u{a0}\u{a0}\u{a0}-\u{a0}name");
-    let saved: [(&str, Vec<u8>); 12] = [
+    let saved: [(&str, Vec<u8>); 9] = [
         ("a byte order mark", format!("\u{feff}{CHAIN}").into()),
-        ("UTF-16 of Windows", utf16(CHAIN, true, true)),
-        ("UTF-16 of others", utf16(CHAIN, false, true)),
-        ("UTF-16 without a mark", utf16(CHAIN, true, false)),
-        ("UTF-16BE without a mark", utf16(CHAIN, false, false)),
+        ("UTF-16 of Windows", utf16(CHAIN, true)),
+        ("UTF-16 of others", utf16(CHAIN, false)),
         ("line ends of Windows", CHAIN.replace('\n', "\r\n").into()),
         ("line ends of old Macs", CHAIN.replace('\n', "\r").into()),
-        ("a code page in comments", latin),
         (
             "a document that never comes",
             format!("---\n{CHAIN}---\n").into(),
@@ -114,33 +106,21 @@ fn a_file_is_the_same_however_an_editor_saves_it() {
 }
 
 #[test]
-fn text_of_a_code_page_is_read_when_it_says_so_and_else_told_with_its_encoding() {
+fn another_encoding_is_refused_with_its_line() {
     let place = Place::new();
-    // `name` is "北京分公司的网络" in GBK, which differs from its UTF-8 encoding.
-    let name = b"\xb1\xb1\xbe\xa9\xb7\xd6\xb9\xab\xcb\xbe\xb5\xc4\xcd\xf8\xc2\xe7";
-    let file = |first: &str| {
-        let head = format!("{first}metadata:\n  name: mill\n  annotations:\n    team: ");
-        [head.as_bytes(), name, b"\n"].concat()
-    };
-    place.save("gbk.yaml", file("# -*- coding: gbk -*-\n"));
-    assert!(place.spec("-f gbk.yaml").contains("team: 北京分公司的网络"));
-    place.save("gbk.yaml", file(""));
+    place.save(
+        "gbk.yaml",
+        b"metadata:\n  name: mill\n  annotations:\n    team: \xb1\xb1\xbe\xa9\n",
+    );
     for said in place.all_refuse("gbk.yaml") {
-        for part in [
-            "gbk.yaml:4:11: invalid UTF-8: the 49th byte of the file is 0xB1",
-            "GBK",
-            "北京分公司的网络",
-            "hint: to convert the file to UTF-8, run: iconv -f GBK -t UTF-8 gbk.yaml > ",
-        ] {
-            assert!(said.contains(part), "{part}: {said}");
-        }
+        said.assert_contains("gbk.yaml:4:11: the file is not UTF-8 text");
     }
     place.save(
         "key.der",
         [0x30, 0x82, 0x01, 0x00, 0xff, 0xfe, 0x02, 0x01, 0x00, 0x03],
     );
     let said = place.refused("create -f key.der --dry-run=client", 1);
-    said.assert_contains("not a text file");
+    said.assert_contains("not UTF-8 text");
 }
 
 #[test]

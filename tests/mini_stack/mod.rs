@@ -1,7 +1,6 @@
 //! Tests a third-party stack of three plugins that are built outside this workspace. The stack covers four features. It has a custom kind
 //! of subject. Its client and consensus plugins build the genesis together. One plugin shares a secret with the user's consent. And one
 //! hook stores its result. Every test runs twice: with the original names, and with every stack, role and plugin renamed.
-#![allow(deprecated, reason = "these tests also cover the former way to commit")]
 
 mod births;
 mod command;
@@ -21,7 +20,7 @@ use chain_model::state::lock::LockRequest;
 use chain_model::state::memory::MemoryStore;
 use chain_model::state::{ClusterNamespace, ClusterRecord, Head, ItemAddress, Store as _};
 use chain_plugin_sdk::descriptor::{Operation, Phase};
-use chain_render::chain_update::{self, Prepared, RunSettings, Verb, prepare};
+use chain_render::chain_update::{Prepared, RunSettings, Verb, prepare};
 use chain_render::manifest::leak::Scanner;
 use chain_render::manifest::{self, Finished, Object, Problem};
 use chain_render::operate::{
@@ -138,7 +137,7 @@ fn form(
 ) -> Prepared {
     let resolved = resolved(words, nodes);
     wait_for(async {
-        let mut prepared = prepare(store, &resolved, Verb::Apply, setting)
+        let prepared = prepare(store, &resolved, Verb::Apply, setting)
             .await
             .unwrap_or_else(|fault| panic!("{fault}"));
         let claim = LockRequest {
@@ -146,10 +145,8 @@ fn form(
             by: "test".to_owned(),
             operation: "apply".to_owned(),
         };
-        prepared.commit(store, &resolved, &claim).await.unwrap();
-        chain_update::finish(store, &prepared.revision, "test", None)
-            .await
-            .unwrap();
+        let records = prepared.records(&resolved).unwrap();
+        records.store(store, claim).await.unwrap();
         prepared
     })
 }

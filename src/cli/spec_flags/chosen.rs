@@ -145,7 +145,7 @@ pub(super) fn plugin_name(
 
 #[cfg(test)]
 mod tests {
-    use chain_runtime::{Plugin, builtin::Code};
+    use chain_runtime::Plugin;
 
     use super::*;
 
@@ -165,7 +165,7 @@ mod tests {
         assert!(error.ends_with("did you mean `evm`?"), "{error}");
 
         let descriptor = r#"{"name": "acme", "stack": "besu"}"#;
-        catalog.add(Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap());
+        catalog.add(Plugin::built_in(descriptor, "sha256:0", &[]).unwrap());
         assert_eq!(stack_name("besu", &catalog), "besu");
     }
 }

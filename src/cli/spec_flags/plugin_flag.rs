@@ -291,14 +291,13 @@ mod tests {
     use super::*;
     use crate::cli::spec_flags::augment;
     use chain_runtime::Plugin;
-    use chain_runtime::builtin::Code;
 
     #[test]
     fn a_plugin_keeps_a_flag_that_the_host_has_taken_since() {
         let descriptor =
             r#"{"name": "brook", "stack": "brook", "options": {"properties": {"revision": {}}}}"#;
         let mut catalog = Catalog::default();
-        catalog.add(Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap());
+        catalog.add(Plugin::built_in(descriptor, "sha256:0", &[]).unwrap());
         let flags = |command: clap::Command| -> Vec<String> {
             let command = augment(command, &catalog, None);
             let ids = command.get_arguments().map(|arg| arg.get_id().to_string());

@@ -26,7 +26,7 @@ use crate::ui::Printer;
 use chain_runtime::Catalog;
 
 /// The first argument of a completion request. Cobra programs such as kubectl use the same hidden command.
-pub const REQUEST: &str = "__complete";
+pub(crate) const REQUEST: &str = "__complete";
 
 /// Prints the completions for the last element of `words`. That element may be an empty string. `root` is the parser of the whole command
 /// line.

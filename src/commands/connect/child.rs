@@ -98,7 +98,7 @@ mod platform {
         }
     }
 
-    pub fn pass_on(signal: Signal, child: &Child) {
+    pub(crate) fn pass_on(signal: Signal, child: &Child) {
         // Do not forward a signal from the keyboard. The terminal has already sent it to the whole foreground process group, and many
         // programs treat a second Ctrl-C as "quit now".
         let is_from_keyboard = [Signal::INT, Signal::QUIT].contains(&signal) && is_in_foreground();
@@ -135,5 +135,5 @@ mod platform {
     }
 
     /// Does nothing: the console sends Ctrl-C to all of its processes.
-    pub fn pass_on((): (), _: &Child) {}
+    pub(crate) fn pass_on((): (), _: &Child) {}
 }

@@ -21,7 +21,7 @@ pub(super) struct Settings<'a> {
 
 impl Settings<'_> {
     /// Prints `-o env`.
-    pub fn print_env(&self, printer: &Printer) -> anyhow::Result<()> {
+    pub(crate) fn print_env(&self, printer: &Printer) -> anyhow::Result<()> {
         printer.data(env_script(self.answer).as_bytes())?;
         if self.arguments.dir.is_empty() && !self.answer.files.is_empty() {
             printer.note("files and the variables with their paths are omitted; to write them, add --dir DIR");
@@ -30,7 +30,7 @@ impl Settings<'_> {
     }
 
     /// Prints `-o json`.
-    pub fn print_json(&self, printer: &Printer) -> anyhow::Result<()> {
+    pub(crate) fn print_json(&self, printer: &Printer) -> anyhow::Result<()> {
         let answer = self.answer;
         let endpoints = answer.endpoints.iter().map(|endpoint| {
             json!({
@@ -63,7 +63,7 @@ impl Settings<'_> {
     }
 
     /// Tells the user which files were written to the requested output folder.
-    pub fn note_written(&self, folder: &Folder, printer: &Printer) {
+    pub(crate) fn note_written(&self, folder: &Folder, printer: &Printer) {
         let count = self.answer.files.len() + 1;
         let noun = if count == 1 { "file" } else { "files" };
         let path = folder.path().display();
@@ -72,7 +72,7 @@ impl Settings<'_> {
     }
 
     /// Explains where the addresses work, and how to reach the chain from elsewhere.
-    pub fn note_addresses(&self, printer: &Printer) {
+    pub(crate) fn note_addresses(&self, printer: &Printer) {
         if self.answer.endpoints.is_empty() {
             return;
         }
@@ -96,7 +96,7 @@ impl Settings<'_> {
     }
 
     /// Prints a human-readable overview of the settings, without credentials.
-    pub fn print_overview(&self, folder: &Folder, printer: &Printer) -> anyhow::Result<()> {
+    pub(crate) fn print_overview(&self, folder: &Folder, printer: &Printer) -> anyhow::Result<()> {
         let answer = self.answer;
         let mut endpoints = Table::new(["endpoint", "local", "cluster", "external"]);
         for endpoint in &answer.endpoints {

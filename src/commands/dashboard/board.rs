@@ -62,7 +62,7 @@ impl Board {
 
     /// Waits for a snapshot newer than version `after`, and returns the current snapshot on timeout. With this long polling, an open
     /// page always has a request in flight.
-    pub async fn newer_than(&self, after: u64) -> Snapshot {
+    pub(crate) async fn newer_than(&self, after: u64) -> Snapshot {
         self.last_look.send_replace(Some(Instant::now()));
         let mut state = self.state.subscribe();
         let newer = state.wait_for(|snapshot| snapshot.version > after);

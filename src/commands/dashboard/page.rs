@@ -33,10 +33,10 @@ const ASSETS: [Asset; 14] = assets![
 
 /// The Content Security Policy. The page may load only its own files, and may send requests only to this server. Trusted Types prevent text
 /// from being parsed as markup.
-pub const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
+pub(crate) const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 
 /// Returns the content type and content of a file. The empty path selects `index.html`.
-pub fn asset(path: &str) -> Option<(&'static str, &'static str)> {
+pub(crate) fn asset(path: &str) -> Option<(&'static str, &'static str)> {
     let path = if path.is_empty() { "index.html" } else { path };
     let found = ASSETS.iter().find(|(name, _, _)| *name == path);
     found.map(|(_, kind, content)| (*kind, *content))

@@ -19,7 +19,7 @@ const CONNECTIONS_PAUSE: Duration = Duration::from_secs(15);
 
 /// Returns the interval between two queries of all nodes of a chain. The interval is never less than the argument `shortest`. It grows with
 /// the number of nodes, to keep the load constant: three minutes for 100 nodes.
-pub fn pause_for(nodes: usize, shortest: Duration) -> Duration {
+pub(crate) fn pause_for(nodes: usize, shortest: Duration) -> Duration {
     let count = u32::try_from(nodes).unwrap_or(u32::MAX);
     let pause = Duration::from_millis(1800).saturating_mul(count);
     pause.max(shortest)
@@ -49,7 +49,7 @@ impl Turns {
     }
 
     /// Makes the next batch of queries include the connections between nodes. Call this when nodes were added or removed.
-    pub fn nodes_changed(&mut self) {
+    pub(crate) fn nodes_changed(&mut self) {
         self.connections_at = None;
     }
 }

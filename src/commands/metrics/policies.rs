@@ -25,7 +25,7 @@ const POLICY: &str = "NetworkPolicy";
 const USUAL_NAMESPACE: &str = "monitoring";
 
 /// Returns the namespaces that have Prometheus pods. Returns the usual namespace if the user can see no such pod.
-pub async fn prometheus_namespaces(
+pub(crate) async fn prometheus_namespaces(
     connection: &Connection,
 ) -> Result<BTreeSet<String>, ClusterError> {
     let query = ListQuery {

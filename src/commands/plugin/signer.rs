@@ -99,7 +99,7 @@ pub fn trusted_keys() -> anyhow::Result<TrustedKeys> {
 /// the user passed.
 ///
 /// Fails if the plugin is not signed by `signer`, which defaults to the trusted signer of the plugin's publisher.
-pub async fn check_install(
+pub(crate) async fn check_install(
     fetched: &FetchedPlugin,
     signer: Option<&Signer>,
     root: Option<&Path>,
@@ -119,7 +119,7 @@ pub async fn check_install(
 /// that the user passed.
 ///
 /// Fails if the installed build was signed and the new build does not have the same signer.
-pub async fn check_update(
+pub(crate) async fn check_update(
     installed: &InstalledPlugin,
     fetched: &FetchedPlugin,
     root: Option<&Path>,

@@ -8,7 +8,7 @@ use chain_engine::local::Written;
 use crate::ui::{Level, Message, Printer};
 
 /// Prints the files that changed.
-pub fn print_written(folder: &Path, written: &Written, printer: &Printer) -> io::Result<()> {
+pub(crate) fn print_written(folder: &Path, written: &Written, printer: &Printer) -> io::Result<()> {
     if let Some(path) = written.gitignore.as_deref().map(Path::display) {
         printer.line(&format!("{path} written"))?;
         printer.note(&format!(

@@ -22,7 +22,7 @@ pub(super) fn show(event: &StoredEvent<'_>, printer: &Printer) {
         }
         StoredEvent::PluginNotCopied { path, error } => {
             let hint = format!("do not delete {path}: later commands need it");
-            printer.message(&Message::from_error(error).as_warning().add_hint(&hint));
+            printer.message(&Message::from_error(error).into_warning().add_hint(&hint));
         }
         StoredEvent::KeysUnchecked { chain, place } => printer.note(&format!(
             "cannot check whether the keys of chain {chain} exist: no permission to list Secrets in {place}"
@@ -40,6 +40,6 @@ pub(super) fn show(event: &StoredEvent<'_>, printer: &Printer) {
 }
 
 /// Prints why only the part of a chain in this namespace is shown.
-pub fn note_partial_view(namespace: &str, reason: &str, printer: &Printer) {
+pub(crate) fn note_partial_view(namespace: &str, reason: &str, printer: &Printer) {
     printer.note(&format!("{reason}; showing only namespace {namespace}"));
 }

@@ -26,7 +26,7 @@ pub(crate) use used_by_others::used;
 
 /// The name of a non-secret marker item. The generated plugin stores the marker for a subject that would otherwise have only secret items.
 /// On later runs, the marker tells the plugin that the secrets were already generated.
-pub const MADE: &str = "made";
+pub(crate) const MADE: &str = "made";
 
 /// The role that a new plugin will fill, together with the role's stack and release.
 #[derive(Debug, Clone, Copy)]

@@ -379,7 +379,7 @@ impl ClusterError {
     }
 
     /// Returns whether the requested object does not exist.
-    pub fn is_not_found(&self) -> bool {
+    pub(crate) fn is_not_found(&self) -> bool {
         matches!(self, Self::NotFound { .. })
     }
 

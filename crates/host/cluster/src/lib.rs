@@ -25,7 +25,6 @@ pub use objects::{
 pub use pods::{attach, copy, exec, forward, logs};
 pub use state::{lost_record, store, vaults};
 pub use volumes::{checkpoint, snapshots, volume_pod, volume_stream, volume_usage};
-#[doc(hidden)]
 pub use {pods::crash_logs, state::mounted_keys};
 
 pub use api::kubeconfig::read_kubeconfig_file;

@@ -2,7 +2,6 @@
 
 pub mod attach;
 pub mod copy;
-#[doc(hidden)]
 pub mod crash_logs;
 pub mod exec;
 pub mod forward;

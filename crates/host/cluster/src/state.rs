@@ -6,7 +6,6 @@ pub(crate) mod heads;
 pub(crate) mod home_reference_object;
 pub(crate) mod home_references;
 pub mod lost_record;
-#[doc(hidden)]
 pub mod mounted_keys;
 pub(crate) mod parts;
 pub(crate) mod record_manifests;

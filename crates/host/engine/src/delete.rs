@@ -33,6 +33,8 @@ pub struct Request {
     pub purge: bool,
     /// How long to wait for the objects to disappear.
     pub timeout: Duration,
+    /// Whether the deletion may halt the network for other parties.
+    pub allow_quorum_loss: bool,
 }
 
 /// What a deletion would do.
@@ -46,12 +48,13 @@ pub struct Plan {
     /// For each object, whether it would be deleted or kept. The chain's stored records, such as its revisions, are not listed.
     pub objects: Vec<(ObjectId, Outcome)>,
     /// Describes what the deletion destroys. To ask the user for confirmation, pass this value to
-    /// [`Intent::guard`](crate::Intent::guard).
+    /// [`Consent::guard`](crate::Consent::guard).
     pub step: Step,
     /// The folders that a purge leaves behind on user-provided PVCs.
     pub kept_folders: Vec<KeptFolders>,
     /// The clusters and namespaces to delete objects from. `None` if the chain is already deleted.
     targets: Option<Targets>,
+    allow_quorum_loss: bool,
 }
 
 /// Something that happened during a deletion.
@@ -104,6 +107,7 @@ pub enum DeleteError {
 impl Engine {
     /// Finds what a deletion would remove, and checks that it is safe. Writes nothing.
     pub async fn plan_deletion(&self, request: Request) -> Result<Plan> {
+        let allow_quorum_loss = request.allow_quorum_loss;
         let home = Connection::open(&self.connect).await?;
         let store = ClusterStore::new(&home, &request.chain, "", &home.namespace);
         let (chain, namespace) = (request.chain.clone(), home.namespace.clone());
@@ -144,6 +148,7 @@ impl Engine {
             targets = Some(found);
         }
         let mut plan = Plan {
+            allow_quorum_loss,
             home,
             head,
             from_git,
@@ -194,26 +199,16 @@ impl Plan {
         }
         Ok(())
     }
-
-    /// Deletes the chain.
-    #[deprecated(note = "use `Engine::delete`")]
-    pub async fn delete(&mut self, progress: &Progress) -> Result<()> {
-        let engine = Engine::new(
-            chain_cluster::ConnectFlags::default(),
-            chain_runtime::Catalog::default(),
-        );
-        engine.delete(self, progress).await
-    }
 }
 
 impl Engine {
     /// Locks and deletes the chain that `plan` describes, without asking for confirmation. Also refreshes `plan.from_git` from the
     /// chain's current state.
     pub async fn delete(&self, plan: &mut Plan, progress: &Progress) -> Result<()> {
-        if !self.intent.allow_quorum_loss {
+        if !plan.allow_quorum_loss {
             Box::pin(self.check_deletion_quorum(plan)).await?;
         }
-        self.intent.preview(&plan.step, progress)?;
+        self.consent.preview(&plan.step, progress)?;
         let Some(targets) = &mut plan.targets else {
             return Ok(());
         };

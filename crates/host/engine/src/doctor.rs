@@ -31,7 +31,6 @@ use chain_process::text::{HINT, Text, compose};
 use chain_render::parties::rules;
 use chain_transaction::CommitError;
 
-#[doc(hidden)]
 pub use self::halt::Halt;
 
 const FIX: &str = "doctor --fix";
@@ -60,33 +59,8 @@ pub struct Diagnosis {
 }
 
 impl Engine {
-    /// Diagnoses a chain. As a side effect, the engine switches to the plugin builds that this chain uses.
-    pub async fn doctor(
-        &mut self,
-        connection: &Connection,
-        request: &Request,
-        progress: &Progress,
-    ) -> Result<Diagnosis> {
-        Box::pin(self.doctor_with_profile(connection, request, None, progress)).await
-    }
-
-    /// Like [`Engine::doctor`], but also checks the chain against a profile. A profile is a named set of recommended settings, such
-    /// as `production`.
-    pub async fn doctor_with_profile(
-        &mut self,
-        connection: &Connection,
-        request: &Request,
-        profile: Option<&str>,
-        progress: &Progress,
-    ) -> Result<Diagnosis> {
-        Ok(
-            Box::pin(self.diagnose(connection, request, profile, progress))
-                .await?
-                .0,
-        )
-    }
-
-    /// Like [`Engine::doctor_with_profile`], but also returns whether the chain can commit transactions.
+    /// Diagnoses a chain, optionally against a profile such as `production`, and returns whether the chain can commit transactions. The
+    /// engine switches to the plugin builds that the chain uses.
     pub async fn diagnose(
         &mut self,
         connection: &Connection,

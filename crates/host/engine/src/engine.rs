@@ -26,7 +26,7 @@ pub struct Engine {
     pub acceptance: crate::acceptance::Acceptance,
     /// What the caller has allowed in advance, for example with `--yes`. Also holds the callback that asks the user for
     /// confirmation.
-    pub intent: crate::Intent,
+    pub consent: crate::Consent,
     /// True if the engine runs a scheduled task. It then has only the permissions of that task's RBAC Role.
     pub(crate) is_scheduled: bool,
     pub(crate) signs: crate::doctor::halt::Signs,
@@ -44,7 +44,7 @@ impl Engine {
             hook_timeout: None,
             when_busy: WhenBusy::Fail,
             acceptance: crate::acceptance::Acceptance::default(),
-            intent: crate::Intent::default(),
+            consent: crate::Consent::default(),
             is_scheduled: false,
             signs: crate::doctor::halt::Signs::default(),
             runtime: OnceLock::new(),
@@ -68,7 +68,7 @@ impl Engine {
 
     /// Returns the change ID, which is the same for all revisions that this engine creates. The first call uses `generate` to create
     /// the ID.
-    pub fn change_id(&self, generate: impl FnOnce() -> String) -> &str {
+    pub(crate) fn change_id(&self, generate: impl FnOnce() -> String) -> &str {
         self.change_id.get_or_init(generate)
     }
 }

@@ -34,7 +34,7 @@ pub enum Error {
     #[error("{0}")]
     Folder(#[from] crate::local::FolderError),
     #[error("{0}")]
-    Output(#[from] chain_render::output_dir::OutputError),
+    Output(#[from] chain_model::output_folder::FileError),
     #[error("{0}")]
     Yaml(#[from] chain_render::manifest::yaml::Error),
     #[error("{0}")]
@@ -109,10 +109,8 @@ pub enum Error {
     #[error(transparent)]
     LostKeys(#[from] crate::repair::Unrecoverable),
     #[error(transparent)]
-    #[doc(hidden)]
     Erase(#[from] crate::rotate::erase::EraseError),
     #[error(transparent)]
-    #[doc(hidden)]
     UnreachableKeys(#[from] crate::restore::UnreachableKeys),
 }
 
@@ -144,12 +142,6 @@ pub fn hint_of(error: &(dyn std::error::Error + 'static)) -> Option<String> {
 impl From<chain_transaction::CommitError> for Error {
     fn from(error: chain_transaction::CommitError) -> Self {
         Self::Update(error.into())
-    }
-}
-
-impl From<chain_model::output_folder::FileError> for Error {
-    fn from(error: chain_model::output_folder::FileError) -> Self {
-        Self::Output(error.into())
     }
 }
 

@@ -115,7 +115,7 @@ pub fn describe(permission: &str) -> String {
 }
 
 /// Returns the permissions that `grants.json` grants to the build with this digest.
-pub fn granted_to_build(digest: &str) -> Result<BTreeSet<String>> {
+pub(crate) fn granted_to_build(digest: &str) -> Result<BTreeSet<String>> {
     let entry = read_grants_file()?.remove(digest);
     Ok(entry.unwrap_or_default().permissions)
 }
@@ -185,7 +185,7 @@ pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
 
 /// Returns the missing grants for shared secrets, as (plugin, permission). A grant is missing if one plugin requests a secret and another
 /// plugin offers it, but the user has not approved the sharing.
-pub fn missing_grants(resolved: &Resolved, granted: &Grants) -> BTreeSet<(String, String)> {
+pub(crate) fn missing_grants(resolved: &Resolved, granted: &Grants) -> BTreeSet<(String, String)> {
     let consents = consents(resolved, granted);
     offers(resolved)
         .filter(|offer| !offer.has_consent(granted) && !consents.contains(&offer.consent()))

@@ -1,6 +1,6 @@
 //! The guard, which checks every irreversible step before it runs.
 //!
-//! A command describes a [`Step`] and passes it to [`Intent::guard`] before it acts. The guard reports what will be lost, and
+//! A command describes a [`Step`] and passes it to [`Consent::guard`] before it acts. The guard reports what will be lost, and
 //! which other copies of a ledger it has seen. Then it proceeds, asks or refuses.
 
 mod copies;
@@ -16,13 +16,13 @@ use chain_process::text::{HINT, LINE, compose};
 
 pub(crate) use self::copies::{Copies, Holders};
 use crate::change::ChangeEvent;
-use crate::intent::{Answer, Intent};
+use crate::consent::{Answer, Consent};
 use crate::repair::OperatorError;
 use crate::{Progress, Result};
 
 /// The kind of confirmation that a step needs from the user. A step that destroys the last copy of data has stricter rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Consent {
+pub(crate) enum Confirmation {
     /// No confirmation is needed, because the user has requested this change.
     Implied,
     /// A user at a terminal is asked. A script continues.
@@ -43,7 +43,7 @@ pub struct Step {
     pub question: String,
     /// The name that the user must type to confirm. If `None`, the user answers yes or no.
     pub name: Option<String>,
-    pub(crate) consent: Consent,
+    pub(crate) confirmation: Confirmation,
     /// For each ledger that this step removes from a node, the copies that remain on other nodes.
     pub(crate) copies: Copies,
     /// True if the step may destroy the last copy of a ledger without `--allow-data-loss`. This is set for `--purge`, and if the
@@ -64,7 +64,7 @@ impl Step {
             effects,
             question: "Continue? [y/N]".to_owned(),
             name: None,
-            consent: Consent::Implied,
+            confirmation: Confirmation::Implied,
             copies: Copies::default(),
             needs_no_copy: false,
             remedies: Vec::new(),
@@ -73,10 +73,10 @@ impl Step {
     }
 
     /// Creates a step that deletes data which the user may not expect to lose. The user must confirm the step, either at a prompt or
-    /// with [`Intent::yes`].
+    /// with [`Consent::yes`].
     pub fn deletion(action: impl Into<String>, effects: Vec<String>) -> Self {
         Self {
-            consent: Consent::Required,
+            confirmation: Confirmation::Required,
             ..Self::one_way(action, effects)
         }
     }
@@ -90,7 +90,7 @@ impl Step {
 
     /// Returns whether the step proceeds if the user cannot be asked.
     pub fn is_optional(&self) -> bool {
-        self.consent == Consent::Optional
+        self.confirmation == Confirmation::Optional
     }
 
     /// Reports the step as a warning, unless it has no effects.
@@ -150,14 +150,14 @@ pub enum Refusal {
     Prompt(OperatorError),
 }
 
-impl Intent {
+impl Consent {
     /// Reports a step, and fails unless the step may proceed. Call this before the step has any effect.
     pub async fn guard(&self, step: Step, progress: &Progress) -> Result<()> {
         self.preview(&step, progress)?;
         // Skip the prompt if the user has passed `--yes`. `--allow-data-loss` also skips the prompt, unless the step requires the
         // user to type a name.
         let is_confirmed = self.yes || (self.allow_data_loss && step.name.is_none());
-        if is_confirmed || step.consent == Consent::Implied {
+        if is_confirmed || step.confirmation == Confirmation::Implied {
             return Ok(());
         }
         let answer = match self.confirm.clone() {
@@ -170,8 +170,8 @@ impl Intent {
             }
             None => Answer::Unavailable,
         };
-        match (answer, step.consent) {
-            (Answer::Yes, _) | (Answer::Unavailable, Consent::Optional) => Ok(()),
+        match (answer, step.confirmation) {
+            (Answer::Yes, _) | (Answer::Unavailable, Confirmation::Optional) => Ok(()),
             (Answer::Unavailable, _) => Err(Refusal::Unconfirmed(Box::new(step)).into()),
             (Answer::No, _) => Err(Refusal::Declined(Box::new(step)).into()),
         }

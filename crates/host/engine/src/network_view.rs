@@ -200,7 +200,7 @@ impl NetworkView {
     }
 
     /// Sets the state of one of this party's nodes to unknown, because another check found the node broken or could not reach it.
-    pub fn doubt(&mut self, id: &str) {
+    pub(crate) fn doubt(&mut self, id: &str) {
         let member = self.own.get_mut(id);
         if let Some(member) = member.filter(|member| member.state == Liveness::Alive) {
             (member.state, member.is_reported) = (Liveness::Unknown, true);
@@ -215,7 +215,7 @@ impl NetworkView {
     }
 
     /// Returns whether other parties run nodes in this network, or whether an unfinished change is waiting for another party.
-    pub fn involves_parties(&self) -> bool {
+    pub(crate) fn involves_parties(&self) -> bool {
         self.is_shared || !self.parties.waits.is_empty()
     }
 
@@ -245,7 +245,7 @@ impl NetworkView {
     }
 
     /// Like [`Self::judge`], for one consensus group.
-    pub fn judge_group<'a>(&self, quorum: &'a Group, change: &Change) -> Verdict<'a> {
+    pub(crate) fn judge_group<'a>(&self, quorum: &'a Group, change: &Change) -> Verdict<'a> {
         self.judge_among(std::slice::from_ref(quorum), &[], change)
     }
 
@@ -264,7 +264,7 @@ impl NetworkView {
     }
 
     /// Returns the IDs of the voters of other parties.
-    pub fn other_voters(&self) -> Nodes {
+    pub(crate) fn other_voters(&self) -> Nodes {
         let voters = self.parties.members.iter().filter(|member| member.votes);
         voters.map(|member| member.id.clone()).collect()
     }
@@ -272,7 +272,7 @@ impl NetworkView {
     /// If no voter of any other party can be observed, returns the IDs of all these voters. If at least one of them has a known state,
     /// returns an empty set. Callers assume that the returned voters are running. This lets a party restart its own nodes even if it can
     /// never observe the other parties.
-    pub fn unobservable(&self) -> Nodes {
+    pub(crate) fn unobservable(&self) -> Nodes {
         let mut voters = self.parties.members.iter().filter(|member| member.votes);
         if voters.all(|member| member.state == Liveness::Unknown) {
             self.other_voters()
@@ -300,7 +300,7 @@ impl NetworkView {
 
     /// Returns text to append to a message, such as `; node0 is down`. The text explains why the members in `ids` do not participate. It
     /// omits this party's nodes whose pod status already shows that they are down. Returns "" if there is nothing to explain.
-    pub fn absences(&self, ids: &[String]) -> String {
+    pub(crate) fn absences(&self, ids: &[String]) -> String {
         let describe = |id: &String| match self.own.get(id) {
             Some(member) => self.is_broken(id).then(|| member.absence(&member.name)),
             None => self.other(id).map(|member| member.absence(member)),

@@ -231,11 +231,11 @@ async fn guard(
         step.report(progress);
         return Ok(());
     }
-    let mut intent = engine.intent.clone();
+    let mut consent = engine.consent.clone();
     // If the caller provides no way to prompt the user, treat the step as confirmed. Such a caller has already approved the plan through
     // `Operator::approve`.
-    intent.yes |= intent.confirm.is_none();
-    Box::pin(intent.guard(step, progress)).await
+    consent.yes |= consent.confirm.is_none();
+    Box::pin(consent.guard(step, progress)).await
 }
 
 /// Returns whether a `repair` hook accepts the argument `lostNodes`. Such a hook can repair one node while other nodes still lack their

@@ -210,7 +210,7 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
             revision.inventory.clear();
         }
         // Remove the references to PVCs that the user provided (`nodeClaims`), so that the nodes get new PVCs.
-        file.spec.shared.settings.node_claims.clear();
+        file.spec.node_claims.clear();
         if let Some(class) = &request.storage_class {
             moving::set_storage_class(&mut file.spec, class);
         }

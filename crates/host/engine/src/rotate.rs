@@ -1,6 +1,5 @@
 //! Replaces a key of a running chain. The plan and its progress are stored, so any user can resume an interrupted rotation.
 
-#[doc(hidden)]
 pub mod erase;
 mod external;
 mod plan;
@@ -44,6 +43,8 @@ pub struct Request<'a> {
     pub timeout: Duration,
     /// Receives the plan and the progress.
     pub observer: &'a dyn Fn(Update<'_>) -> Result<(), OperatorError>,
+    /// The plugin options that identify the next external key, as names and values. An empty value removes an option.
+    pub key_options: &'a [(String, String)],
 }
 
 /// What a rotation reports.
@@ -122,8 +123,14 @@ impl Engine {
             Box::pin(self.check_may_render(&chain, &name)).await?;
             let mut rotation =
                 Box::pin(plan::make(&chain, &subject, request.key, progress)).await?;
-            let next_key =
-                Box::pin(external::next_key(self, &chain, &subject, &mut rotation)).await?;
+            let next_key = Box::pin(external::next_key(
+                self,
+                &chain,
+                &subject,
+                request.key_options,
+                &mut rotation,
+            ))
+            .await?;
             if next_key.is_some() {
                 for step in rotation
                     .steps
@@ -138,7 +145,7 @@ impl Engine {
                 let action = format!("the rotation of key `{}` of {}", rotation.key, subject.name);
                 let effect = "retires the old key; your existing backups lack the new key";
                 let step = Step::one_way(action, vec![effect.to_owned()]);
-                self.intent.guard(step, progress).await?;
+                self.consent.guard(step, progress).await?;
             }
             if request.dry_run {
                 return Ok(());

@@ -3,19 +3,17 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use chain_model::spec::{ChainFile, Stopped};
+use chain_model::spec::Stopped;
 use chain_model::state::journal::Restore;
 use chain_process::text::HINT;
 use chain_render::stopped::{find, stopped};
 use chain_runtime::contract::Subject;
 
 use crate::Result;
-use crate::backup::volumes::remove_left_pods;
 use crate::change::{ChangeEvent, Comparison, Options, Preview};
 use crate::status::Selection;
 use crate::stored::ChainContext;
 use crate::stored::{key_check, other_copies::CopySearch};
-use crate::transaction::edit_head;
 use crate::transaction::{exclusive, report_cleanup};
 use crate::wait::{self, Condition};
 use crate::{Engine, Progress, node_arguments};
@@ -285,39 +283,6 @@ impl Request {
             None => Ok(None),
         }
     }
-}
-
-/// Returns the chain file, with its list of stopped nodes replaced by `wanted`. If nodes are being started, first deletes any temporary
-/// pods that an interrupted backup has left on their volumes.
-#[deprecated(note = "use `Engine::stop` and `Engine::start`")]
-pub async fn stopped_file(stored: &ChainContext, wanted: Stopped, stop: bool) -> Result<ChainFile> {
-    if !stop {
-        remove_left_pods(stored, &stored.head.stopped_for_backup()).await?;
-    }
-    let mut file = stored.file().await?;
-    file.spec.stopped = Some(wanted);
-    Ok(file)
-}
-
-/// Clears the record that an interrupted backup has stopped these nodes. The user has now stopped or started the nodes explicitly, so the
-/// next backup must not start them. `None` selects the whole chain.
-#[deprecated(note = "use `Engine::stop` and `Engine::start`")]
-pub async fn forget_backup(nodes: Option<&[String]>, stored: &ChainContext) -> Result<()> {
-    let left = stored.head.stopped_for_backup();
-    if left.is_empty() {
-        return Ok(());
-    }
-    let named = match nodes {
-        None => Stopped::All(true),
-        Some(nodes) => Stopped::Some(nodes.iter().cloned().collect()),
-    };
-    let named = stopped(&named, &stored.topology.subjects)?;
-    let forgetting = edit_head(&stored.store, |head| {
-        for id in left.iter().filter(|id| named.contains(*id)) {
-            head.mark_for_backup(id, false);
-        }
-    });
-    Ok(forgetting.await?)
 }
 
 /// Returns the list of stopped nodes for the spec, after these nodes are stopped or started.

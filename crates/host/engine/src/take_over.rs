@@ -13,7 +13,6 @@ mod ownership;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use chain_cluster::Connection;
 use chain_cluster::predecessor::{Predecessor, Running};
 use chain_model::finding::Code;
 use chain_model::spec::Stopped;
@@ -125,7 +124,6 @@ pub enum TakeOverError {
 /// What the user must correct before a node can move.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum Obstacles {
     /// The new pod would not find the node's existing data. Each string contains a reason and a suggested fix.
     #[error("no node was stopped: {}", LINE.join(.0))]
@@ -141,7 +139,6 @@ pub enum Obstacles {
 impl Engine {
     /// If Helm manages the original workloads, returns the `kubectl` commands that delete these workloads and their Helm release Secrets.
     /// The user should run these commands instead of `helm uninstall`, which would also delete Services and volumes.
-    #[doc(hidden)]
     pub async fn helm_retirement(&self, chain: &ChainContext) -> Result<Vec<Suggestion>> {
         let mut found: BTreeMap<_, (Vec<String>, Vec<String>)> = BTreeMap::new();
         for member in Member::all(chain).await? {
@@ -191,18 +188,6 @@ impl Engine {
         })
         .await
     }
-}
-
-/// Moves nodes between another tool and the chain.
-#[deprecated(note = "use `Engine::take_over`")]
-pub async fn take_over(
-    engine: &mut Engine,
-    _connection: &Connection,
-    stored: ChainContext,
-    request: &Request,
-    progress: &Progress,
-) -> Result<Outcome> {
-    engine.take_over(&stored, request, progress).await
 }
 
 async fn move_nodes(

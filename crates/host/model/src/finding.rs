@@ -225,12 +225,6 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Creates an error without a specific code.
-    #[deprecated(note = "use `Code::error`")]
-    pub fn error(message: String, hint: impl Into<Option<String>>) -> Self {
-        Code::CheckFailed.error(message, hint)
-    }
-
     /// Creates the error for a value that another chain already uses. `claim` identifies the value, such as a node port.
     pub fn taken(claim: String, message: String) -> Self {
         Self {

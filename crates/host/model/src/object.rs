@@ -69,7 +69,7 @@ pub fn split_api_version(api_version: &str) -> (&str, &str) {
 
 /// Returns the position of this kind in the apply order. Objects with lower numbers are applied first. The order is: service accounts and
 /// RBAC, the objects that workloads depend on, workloads, and routes.
-pub fn apply_wave(kind: &str) -> u8 {
+pub(crate) fn apply_wave(kind: &str) -> u8 {
     match kind {
         "ServiceAccount" => 0,
         "Role" | "ClusterRole" => 1,

@@ -242,23 +242,6 @@ impl OutputFolder {
     pub fn remove_copies(&self, chain: &str, keys: &[Vec<u8>]) -> Result<(), FileError> {
         Record::claim(self, chain, &[])?.remove_copies(keys)
     }
-
-    /// Records that `files` are about to be written.
-    #[deprecated = "use `write`, which claims its files"]
-    pub fn claim(&self, chain: &str, files: &[File<'_>]) -> Result<(), FileError> {
-        Record::claim(self, chain, files).map(drop)
-    }
-
-    /// Writes files, even if that overwrites the user's own files. This exists only to support `OutputDir::write` from earlier releases.
-    #[deprecated = "use `write`, which protects the user's files"]
-    pub fn overwrite(&self, files: &[File<'_>]) -> Result<Vec<PathBuf>, FileError> {
-        let mut paths = Vec::new();
-        for (disk, files) in self.by_folder(files)? {
-            let written = disk.write(&files, Existing::Replace)?.into_iter();
-            paths.extend(written.map(|path| disk.path().join(path)));
-        }
-        Ok(paths)
-    }
 }
 
 /// Writes files into a folder that holds no chain, and returns the paths that changed. `earlier` lists the files that the caller

@@ -1,6 +1,5 @@
 //! Removes secrets from diagnostic logs and reports. Secrets are found by their location in an object, and by their value in free text.
 
-#[doc(hidden)]
 pub mod known;
 mod objects;
 mod values;

@@ -79,7 +79,7 @@ pub fn is_default(owner: &ResolvedService, operation: &Operation) -> bool {
 }
 
 /// Returns whether a service overrides this default operation. A service does so by declaring its own operation for the same hook.
-pub fn is_overridden<'a>(
+pub(crate) fn is_overridden<'a>(
     owner: &ResolvedService,
     operation: &Operation,
     services: impl IntoIterator<Item = &'a ResolvedService>,
@@ -193,7 +193,6 @@ mod tests {
     use std::sync::Arc;
 
     use chain_runtime::Plugin;
-    use chain_runtime::builtin::Code;
     use serde_json::json;
 
     use super::*;
@@ -201,7 +200,7 @@ mod tests {
     use crate::service::Options;
 
     fn service(role: &str, descriptor: &Value) -> ResolvedService {
-        let plugin = Plugin::built_in(&descriptor.to_string(), "sha256:0", Code::Ready(b""));
+        let plugin = Plugin::built_in(&descriptor.to_string(), "sha256:0", &[]);
         ResolvedService {
             plugin: Arc::new(plugin.unwrap()),
             role: role.to_owned(),
@@ -209,6 +208,7 @@ mod tests {
             options: Options::default(),
             images: Vec::new(),
             resources: Value::Null,
+            env: Vec::new(),
             is_addon: false,
         }
     }

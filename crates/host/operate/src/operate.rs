@@ -40,7 +40,7 @@ pub use error::OperateError;
 
 /// The maximum number of times that the host calls the plugin during one operation. The limit stops endless loops. It is high because
 /// polling hundreds of nodes once per second can take tens of thousands of calls.
-pub const MOST_TURNS: usize = 100_000;
+pub(crate) const MOST_TURNS: usize = 100_000;
 /// The plugin hook that checks a node's health during a rolling restart. The next node in the same group restarts only after this hook
 /// succeeds.
 pub const GATE: &str = "gate";
@@ -100,7 +100,18 @@ pub const HOOKS: [&str; 19] = [
     TEST,
 ];
 /// The maximum duration of one step.
-pub const LONGEST_STEP: Duration = Duration::from_hours(1);
+pub(crate) const LONGEST_STEP: Duration = Duration::from_hours(1);
+
+/// The table of the hook [`CHOOSE_OPTIONS`].
+#[derive(serde::Serialize, serde::Deserialize)]
+pub struct ChosenOptions {
+    /// The values.
+    #[serde(flatten)]
+    pub chosen: chain_plugin_sdk::change::Chosen,
+    /// Whether the values are needed only during this rollout. The host then calls the hook again afterward.
+    #[serde(default)]
+    pub again: bool,
+}
 
 /// Executes the steps of operations. The real implementation talks to a cluster, and tests simulate nodes.
 pub trait StepExecutor {
@@ -173,7 +184,6 @@ pub trait StepExecutor {
 
     /// Loads the secrets that an operation needs to authenticate to the nodes. Returns `None` if this executor has no access to the chain's
     /// Secrets.
-    #[doc(hidden)]
     fn credentials(
         &self,
         _scope: &OperationScope<'_>,
@@ -341,7 +351,6 @@ async fn run_in_sandbox<A: StepExecutor>(
 
 /// Returns whether an operation needs its secrets to authenticate to the nodes. Some plugin hooks normally run without secrets, but such an
 /// operation always receives them.
-#[doc(hidden)]
 pub fn authenticates(operation: &Operation) -> bool {
     operation.args.get(chain_runtime::AUTHENTICATES) == Some(&Value::Bool(true))
 }

@@ -240,7 +240,7 @@ pub struct ServiceView {
 impl ServiceView {
     /// Sets whether the view may read the secrets of every subject in the chain.
     #[must_use]
-    pub fn for_whole_chain(self, whole_chain: bool) -> Self {
+    pub(crate) fn for_whole_chain(self, whole_chain: bool) -> Self {
         Self {
             whole_chain,
             ..self

@@ -22,7 +22,7 @@ use chain_runtime::contract::Subject;
 pub type Consents = BTreeSet<(String, String, String)>;
 
 /// The value of `secretsOf` for an operation that uses the secrets of every subject of the chain.
-pub const WHOLE_CHAIN: &str = "chain";
+pub(crate) const WHOLE_CHAIN: &str = "chain";
 
 /// The operation for which secrets are loaded.
 #[derive(Clone, Copy)]

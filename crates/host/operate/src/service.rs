@@ -23,6 +23,8 @@ pub struct ResolvedService {
     pub images: Vec<(String, String)>,
     /// The Kubernetes `resources` of the main container. Null selects the descriptor's defaults.
     pub resources: Value,
+    /// The environment variables that the user adds to the main container.
+    pub env: Vec<Value>,
     /// Whether the service is listed in `spec.addons`. The role name cannot show this, because a stack may also name one of its roles
     /// `addon`.
     pub is_addon: bool,

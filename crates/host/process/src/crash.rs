@@ -12,7 +12,6 @@ use std::fmt;
 
 /// Whether crash points are enabled. They are enabled by the feature `crash-points`. They are also enabled in debug builds from a Git clone
 /// of this repository, where `.cargo/config.toml` sets `CHAIN_CLONE`.
-#[doc(hidden)]
 pub const IS_TEST_BUILD: bool = cfg!(feature = "crash-points")
     || (cfg!(debug_assertions) && option_env!("CHAIN_CLONE").is_some());
 

@@ -9,5 +9,4 @@ pub mod own_folder;
 pub mod parallel;
 pub mod proxy;
 pub mod suggestion;
-#[doc(hidden)]
 pub mod text;

@@ -59,7 +59,6 @@ pub fn record_arguments(arguments: impl IntoIterator<Item = String>) {
 
 /// Records that an argument of the running command is a secret. Messages then never suggest repeating the command. The suggestion would
 /// have to omit the secret, and the command would behave differently.
-#[doc(hidden)]
 pub fn record_secret_argument() {
     HAS_SECRET.store(true, Ordering::Relaxed);
 }

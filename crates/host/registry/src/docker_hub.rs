@@ -8,7 +8,7 @@ const ALIASES: [&str; 2] = ["docker.io", "index.docker.io"];
 const LOGIN_SERVER: &str = "https://index.docker.io/v1/";
 
 /// Returns the host that serves the API of `registry`.
-pub fn api_host(registry: &str) -> &str {
+pub(crate) fn api_host(registry: &str) -> &str {
     if ALIASES.contains(&registry) {
         API_HOST
     } else {
@@ -17,7 +17,7 @@ pub fn api_host(registry: &str) -> &str {
 }
 
 /// Returns the repository's name in the API. On Docker Hub, the default namespace is `library`.
-pub fn api_repository(registry: &str, repository: &str) -> String {
+pub(crate) fn api_repository(registry: &str, repository: &str) -> String {
     if ALIASES.contains(&registry) && !repository.contains('/') {
         format!("library/{repository}")
     } else {
@@ -26,7 +26,7 @@ pub fn api_repository(registry: &str, repository: &str) -> String {
 }
 
 /// Returns the server name to pass to a credential helper.
-pub fn login_server(registry: &str) -> &str {
+pub(crate) fn login_server(registry: &str) -> &str {
     if api_host(registry) == API_HOST {
         LOGIN_SERVER
     } else {

@@ -37,7 +37,10 @@ impl ImageIndex {
     /// Returns the component layer of the only plugin in the index.
     ///
     /// Fails unless the index has exactly one plugin, or if a manifest is missing or does not match its digest.
-    pub async fn plugin_layer(&self, session: &mut Session<'_>) -> Result<Blob, RegistryError> {
+    pub(crate) async fn plugin_layer(
+        &self,
+        session: &mut Session<'_>,
+    ) -> Result<Blob, RegistryError> {
         let reference = session.reference;
         let invalid = |why: String| RegistryError::Content {
             what: format!("the image index {reference}"),

@@ -9,7 +9,6 @@ use std::fmt;
 use std::path::Path;
 
 use chain_model::object::{list, text};
-use chain_model::spec::env;
 use chain_plugin_sdk::container::INVALID_SETTING;
 use chain_process::suggestion::Suggestion;
 use chain_process::text::{HINT, compose};
@@ -38,6 +37,7 @@ struct Rule {
     /// The flag values that the plugin itself uses. The user may also pass these values.
     values: Vec<String>,
     /// The plugin option that sets the flag. The user may repeat the flag with the same value as this option.
+    #[serde(deserialize_with = "crate::options::deserialize_name")]
     option: Option<String>,
     /// Whether the flag is mandatory. If the user patches the container's `args`, the new list must still contain the flag.
     required: bool,
@@ -238,8 +238,7 @@ fn of_variables(
     rules: &BTreeMap<String, Rule>,
     options: &Value,
 ) -> Vec<(String, Diagnostic)> {
-    let (_, variables) = env::split(&service.resources);
-    let notes = variables.iter().filter_map(|variable| {
+    let notes = service.env.iter().filter_map(|variable| {
         let name = text(variable, &["name"]);
         let flag = conventional_flag(service, name)?;
         let rule = rules.get(&flag);

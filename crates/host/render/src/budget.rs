@@ -49,7 +49,7 @@ impl Budget {
     }
 
     /// Adds `bytes` to the total, and fails if the total exceeds the limit.
-    pub fn charge(&self, bytes: usize) -> Result<(), Exceeded> {
+    pub(crate) fn charge(&self, bytes: usize) -> Result<(), Exceeded> {
         self.used.fetch_add(bytes as u64, Ordering::Relaxed);
         self.check()
     }

@@ -200,7 +200,7 @@ pub fn options_schema(schema: &Value) -> Value {
 mod tests {
     use super::*;
     use crate::options::validator;
-    use chain_runtime::{Plugin, builtin::Code};
+    use chain_runtime::Plugin;
 
     fn catalog() -> Catalog {
         let mut catalog = Catalog::default();
@@ -214,7 +214,7 @@ mod tests {
                 "options": {"properties": {"volume": {"type": "integer"}, "word": secret}, "additionalProperties": false}}),
             json!({"name": "quiet", "stack": "brook", "role": "talker"}),
         ] {
-            let plugin = Plugin::built_in(&descriptor.to_string(), "sha256:0", Code::Ready(&[]));
+            let plugin = Plugin::built_in(&descriptor.to_string(), "sha256:0", &[]);
             catalog.add(plugin.unwrap());
         }
         catalog

@@ -52,8 +52,6 @@ use chain_runtime::Runtime;
 
 pub use chain_transaction::LOCK_MS;
 pub(crate) use checks::recorded_entry;
-#[allow(deprecated)]
-pub use commit::{acquire, finish};
 pub use defaults::keep_previous;
 pub use differs::differs;
 pub use error::ChainUpdateError;

@@ -14,7 +14,7 @@ use chain_runtime::contract::Subject;
 
 /// A dummy value for a node address that is not known yet. It is in the documentation range of RFC 5737. If the generated objects
 /// contain this value, only the Services are applied, because they contain no addresses of other nodes.
-pub const PLACEHOLDER: &str = "192.0.2.1:1";
+pub(crate) const PLACEHOLDER: &str = "192.0.2.1:1";
 
 /// The external addresses that the clusters have assigned to Services, keyed by subject ID and then by port name.
 pub type Observed = BTreeMap<String, BTreeMap<String, String>>;
@@ -37,7 +37,7 @@ pub fn is_for_peers(port: &Port) -> bool {
 
 /// Fills in missing external addresses of `subjects`. Uses the addresses that were read from the clusters earlier and saved in the
 /// chain's state.
-pub fn restore_observed(subjects: &mut [Subject], head: &Head) {
+pub(crate) fn restore_observed(subjects: &mut [Subject], head: &Head) {
     for subject in subjects.iter_mut().filter(|subject| !subject.foreign) {
         let Some(record) = head.subjects.get(&subject.id) else {
             continue;
@@ -51,7 +51,7 @@ pub fn restore_observed(subjects: &mut [Subject], head: &Head) {
 }
 
 /// Sets the placeholder on each endpoint that needs an external address but has no known address.
-pub fn add_placeholders<'a>(
+pub(crate) fn add_placeholders<'a>(
     subjects: &mut [Subject],
     services: impl Iterator<Item = &'a ResolvedService>,
 ) {

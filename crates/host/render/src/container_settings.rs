@@ -11,7 +11,7 @@ use chain_runtime::contract::{Diagnostic, Severity, Subject};
 use serde_json::Value;
 
 use self::rules::Rule;
-pub(crate) use self::rules::{mark_presets, take_presets};
+pub(crate) use self::rules::presets;
 use crate::arguments::{flag_of_variable, objects_with};
 use crate::chain_update::ChainUpdateError;
 use crate::manifest::Finished;
@@ -64,7 +64,7 @@ pub(crate) fn check(
         .map(|service| (service, None))
         .chain(of_nodes)
     {
-        let mut names = env::references(&service.resources).into_iter();
+        let mut names = service.env.iter().flat_map(env::references);
         if let Some((_, name)) = names.find(|(_, name)| crate::shape::is_vault_name(name)) {
             return Err(ChainUpdateError::Fixed {
                 message: format!(
@@ -77,7 +77,7 @@ pub(crate) fn check(
         // Skip a plugin that declares a container but has no pods yet. Its pods may appear later, for example with the first chaincode.
         let is_known =
             service.plugin.descriptor.container.is_empty() || with_pods.contains(&service.key());
-        if service.resources.is_null() || !is_known {
+        if (service.resources.is_null() && service.env.is_empty()) || !is_known {
             continue;
         }
         let has_no_pod = |index: &usize| {
@@ -160,7 +160,7 @@ fn of_unused_node(
         meant.and_then(|subject| subject.workload.as_ref()?.strip_prefix("statefulset/"));
     let target = format!("kind: StatefulSet, name: {}", workload.unwrap_or("NAME"));
     let own = entry.services.get(&service.key());
-    let variables = own.into_iter().flat_map(|own| env::split(&own.resources).1);
+    let variables = own.into_iter().flat_map(|own| &own.env);
     let problem = |variable| {
         let (name, stack) = (text(variable, &["name"]), resolved.stack.plugin.name());
         Problem {
@@ -179,7 +179,7 @@ fn of_unused_node(
 }
 
 fn problems(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> Vec<Problem> {
-    let (resources, variables) = env::split(&service.resources);
+    let (resources, variables) = (&service.resources, &service.env);
     let (name, plugin) = (&service.instance, service.plugin.name());
     let containers = || {
         objects.iter().filter_map(|object| {
@@ -209,7 +209,7 @@ fn problems(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> 
             hint: format!("remove `{key}` from {name}"),
             is_warning: variables.iter().all(|variable| is_stored(stored, variable))
                 && (resources.is_null()
-                    || before.any(|owner| owner.get("resources") == Some(&resources))),
+                    || before.any(|owner| owner.get("resources") == Some(resources))),
         }];
     };
     let find_option = format!(

@@ -6,7 +6,6 @@
 
 mod beside;
 pub mod layout;
-#[doc(hidden)]
 pub mod partial;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -156,18 +155,8 @@ pub fn formats(catalog: &Catalog) -> Vec<String> {
 
 /// Converts `files` with the plugin. The first file is the one that the user named, and the rest are its companion files. Fails if the
 /// plugin rejects the files or returns an invalid chain.
+/// Also returns whether the result is only a part of a chain.
 pub fn convert(
-    reader: Reader<'_>,
-    files: Vec<RawFile>,
-    runtime: &Runtime,
-) -> Result<Converted, ConvertError> {
-    Ok(convert_partial(reader, files, runtime)?.0)
-}
-
-/// Like [`convert`], but also returns a flag. The flag is true if the file provides only some settings, not a whole chain; see
-/// [`partial`].
-#[doc(hidden)]
-pub fn convert_partial(
     (plugin, format): Reader<'_>,
     files: Vec<RawFile>,
     runtime: &Runtime,

@@ -28,7 +28,7 @@ pub const NODE_PORT: &str = "nodeport";
 pub const FIRST_PORT: &str = "/expose/port";
 
 /// The JSON pointer of the type of the published Services in the spec.
-pub const SERVICE_TYPE: &str = "/expose/type";
+pub(crate) const SERVICE_TYPE: &str = "/expose/type";
 
 /// The largest offset that the host adds to a default number, such as a chain ID, when another chain already uses that number.
 const SPREAD: u64 = 1_000_000;
@@ -77,7 +77,7 @@ pub fn is_settled(claim: &str, head: Option<&Head>) -> bool {
 
 /// Returns a reservation string, `nodeport/CLUSTER/PORT`, for each explicit `nodePort` in the Services. Includes ports that no plugin
 /// declares.
-pub fn node_port_claims(objects: &[Finished]) -> impl Iterator<Item = String> {
+pub(crate) fn node_port_claims(objects: &[Finished]) -> impl Iterator<Item = String> {
     let services = objects
         .iter()
         .filter_map(|finished| finished.of_kind("Service"));

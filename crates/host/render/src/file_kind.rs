@@ -109,7 +109,6 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
 
 /// Finds the plugin that can read a plain list of another party's nodes. A plugin declares such a format with `[]=PREFIX` in the
 /// format's `keys`. The format matches if the first entry of the file starts with `PREFIX`.
-#[doc(hidden)]
 pub fn list_reader<'a>(raw: &RawFile, catalog: &'a Catalog) -> Option<Reader<'a>> {
     readers(catalog).find(|(_, format)| {
         let mut prefixes = format.keys.iter().filter_map(|key| key.strip_prefix("[]="));

@@ -160,7 +160,6 @@ mod tests {
     use super::*;
     use crate::options::Options;
     use chain_runtime::Plugin;
-    use chain_runtime::builtin::Code;
 
     fn service(role: &str, needs: &[(Phase, &str, Phase)]) -> ResolvedService {
         let descriptor = Descriptor {
@@ -187,10 +186,11 @@ mod tests {
             is_addon: false,
             role: role.to_owned(),
             instance: role.to_owned(),
-            plugin: Arc::new(Plugin::built_in(&text, "sha256:0", Code::Ready(b"")).unwrap()),
+            plugin: Arc::new(Plugin::built_in(&text, "sha256:0", &[]).unwrap()),
             options: Options::default(),
             images: Vec::new(),
             resources: serde_json::Value::Null,
+            env: Vec::new(),
         }
     }
 

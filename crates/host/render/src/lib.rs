@@ -29,10 +29,8 @@ pub mod growing_volumes;
 mod init_limits;
 pub mod local_folder;
 pub mod local_inputs;
-#[doc(hidden)]
 pub mod main_container;
 pub mod manifest;
-#[doc(hidden)]
 pub mod node_claims;
 pub mod node_history;
 pub mod offline;

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
-use chain_model::spec::text::decode_unicode;
+use chain_model::spec::text::decode;
 use chain_model::state::store::digest_of;
 use chain_model::state::{Head, ItemAddress, PublicData, Store, StoreError};
 use chain_plugin_sdk::folder::{Folder, GO_LAYOUT, PathKey, ROLE};
@@ -91,8 +91,6 @@ pub(crate) enum PackError {
         factor * MAX_READ_FILES
     )]
     TooMuchText { name: String, factor: usize },
-    #[error("the plugin reads `{0}`, but the file is not valid UTF-8")]
-    NotText(String),
 }
 
 impl PackError {
@@ -133,7 +131,7 @@ pub(crate) fn in_use(resolved: &Resolved, parts: &[RenderedPart]) -> BTreeSet<St
 
 /// Loads folder archives from the store, and adds them to `layout`. Loads each folder that `public` lists, unless this command has already
 /// read the folder from the local disk.
-pub async fn load_stored<S: Store>(
+pub(crate) async fn load_stored<S: Store>(
     store: &S,
     resolved: &Resolved,
     head: &Head,
@@ -277,9 +275,7 @@ fn read_text(
                 factor: 1,
             });
         }
-        let Ok(Ok(text)) = decode_unicode(bytes) else {
-            return Err(PackError::NotText(name.clone()));
-        };
+        let text = decode(&bytes).map_err(|error| PackError::reading(name)(error.into()))?;
         files.insert(name.clone(), text);
     }
     Ok(files)

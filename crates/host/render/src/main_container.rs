@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use chain_model::object::get;
-use chain_model::spec::env;
 use chain_model::spec::names::quantity;
 use chain_plugin_sdk::container::{INVALID_SETTING, KEYWORD};
 use chain_runtime::PluginError;
@@ -25,15 +24,15 @@ pub fn of(service: &ResolvedService) -> Option<Value> {
     if !is_read_by(service) {
         return None;
     }
-    let (resources, variables) = env::split(&service.resources);
+    let (resources, variables) = (&service.resources, &service.env);
     let memory = |resources: &Value, kind| {
         let amount = get(resources, &[kind, "memory"])?;
         amount.as_f64().or_else(|| quantity(amount.as_str()?))
     };
     // Raise the default memory limit if the request is larger.
     let default = memory(&service.plugin.descriptor.resources, "limits");
-    let default = default.map(|limit| limit.max(memory(&resources, "requests").unwrap_or(0.0)));
-    let limit = memory(&resources, "limits").or(default);
+    let default = default.map(|limit| limit.max(memory(resources, "requests").unwrap_or(0.0)));
+    let limit = memory(resources, "limits").or(default);
     let bytes = limit.and_then(|limit| format!("{limit:.0}").parse::<u64>().ok());
     Some(json!({"env": variables, "memoryLimit": bytes}))
 }

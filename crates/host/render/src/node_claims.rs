@@ -19,7 +19,7 @@ const KIND: &str = "PersistentVolumeClaim";
 /// Returns the name of the PVC that `nodeClaims` assigns to a node, if any.
 pub fn of<'a>(spec: &'a ChainSpec, node: &Subject) -> Option<&'a String> {
     let is_node = !node.foreign && chain_runtime::addon::addon_of(node).is_none();
-    let claim = spec.shared.settings.node_claims.get(&node.name);
+    let claim = spec.node_claims.get(&node.name);
     claim.filter(|_| is_node && node.workload.is_some())
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn check(
     subjects: &[Subject],
 ) -> Result<Vec<(String, Diagnostic)>, ChainUpdateError> {
     let spec = &resolved.spec;
-    let mut unused = spec.shared.settings.node_claims.clone();
+    let mut unused = spec.node_claims.clone();
     let mut users = BTreeMap::new();
     for (node, claim) in subjects
         .iter()

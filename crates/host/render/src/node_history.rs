@@ -112,7 +112,6 @@ impl<'a> NodeService<'a> {
     }
 
     /// Returns whether the service has the same settings in both revisions. Compares the chain-wide settings and the node's overrides.
-    #[doc(hidden)]
     pub fn is_same(self, other: NodeService<'_>) -> bool {
         self.shared == other.shared && self.own == other.own
     }

@@ -26,7 +26,6 @@ use chain_runtime::nearest;
 
 pub use chain_operate::service::{Options, Secret};
 pub(crate) use file::{read_base64, read_text};
-#[doc(hidden)]
 pub use list_file::KEYWORD as LIST_FILE;
 pub use typed::from_text;
 pub use violations::describe_violation;
@@ -118,6 +117,14 @@ pub(crate) fn referenced_kind(schema: &Value, option: &str) -> Option<&'static s
     let is_secret =
         chain_model::object::text(schema, &["properties", option, "format"]) == "secret-ref";
     existing_kind(schema, option).or(is_secret.then_some("Secret"))
+}
+
+/// Reads the name of an option from a plugin's rule. Drops any other text, because the host quotes the name in its own hints.
+pub(crate) fn deserialize_name<'de, D: serde::Deserializer<'de>>(
+    from: D,
+) -> Result<Option<String>, D::Error> {
+    let name: Option<String> = serde::Deserialize::deserialize(from)?;
+    Ok(name.filter(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')))
 }
 
 /// Returns the stack's advice on name conflicts (the keyword [`NAME_TAKEN`]), or "" if the schema has none.
@@ -234,7 +241,7 @@ pub(crate) fn check_in(
 ///
 /// Returns `None` if any option differs from its default, or if the schema has rules that span several options. Assumes that the defaults
 /// are valid, because `plugin check` verifies them.
-pub fn unchanged_defaults(schema: &Value, given: &Map<String, Value>) -> Option<Options> {
+pub(crate) fn unchanged_defaults(schema: &Value, given: &Map<String, Value>) -> Option<Options> {
     let is_simple = |key: &String| matches!(&**key, "type" | "additionalProperties" | "properties");
     let has_file_default =
         |(_, property): (_, &Value)| is_file(property) && property.get("default").is_some();
@@ -446,7 +453,8 @@ fn cannot_read(path: &str, name: &str, cause: &std::io::Error) -> OptionFault {
 
 fn read(input: &UserInput<'_>, name: &str, property: &Value) -> Result<String, OptionFault> {
     let (path, limit) = (input.text(), bulk::size_limit(property));
-    let text = file::read(input, limit).and_then(file::decode);
+    let text =
+        file::read(input, limit).and_then(|bytes| Ok(chain_model::spec::text::decode(&bytes)?));
     let text = text.map_err(|cause| cannot_read(path, name, &cause))?;
     if text.trim().is_empty() && property.get("x-chain-allow-empty") != Some(&Value::Bool(true)) {
         let message = format!("option `{name}`: `{path}` is empty");

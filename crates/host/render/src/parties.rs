@@ -79,7 +79,7 @@ pub enum PartyChange {
 
 /// Returns the local ID of another party's subject: `node/node0` of party `beta` becomes `node/beta/node0`. An ID without a name part,
 /// such as `chain`, is shared by all parties and stays the same.
-pub fn foreign_id(party: &str, id: &str) -> String {
+pub(crate) fn foreign_id(party: &str, id: &str) -> String {
     match id.split_once('/') {
         Some((kind, rest)) => format!("{kind}/{party}/{rest}"),
         None => id.to_owned(),
@@ -133,7 +133,7 @@ fn port_of(address: &str) -> u16 {
 }
 
 /// Loads the facts (public data, such as public keys) of other parties' nodes into `run_state`, so that plugins can read them.
-pub fn restore_party_facts(
+pub(crate) fn restore_party_facts(
     run_state: &RunState,
     parties: &BTreeMap<String, Party>,
 ) -> Result<(), FactConflict> {

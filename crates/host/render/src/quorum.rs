@@ -81,7 +81,7 @@ pub async fn ask<A: StepExecutor>(
 
 /// Returns the voters of each consensus group, which are needed to render the pod disruption budgets. The plugins' `quorum` hooks compute
 /// the voters from the stored records, without contacting any node. Fails if a plugin fails or returns an invalid result.
-pub async fn recorded_quorums(
+pub(crate) async fn recorded_quorums(
     resolved: &Resolved,
     outcome: &mut Outcome,
     head: &Head,

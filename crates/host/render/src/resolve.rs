@@ -61,7 +61,7 @@ pub const HOST_KEYS: [&str; 18] = [
 
 /// Returns the keys under `spec` that the host defines. The result may contain duplicates. Any other key under `spec` is defined by the
 /// stack plugin, for one of its subject kinds.
-pub fn host_keys() -> impl Iterator<Item = &'static str> {
+pub(crate) fn host_keys() -> impl Iterator<Item = &'static str> {
     HOST_KEYS
         .into_iter()
         .chain(chain_model::spec::shared_keys::keys())
@@ -150,7 +150,7 @@ impl Resolved {
             .all()
             .chain(self.overrides.values())
             .flat_map(|service| {
-                let sources = self.entries_for(service).chain([&service.resources]);
+                let sources = self.entries_for(service).chain(&service.env);
                 sources
                     .flat_map(chain_model::spec::env::references)
                     .map(|(kind, name)| (service.plugin.name().to_owned(), kind, name.to_owned()))

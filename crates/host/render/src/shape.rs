@@ -229,9 +229,11 @@ fn settings(
                 .map(|service| {
                     let own =
                         node.and_then(|index| resolved.overrides.get(&(index, service.key())));
-                    let resources = crate::container_settings::mark_presets(own.unwrap_or(service));
+                    let own = own.unwrap_or(service);
                     let settings = RoleSettings {
-                        resources,
+                        resources: own.resources.clone(),
+                        env: own.env.clone(),
+                        presets: crate::container_settings::presets(own),
                         security: Value::Null,
                     };
                     ((service.role.clone(), service.instance.clone()), settings)
@@ -275,7 +277,7 @@ fn settings(
 
 /// Merges the chain's `expose` with the overrides of a node.
 fn expose(spec: &spec::ChainSpec, node: &str) -> Expose {
-    let access = &spec.shared.expose;
+    let access = &spec.expose;
     let own = access.nodes.get(node);
     let mut annotations = spec.expose.annotations.clone();
     annotations.extend(own.into_iter().flat_map(|own| own.annotations.clone()));

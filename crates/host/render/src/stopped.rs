@@ -80,7 +80,7 @@ pub fn find<'a>(name: &str, subjects: &'a [Subject]) -> Result<&'a str, StopErro
 ///
 /// If the spec does not set `stopped`, reuses the value from the last revision, without nodes that were removed. If a deleted chain is
 /// being created again, ignores the last revision, so that all nodes start.
-pub fn effective_stopped(
+pub(crate) fn effective_stopped(
     resolved: &Resolved,
     before: Option<&Head>,
     last: Option<&Revision>,
@@ -106,7 +106,7 @@ pub fn effective_stopped(
 }
 
 /// Returns the spec to store in the revision, with the effective value of `stopped`.
-pub fn spec_with_stopped(resolved: &Resolved, stopped: Stopped) -> Value {
+pub(crate) fn spec_with_stopped(resolved: &Resolved, stopped: Stopped) -> Value {
     let mut spec = resolved.spec.clone();
     let none = stopped == Stopped::All(false) || stopped == Stopped::Some(BTreeSet::new());
     spec.stopped = (!none).then_some(stopped);

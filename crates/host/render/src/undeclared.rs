@@ -132,7 +132,6 @@ pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Dia
 }
 
 /// Returns a warning for each disk volume of a template plugin that no container mounts. Such a volume gets no PVC.
-#[doc(hidden)]
 pub fn unused_volumes(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Diagnostic)> {
     let is_mounted = |name: &String| {
         let mut bindings = outcome

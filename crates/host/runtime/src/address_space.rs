@@ -12,7 +12,7 @@ const SANDBOX_BYTES: u64 = (4 << 30) + (64 << 20);
 /// Address space that is left for the heap, the stacks and the code of the host.
 const HOST_BYTES: u64 = 3 << 30;
 /// The recommended limit, which is enough for all commands. An operation that changes a chain runs up to three sandboxes at a time.
-pub const RECOMMENDED_GIB: u64 = (HOST_BYTES + 3 * SANDBOX_BYTES).div_ceil(1 << 30);
+pub(crate) const RECOMMENDED_GIB: u64 = (HOST_BYTES + 3 * SANDBOX_BYTES).div_ceil(1 << 30);
 
 /// Returns this process's limit on virtual memory in bytes, or `None` if there is no limit.
 pub fn limit() -> Option<u64> {

@@ -8,30 +8,8 @@ use std::sync::OnceLock;
 
 use chain_plugin_toolchain::index;
 
-/// The precompiled code of a component.
-#[derive(Debug, Clone, Copy)]
-pub enum Code {
-    /// Uncompressed, page-aligned code.
-    Ready(&'static [u8]),
-    /// Deprecated and never created, because built-in plugins are not compressed.
-    #[deprecated = "built-in plugins are not compressed"]
-    Compressed(&'static Compressed),
-}
-
-/// The payload type of the deprecated variant `Compressed` of [`Code`]. This enum is empty, so that variant can never be created.
-#[derive(Debug)]
-pub enum Compressed {}
-
-impl Code {
-    /// The ELF file that wasmtime loads.
-    pub fn bytes(self) -> &'static [u8] {
-        match self {
-            Self::Ready(bytes) => bytes,
-            #[expect(deprecated)]
-            Self::Compressed(never) => match *never {},
-        }
-    }
-}
+/// The precompiled code of a component: a page-aligned ELF file that wasmtime loads.
+pub type Code = &'static [u8];
 
 include!(env!("CHAIN_BUILTINS_TABLE"));
 
@@ -45,7 +23,6 @@ static TABLE: OnceLock<Table> = OnceLock::new();
 
 /// Sets the table of built-in plugins to the plugins that are embedded in the binary. Call this first: it has no effect after any built-in
 /// plugin has been used.
-#[doc(hidden)]
 pub fn register(
     plugins: &'static [(&'static str, &'static str, Code)],
     template_engine: Option<(&'static [u8], Code)>,
@@ -71,7 +48,7 @@ pub(crate) fn table() -> &'static Table {
 fn load(folder: &Path) -> io::Result<Table> {
     let (mut plugins, mut template_engine) = (Vec::new(), None);
     for (name, entry) in index::read(folder)? {
-        let code = Code::Ready(map(&folder.join(format!("{name}.cwasm")))?);
+        let code = map(&folder.join(format!("{name}.cwasm")))?;
         if name == index::TEMPLATE_ENGINE {
             template_engine = Some((map(&folder.join(format!("{name}.wasm")))?, code));
         } else {
@@ -93,21 +70,15 @@ fn map(path: &Path) -> io::Result<&'static [u8]> {
     Ok(Box::leak(Box::new(mapping)))
 }
 
-/// Returns the bytes of `code`, and never fails.
-#[deprecated = "use `Code::bytes`"]
-pub fn ready(code: Code) -> io::Result<&'static [u8]> {
-    Ok(code.bytes())
-}
-
 /// Returns whether a plugin was compiled for a different CPU architecture than this program. wasmtime refuses to load such code.
-pub fn is_for_another_processor(code: Code) -> bool {
+pub(crate) fn is_for_another_processor(code: Code) -> bool {
     // The `e_machine` value of the ELF header.
     let own: u16 = if cfg!(target_arch = "aarch64") {
         183
     } else {
         62
     };
-    code.bytes().get(18..20) != Some(own.to_le_bytes().as_slice())
+    code.get(18..20) != Some(own.to_le_bytes().as_slice())
 }
 
 #[cfg(test)]
@@ -118,9 +89,9 @@ mod tests {
     fn needs_plugins_code_starts_at_a_page() {
         assert!(!table().plugins.is_empty());
         for (_, _, code) in table().plugins {
-            assert!(code.bytes().starts_with(b"\x7fELF"));
-            assert_eq!(code.bytes().as_ptr().addr() % 4096, 0);
-            assert!(!is_for_another_processor(*code));
+            assert!(code.starts_with(b"\x7fELF"));
+            assert_eq!(code.as_ptr().addr() % 4096, 0);
+            assert!(!is_for_another_processor(code));
         }
     }
 }

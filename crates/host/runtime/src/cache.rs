@@ -84,7 +84,6 @@ impl Cache {
 #[allow(unsafe_code)]
 pub fn embedded(engine: &Engine, code: Code) -> Result<Component> {
     static LOADED: Mutex<BTreeSet<usize>> = Mutex::new(BTreeSet::new());
-    let code = code.bytes();
     let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
     let is_first = loaded.insert(code.as_ptr().addr());
     drop(loaded);
@@ -143,7 +142,7 @@ mod tests {
     fn needs_plugins_every_built_in_plugin_loads() {
         let runtime = Runtime::new().unwrap();
         for (_, digest, code) in table().plugins {
-            let loaded = embedded(&runtime.engine, *code);
+            let loaded = embedded(&runtime.engine, code);
             assert!(loaded.is_ok(), "{digest}: {:?}", loaded.err());
         }
     }
@@ -157,7 +156,7 @@ mod tests {
         } else {
             "wasm32"
         };
-        let mut bytes = code.bytes().to_vec();
+        let mut bytes = code.to_vec();
         // The architecture appears in the ELF header and in the target name.
         bytes[18..20].copy_from_slice(&243_u16.to_le_bytes());
         let at = bytes
@@ -165,7 +164,7 @@ mod tests {
             .position(|window| window == target.as_bytes())
             .unwrap();
         bytes[at..][..other.len()].copy_from_slice(other.as_bytes());
-        let plugin = Plugin::built_in(descriptor, digest, Code::Ready(bytes.leak())).unwrap();
+        let plugin = Plugin::built_in(descriptor, digest, bytes.leak()).unwrap();
         let fault = plugin.interfaces(&Runtime::new().unwrap()).unwrap_err();
         let said = fault.to_string();
         assert!(said.contains("another CPU architecture"), "{said}");

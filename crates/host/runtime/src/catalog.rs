@@ -54,7 +54,7 @@ impl Catalog {
         let mut catalog = Self::default();
         let plugins = builtin::table().plugins;
         let read = chain_process::parallel::map(plugins, 24, |(descriptor, digest, code)| {
-            Plugin::built_in(descriptor, digest, *code)
+            Plugin::built_in(descriptor, digest, code)
         });
         for plugin in read {
             catalog.add(plugin?);

@@ -6,7 +6,7 @@ use rustix::mm::{MprotectFlags, mprotect};
 use wasmtime::{CustomCodeMemory, Result};
 
 /// Returns a `CustomCodeMemory` that makes code executable in place.
-pub fn in_place() -> Arc<dyn CustomCodeMemory> {
+pub(crate) fn in_place() -> Arc<dyn CustomCodeMemory> {
     Arc::new(InPlace)
 }
 

@@ -453,8 +453,8 @@ impl Plugin {
             )));
         }
         if let Source::BuiltIn(code) = &self.source {
-            return cache::embedded(&runtime.engine, *code).map_err(|source| {
-                if builtin::is_for_another_processor(*code) {
+            return cache::embedded(&runtime.engine, code).map_err(|source| {
+                if builtin::is_for_another_processor(code) {
                     PluginError::OtherProcessor
                 } else {
                     refuse(source)

@@ -24,7 +24,6 @@ pub mod template;
 
 /// A keyword in the `args` schema of an operation. It declares that the operation needs its secrets to authenticate the requests that it
 /// sends.
-#[doc(hidden)]
 pub const AUTHENTICATES: &str = "x-chain-authenticates";
 
 pub use catalog::{

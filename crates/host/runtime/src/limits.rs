@@ -7,9 +7,9 @@ use std::time::Duration;
 use wasmtime::{Engine, ResourceLimiter};
 
 /// The length of one epoch. Deadlines are counted in epochs, which may last longer on a busy system.
-pub const TICK: Duration = Duration::from_millis(20);
+pub(crate) const TICK: Duration = Duration::from_millis(20);
 /// A sandbox's memory limit, unless the descriptor requests more.
-pub const DEFAULT_MEMORY: usize = 256 << 20;
+pub(crate) const DEFAULT_MEMORY: usize = 256 << 20;
 /// The maximum memory that a descriptor can request.
 pub const MAX_MEMORY: usize = 2 << 30;
 /// The time limit for one call, unless the descriptor requests more.
@@ -17,12 +17,12 @@ pub const DEFAULT_CALL_TIME: Duration = Duration::from_secs(10);
 /// The maximum call time that a descriptor can request.
 pub const MAX_CALL_TIME: Duration = Duration::from_mins(2);
 /// The maximum output of one call in bytes, summed over files, fragments and items.
-pub const MAX_OUTPUT_BYTES: usize = 64 << 20;
+pub(crate) const MAX_OUTPUT_BYTES: usize = 64 << 20;
 /// The maximum number of core module instances per component. Linear memory has its own limit, but each instance also uses host memory
 /// for its functions and globals. Components built from Python create at least 33 instances.
 pub const MAX_INSTANCES: usize = 64;
 /// The maximum number of log lines per sandbox.
-pub const MAX_LOG_LINES: usize = 1000;
+pub(crate) const MAX_LOG_LINES: usize = 1000;
 /// The maximum size of a plugin file, in bytes.
 pub const MAX_FILE_BYTES: u64 = 64 << 20;
 
@@ -123,7 +123,7 @@ impl Drop for Ticker {
 }
 
 /// Converts a duration to epochs. Returns at least 2.
-pub fn ticks(time: Duration) -> u64 {
+pub(crate) fn ticks(time: Duration) -> u64 {
     u64::try_from(time.as_millis() / TICK.as_millis().max(1))
         .unwrap_or(u64::MAX)
         .max(2)

@@ -59,7 +59,6 @@ pub fn was_built_in(revision: &Revision, name: &str) -> bool {
 }
 
 /// Describes each plugin whose build differs between the two revisions.
-#[doc(hidden)]
 pub fn changed_builds(before: &Revision, after: &Revision) -> Vec<String> {
     let changed = after.lock.iter().filter_map(|(role, is)| {
         let was = before.lock.get(role)?;

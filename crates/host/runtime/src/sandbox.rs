@@ -439,7 +439,6 @@ impl Session {
     }
 
     /// Returns the linear memory of the session and of its base.
-    #[doc(hidden)]
     pub fn memory_bytes(&self) -> usize {
         let base = self.base.as_ref().map(|base| base.session.memory_bytes());
         self.sandbox.memory().bytes() + base.unwrap_or(0)

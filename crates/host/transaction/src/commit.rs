@@ -251,7 +251,6 @@ impl Transaction {
     }
 
     /// Overwrites a key Secret in order to erase its private keys. The state record must already list the Secret as erased.
-    #[doc(hidden)]
     pub async fn replace_vault<S: Store>(
         &self,
         store: &S,

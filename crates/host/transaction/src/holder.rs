@@ -18,7 +18,7 @@ pub fn current_process(random: &str) -> String {
 }
 
 /// Returns whether the process that `holder` names ran on this computer and has exited.
-pub fn is_gone(holder: &str) -> bool {
+pub(crate) fn is_gone(holder: &str) -> bool {
     let mut parts = holder.split('/');
     let (Some(there), Some(pid), Some(start)) = (parts.next(), parts.next(), parts.next()) else {
         return false;

@@ -1,8 +1,11 @@
 //! Locks a chain and writes its state, in a cluster, a folder or memory.
 //!
-//! The write methods of [`Store`](chain_model::state::Store) are deprecated for all other crates. So `make lint` rejects a
+//! The write methods of [`Store`](chain_model::state::Store) are disallowed in all other crates. So `make lint` rejects a
 //! state write that does not go through this crate.
-#![allow(deprecated, reason = "only this crate writes to a store")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "only this crate writes to a store"
+)]
 
 pub mod amend;
 mod commit;

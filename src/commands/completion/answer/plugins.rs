@@ -344,7 +344,7 @@ mod tests {
         assert_eq!(kinds("org"), "org");
         assert_eq!(kinds("channels"), "channel");
         assert_eq!(kinds("validator"), "node");
-        assert_eq!(kinds("patience"), "");
+        assert_eq!(kinds("timeout"), "");
     }
 
     #[test]

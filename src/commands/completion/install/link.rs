@@ -31,7 +31,7 @@ pub(super) fn create(link: &Path, binary: &str) -> anyhow::Result<Outcome> {
 }
 
 /// Turns the command line into a completion request if the program was started through the link.
-pub fn with_request(mut args: Vec<OsString>) -> Vec<OsString> {
+pub(crate) fn with_request(mut args: Vec<OsString>) -> Vec<OsString> {
     let name = args.first().and_then(|path| Path::new(path).file_name());
     if name.is_some_and(|name| name.to_string_lossy().starts_with("kubectl_complete-")) {
         args.insert(1, REQUEST.into());

@@ -1,10 +1,10 @@
 //! Properties without a fuzz target, because they depend on packages that are too large to instrument.
 
+use chain_model::spec::text;
 use chain_plugin_toolchain::section;
+use chain_signature::Signer;
 use cita_cloud_formats::syncthing::device_id::DeviceId;
 use kubectl_chain::cli::selector;
-use kubectl_chain::plugin::signature::Signer;
-use kubectl_chain::spec::text;
 use parser_properties::{Parser, check_text, text_seeds};
 use proptest::prelude::*;
 
@@ -39,27 +39,19 @@ fn a_file_decodes_to_the_same_text_in_utf8_and_utf16() {
             .collect()
     }
     run(Parser {
-        seeds: || {
-            let gbk = b"# coding: gbk\nname: \xc1\xb4\n".to_vec();
-            vec![
-                "name: Zürich\r\n".into(),
-                utf16("name: 链😀\n"),
-                gbk,
-                b"a: 1 # caf\xe9\n".to_vec(),
-            ]
-        },
+        seeds: || vec!["name: Zürich\r\n".into(), utf16("name: 链😀\n")],
         check: |input| {
-            let decoded = match text::decode(input.to_vec()) {
+            let decoded = match text::decode(input) {
                 Ok(decoded) => decoded,
                 Err(error) => {
                     assert!((1..=input.len() + 1).contains(&error.line));
                     return false;
                 }
             };
-            // The decoder rejects NUL, and removes a byte order mark and a final end-of-file byte.
+            // The decoder rejects NUL, and removes a byte order mark.
             let file = format!("#{}\n", decoded.replace('\0', ""));
-            assert_eq!(text::decode(file.clone().into_bytes()).as_ref(), Ok(&file));
-            assert_eq!(text::decode(utf16(&file)), Ok(file));
+            assert_eq!(text::decode(file.as_bytes()).as_ref(), Ok(&file));
+            assert_eq!(text::decode(&utf16(&file)), Ok(file));
             true
         },
     });

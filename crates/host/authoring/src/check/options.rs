@@ -143,7 +143,7 @@ fn check_keys(check: &mut Check, descriptor: &Descriptor) {
 
 /// Checks that a JSON schema compiles. Its regular expressions must not use lookaround or backreferences, and it must not refer to external
 /// documents.
-pub fn check_schema(check: &mut Check, path: &str, schema: &Value) {
+pub(crate) fn check_schema(check: &mut Check, path: &str, schema: &Value) {
     if schema.is_null() {
         return;
     }

@@ -211,7 +211,8 @@ fn kinds(descriptor: &Descriptor, check: &mut Check) {
             check.fault(format!("{path}/name"), message, None);
         }
         let key = kind.key.as_str();
-        let is_reserved = (HOST_KEYS.contains(&key) && !shared_keys::KEYS.contains(&key))
+        let is_reserved = (HOST_KEYS.contains(&key)
+            && !chain_model::spec::chain_spec::SHARED_KEYS.contains(&key))
             || key.starts_with(shared_keys::PREFIX);
         if is_reserved && kind.name != "node" {
             let message = format!("`spec.{}` is reserved by the host", kind.key);

@@ -4,10 +4,9 @@ use serde_json::{Value, json};
 
 use super::*;
 use chain_runtime::Plugin;
-use chain_runtime::builtin::Code;
 
 fn load(catalog: &mut Catalog, descriptor: &Value) -> SharedPlugin {
-    catalog.add(Plugin::built_in(&descriptor.to_string(), "sha256:0", Code::Ready(b"")).unwrap())
+    catalog.add(Plugin::built_in(&descriptor.to_string(), "sha256:0", &[]).unwrap())
 }
 
 fn stack() -> Value {

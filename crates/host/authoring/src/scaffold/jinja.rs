@@ -101,7 +101,7 @@ pub fn frame(project: &Project) -> Files {
 }
 
 /// Returns a copy of the sample plugin's source files. Returns `None` if the sample plugin has a different stack or role than the project.
-pub fn sample_files(project: &Project) -> Option<Files> {
+pub(crate) fn sample_files(project: &Project) -> Option<Files> {
     let Descriptor {
         name, stack, role, ..
     } = &project.descriptor;

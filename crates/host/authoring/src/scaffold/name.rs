@@ -56,12 +56,11 @@ fn nearest_valid(name: &str) -> String {
 mod tests {
     use super::*;
     use chain_runtime::Plugin;
-    use chain_runtime::builtin::Code;
 
     fn refusal(name: &str) -> String {
         let descriptor = r#"{"name": "kms_sm", "stack": "brook", "aliases": ["kms"]}"#;
         let mut catalog = Catalog::default();
-        catalog.add(Plugin::built_in(descriptor, "sha256:0", Code::Ready(&[])).unwrap());
+        catalog.add(Plugin::built_in(descriptor, "sha256:0", &[]).unwrap());
         match check(name, &catalog) {
             Ok(()) => String::new(),
             Err(error) => error.to_string(),

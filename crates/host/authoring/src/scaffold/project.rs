@@ -57,7 +57,7 @@ impl Project {
     }
 
     /// The files that are the same in all languages.
-    pub fn common_files(&self) -> Files {
+    pub(crate) fn common_files(&self) -> Files {
         let values = self.values();
         let chain = fill(include_str!("templates/chain.yaml.template"), &values);
         let ignored = include_str!("templates/gitignore.template").to_owned();
@@ -82,13 +82,13 @@ impl Project {
     }
 
     /// Whether other plugins use files of this plugin.
-    pub fn has_files(&self) -> bool {
+    pub(crate) fn has_files(&self) -> bool {
         let mut subjects = self.example.subjects.values();
         subjects.any(|example| !example.files.is_empty())
     }
 
     /// Whether the plugin renders subjects that have no pod.
-    pub fn renders_without_pod(&self) -> bool {
+    pub(crate) fn renders_without_pod(&self) -> bool {
         let rendered = self.descriptor.on.get(&Phase::Render);
         let mut kinds = rendered.into_iter().flatten();
         kinds.any(|kind| !self.example.pods.contains(kind))
@@ -139,7 +139,7 @@ pub fn pretty(value: &Value, indent: usize) -> String {
     String::from_utf8_lossy(&out).into_owned()
 }
 
-pub fn on_one_line(value: &Value) -> String {
+pub(crate) fn on_one_line(value: &Value) -> String {
     match value {
         Value::Array(list) => {
             let items: Vec<String> = list.iter().map(on_one_line).collect();

@@ -19,7 +19,7 @@ use chain_process::proxy::Proxy;
 use chain_process::suggestion::Scope;
 
 /// The default limit on concurrent requests.
-pub const DEFAULT_CONCURRENCY: usize = 64;
+pub(crate) const DEFAULT_CONCURRENCY: usize = 64;
 
 /// The timeout for one attempt of a request, unless `--request-timeout` overrides it.
 const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_mins(1);

@@ -170,7 +170,7 @@ fn show(group: &str, kind: &str, name: &str) -> String {
 }
 
 /// Formats an object like kubectl does, such as `statefulset.apps/test-chain-0`.
-pub fn show_object(id: &ObjectId) -> String {
+pub(crate) fn show_object(id: &ObjectId) -> String {
     show(&id.group, &id.kind, &id.name)
 }
 

@@ -50,9 +50,7 @@ impl TokenFile {
 }
 
 fn read(path: &Path) -> io::Result<HeaderValue> {
-    let Ok(Ok(text)) = chain_model::spec::text::decode_unicode(std::fs::read(path)?) else {
-        return Err(io::Error::other("the file is not valid UTF-8"));
-    };
+    let text = chain_model::spec::text::decode(&std::fs::read(path)?)?;
     if text.trim().is_empty() {
         return Err(io::Error::other("the file is empty"));
     }

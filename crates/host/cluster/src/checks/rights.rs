@@ -56,7 +56,7 @@ struct Rule {
 
 impl Rights {
     /// Parses the `status` of a `SelfSubjectRulesReview`.
-    pub fn from_review(review: &Value) -> Self {
+    pub(crate) fn from_review(review: &Value) -> Self {
         let strings = |rule: &Value, key: &str| -> Vec<String> {
             rule.get(key)
                 .and_then(Value::as_array)
@@ -179,7 +179,11 @@ impl Connection {
 }
 
 /// Returns the YAML of the smallest Role that grants these permissions, or of a `ClusterRole` if `namespace` is empty.
-pub fn role_yaml(name: &str, namespace: &str, rights: impl IntoIterator<Item = Right>) -> String {
+pub(crate) fn role_yaml(
+    name: &str,
+    namespace: &str,
+    rights: impl IntoIterator<Item = Right>,
+) -> String {
     let mut verbs: BTreeMap<(String, String), BTreeSet<String>> = BTreeMap::new();
     for right in rights {
         verbs

@@ -23,7 +23,7 @@ impl From<kube::Error> for ClientError {
 
 impl ClientError {
     /// Returns the HTTP status, if the server responded.
-    pub fn status_code(&self) -> Option<u16> {
+    pub(crate) fn status_code(&self) -> Option<u16> {
         use kube::client::UpgradeConnectionError::ProtocolSwitch;
         match &*self.0 {
             kube::Error::Api(status) => Some(status.code),

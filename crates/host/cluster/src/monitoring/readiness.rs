@@ -65,7 +65,7 @@ pub fn readiness(workload: &Value) -> Readiness {
 
 /// Returns a one-line reason why a workload is not ready, or `None` if it is ready. `pods` and `events` may include unrelated entries,
 /// which are ignored.
-pub fn not_ready_reason<'a>(
+pub(crate) fn not_ready_reason<'a>(
     workload: &Value,
     pods: impl IntoIterator<Item = &'a Value>,
     events: &[Value],
@@ -393,7 +393,6 @@ pub fn prevents_start(reason: &str) -> bool {
 }
 
 /// Returns whether a pod's "not ready" reason is temporary and occurs during every normal start.
-#[doc(hidden)]
 pub fn is_starting(reason: &str) -> bool {
     let conditions = [
         NOT_OBSERVED,

@@ -49,7 +49,7 @@ pub(crate) struct Wakeup {
 
 impl Wakeup {
     /// Watches one object.
-    pub fn for_object(
+    pub(crate) fn for_object(
         connection: &Connection,
         kind: &ApiKind,
         namespace: &str,
@@ -65,7 +65,7 @@ impl Wakeup {
     }
 
     /// Also watches the objects of a chain that have this kind and namespace.
-    pub fn watch_chain(
+    pub(crate) fn watch_chain(
         &mut self,
         connection: &Connection,
         kind: &ApiKind,

@@ -31,12 +31,12 @@ pub fn is_unchanged(sent: &Value, live: &Value) -> bool {
 }
 
 /// Returns whether our field manager has ever applied this object. Only such objects may be pruned.
-pub fn is_applied_by_us(live: &Value) -> bool {
+pub(crate) fn is_applied_by_us(live: &Value) -> bool {
     entries(live).any(is_ours)
 }
 
 /// Returns whether our field manager is the object's only manager, so that an apply cannot conflict.
-pub fn is_ours_alone(live: &Value) -> bool {
+pub(crate) fn is_ours_alone(live: &Value) -> bool {
     is_applied_by_us(live) && entries(live).all(is_ours)
 }
 

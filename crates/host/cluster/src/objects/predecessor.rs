@@ -20,7 +20,7 @@ use crate::readiness::readiness;
 use crate::request::ListQuery;
 
 /// The annotation that names a workload's predecessor in the same namespace, as `deployment/NAME` or `statefulset/NAME`.
-pub const REPLACES: &str = "chain.dev/replaces";
+pub(crate) const REPLACES: &str = "chain.dev/replaces";
 
 /// The interval for polling pods.
 const POLL: Duration = Duration::from_millis(500);

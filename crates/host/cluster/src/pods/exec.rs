@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use crate::error::ClientError;
 
 /// The maximum output that is collected per stream, in bytes.
-pub const LARGEST_OUTPUT: usize = 16 * 1024 * 1024;
+pub(crate) const LARGEST_OUTPUT: usize = 16 * 1024 * 1024;
 
 /// A command to run.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -193,7 +193,7 @@ impl ForwardStream {
 
     /// Takes the future that yields the kubelet's error message, usually `connection refused`. Await it after the stream fails. Returns
     /// `None` after the first call.
-    pub fn take_kubelet_error(&mut self) -> Option<BoxFuture<'static, Option<String>>> {
+    pub(crate) fn take_kubelet_error(&mut self) -> Option<BoxFuture<'static, Option<String>>> {
         self.kubelet_error.take()
     }
 }

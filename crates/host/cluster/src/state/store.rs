@@ -353,7 +353,7 @@ impl Store for ClusterStore {
         }
     }
 
-    #[allow(deprecated, reason = "the caller is a transaction")]
+    #[allow(clippy::disallowed_methods, reason = "the caller is a transaction")]
     async fn replace_vault(&self, new: &NewVault<'_>) -> Result<(), StoreError> {
         let NewVault {
             location,

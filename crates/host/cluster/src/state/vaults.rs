@@ -98,7 +98,7 @@ pub(crate) fn restore_hint_in(lost: &[LostVault], chain: Option<&str>) -> String
 pub type Secrets = Option<BTreeMap<String, Value>>;
 
 /// Lists the metadata of one chain's Secrets, or of all chains' Secrets, in a namespace.
-pub async fn list_secrets(
+pub(crate) async fn list_secrets(
     connection: &Connection,
     namespace: &str,
     chain: Option<&str>,

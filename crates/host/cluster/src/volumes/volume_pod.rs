@@ -10,10 +10,9 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::time::Instant;
 
-#[doc(hidden)]
 pub use self::key_check::check_keys;
 use self::manifest::manifest;
-pub use self::placing::{is_placed, place, place_with};
+pub use self::placing::{is_placed, place};
 use crate::checks::quota;
 use crate::connect::Connection;
 use crate::error::ClusterError;

@@ -180,7 +180,11 @@ pub type Decryptor<'a> = StreamReader<Box<dyn BufRead + 'a>>;
 
 /// Starts an encrypted file in `output`, as ASCII text if `armor` is true. Fails if an age plugin fails, the recipients cannot be
 /// combined, or `output` cannot be written.
-pub fn encrypt<W: Write>(output: W, lock: &Lock, armor: bool) -> Result<Encryptor<W>, AgeError> {
+pub(crate) fn encrypt<W: Write>(
+    output: W,
+    lock: &Lock,
+    armor: bool,
+) -> Result<Encryptor<W>, AgeError> {
     let encryptor = match lock {
         Lock::Keys(recipients) => {
             age::Encryptor::with_recipients(recipients.iter().map(AsRef::as_ref))

@@ -40,7 +40,7 @@ impl<W: Write> ArchiveWriter<W> {
     }
 
     /// Appends a compressed part of the volume in `folder`. Parts are numbered from 1.
-    pub fn add_part(&mut self, folder: &str, number: u32, packed: &[u8]) -> io::Result<()> {
+    pub(crate) fn add_part(&mut self, folder: &str, number: u32, packed: &[u8]) -> io::Result<()> {
         self.add(&format!("{folder}/{number:08}.tar.gz"), packed)
     }
 
@@ -75,7 +75,7 @@ impl ArchiveReader {
     }
 
     /// Returns the path and length of the next file, or `None` at the end. Fails if the archive is corrupted.
-    pub fn next_file(&mut self) -> Result<Option<(String, u64)>, AgeError> {
+    pub(crate) fn next_file(&mut self) -> Result<Option<(String, u64)>, AgeError> {
         self.skip(self.left)?;
         self.left = 0;
         // Create a new `tar::Archive` for each entry. Its iterator borrows the archive, so this struct cannot store both. The iterator

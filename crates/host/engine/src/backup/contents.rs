@@ -7,15 +7,15 @@ use super::UnsavedVolume;
 /// The latest format of the archive. In format 4, the data of some nodes is a folder of a shared PVC.
 pub const FORMAT: u32 = 4;
 /// The format of a backup in which some nodes are restored from the copy of another node.
-pub const REPLICAS_FORMAT: u32 = 3;
+pub(crate) const REPLICAS_FORMAT: u32 = 3;
 /// The format of a backup in which the parts of several nodes can be interleaved.
-pub const INTERLEAVED_FORMAT: u32 = 2;
+pub(crate) const INTERLEAVED_FORMAT: u32 = 2;
 /// The format of a backup that stores its nodes sequentially, without interleaving. All releases can read this format.
-pub const SEQUENTIAL_FORMAT: u32 = 1;
+pub(crate) const SEQUENTIAL_FORMAT: u32 = 1;
 
 /// The name of the last file in the archive. For each node and ledger, the file lists the block height just before the node was
 /// copied. If a backup lacks this file, its nodes were not copied in a consistent order.
-pub const HEIGHTS: &str = "heights.json";
+pub(crate) const HEIGHTS: &str = "heights.json";
 
 /// The description of a backup: its chain, origin and volumes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -31,7 +31,7 @@ impl Tasks {
     }
 
     /// Starts tasks in their order, and runs up to [`MAX_NODES`] at a time.
-    pub async fn run_each(&self, tasks: impl Iterator<Item: Future<Output = Result<()>>>) {
+    pub(crate) async fn run_each(&self, tasks: impl Iterator<Item: Future<Output = Result<()>>>) {
         stream::iter(tasks)
             .for_each_concurrent(MAX_NODES, |task| self.run(task))
             .await;

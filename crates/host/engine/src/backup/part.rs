@@ -11,12 +11,12 @@ use super::AgeError;
 /// The uncompressed size of a new part.
 pub const SIZE: usize = 1 << 20;
 /// The largest accepted part, compressed or not. Existing backups have parts of slightly more than 4 MiB.
-pub const MAX_SIZE: usize = 16 << 20;
+pub(crate) const MAX_SIZE: usize = 16 << 20;
 /// The size of the sample that is taken from the middle of a part. The part is compressed only if the sample compresses well.
 const SAMPLE: usize = 16 << 10;
 
 /// Compresses a part. Data that hardly shrinks, such as the compressed tables of a database, is stored as it is.
-pub fn compress(data: &[u8]) -> io::Result<Vec<u8>> {
+pub(crate) fn compress(data: &[u8]) -> io::Result<Vec<u8>> {
     let middle = data.len() / 2;
     let is_dense = match data.get(middle..middle + SAMPLE) {
         Some(sample) => gzip(sample, 1)?.len() > SAMPLE / 10 * 9,
@@ -34,7 +34,7 @@ fn gzip(data: &[u8], level: i32) -> io::Result<Vec<u8>> {
 }
 
 /// Decompresses a part, and verifies its length and checksum.
-pub fn decompress(packed: &[u8]) -> Result<Vec<u8>, AgeError> {
+pub(crate) fn decompress(packed: &[u8]) -> Result<Vec<u8>, AgeError> {
     // Read the uncompressed length from the last four bytes of the gzip data.
     let length = packed
         .last_chunk()

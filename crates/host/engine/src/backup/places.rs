@@ -10,7 +10,7 @@ const PEM: &[u8] = b"-----BEGIN ";
 
 /// Searches immutable data, such as certificates and genesis blocks, for a host name in `namespace`. Returns the name and the owner
 /// of the first match, in the form `FILE of NODE`.
-pub fn fixed_address(public: &PublicData, namespace: &str) -> Option<String> {
+pub(crate) fn fixed_address(public: &PublicData, namespace: &str) -> Option<String> {
     let names = |text: &str| {
         BASE64
             .decode(text)

@@ -176,7 +176,10 @@ pub(crate) fn is_killed(error: &Error) -> bool {
 
 /// Deletes the temporary copy pods that a killed command has left behind, so that the given `nodes` can use their volumes and start.
 /// `nodes` holds node IDs.
-pub async fn remove_left_pods(chain: &ChainContext, nodes: &[String]) -> Result<(), ClusterError> {
+pub(crate) async fn remove_left_pods(
+    chain: &ChainContext,
+    nodes: &[String],
+) -> Result<(), ClusterError> {
     let head = &chain.head;
     let records = nodes.iter().filter_map(|id| head.subjects.get(id));
     let places: BTreeSet<_> = records.map(SubjectRecord::location).collect();
@@ -318,7 +321,7 @@ async fn list(
 }
 
 /// The ID of a subject's Deployment or StatefulSet.
-pub fn workload_id(subject: &Subject) -> Option<ObjectId> {
+pub(crate) fn workload_id(subject: &Subject) -> Option<ObjectId> {
     let (kind, name) = subject.workload.as_deref()?.split_once('/')?;
     let kind = match kind {
         "deployment" => "Deployment",

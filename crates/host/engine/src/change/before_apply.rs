@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::disruption::workload;
 use super::{ChangeEvent, Plan, Summary};
 use crate::ErrorContext as _;
-use crate::guard::{Consent, Step};
+use crate::guard::{Confirmation, Step};
 use crate::operate::hooks::due;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
@@ -58,21 +58,13 @@ impl Plan {
         let follows_operation =
             command == "apply" && last.is_some_and(|last| last.name.starts_with("run "));
         Ok((!removals.is_empty()).then(|| Step {
-            consent: match (asks, follows_operation) {
-                (true, true) => Consent::Required,
-                (true, false) => Consent::Optional,
-                (false, _) => Consent::Implied,
+            confirmation: match (asks, follows_operation) {
+                (true, true) => Confirmation::Required,
+                (true, false) => Confirmation::Optional,
+                (false, _) => Confirmation::Implied,
             },
             ..Step::one_way("this update of the ledger", removals)
         }))
-    }
-
-    /// Returns a description of each thing that the plan removes from the ledger. The list starts with the steps that the plugin
-    /// hook `before-apply` reports. It then names each removed node or organization for which the plugin hook `before-remove` will
-    /// run. Fails if a plugin refuses the change.
-    pub async fn ledger_removals(&self) -> Result<Vec<String>> {
-        let reports = Box::pin(self.call_before_apply(true, &Progress::default())).await?;
-        Ok(self.removals(&reports))
     }
 
     /// Adds extra node restarts to `summary` when another party leaves the network. The plugin hook `before-apply` causes these

@@ -2,8 +2,8 @@
 
 use chain_model::state::marks::OldDefaultsAnswer;
 use chain_model::state::{Head, Store};
-use chain_operate::operate::{CHOOSE_OPTIONS, StepExecutor, about};
-use chain_plugin_sdk::change::{ChooseArguments, Chosen, NodeArguments, NodeChange};
+use chain_operate::operate::{CHOOSE_OPTIONS, ChosenOptions, StepExecutor, about};
+use chain_plugin_sdk::change::{ChooseArguments, NodeArguments, NodeChange};
 use chain_plugin_sdk::container;
 use chain_render::chain_update::Verb;
 use chain_render::exclusive::place_of;
@@ -12,21 +12,10 @@ use chain_render::options::{is_secret, properties, validator};
 use chain_render::profile::access::Access;
 use chain_render::run::node_of;
 use chain_render::{ResolvedService, main_container};
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{ChangeError, OptionHooks, Plan, ResolvedRequest};
 use crate::{Progress, Result};
-
-/// The response of the plugin hook `choose-options`.
-#[derive(Deserialize)]
-struct Answer {
-    #[serde(flatten)]
-    chosen: Chosen,
-    /// True if the chosen option values are needed only during this rollout. The hook must then be called again after the rollout.
-    #[serde(default)]
-    again: bool,
-}
 
 impl ResolvedRequest {
     /// Prepares the request to be applied a second time, as a new revision, if a plugin hook has asked for that. A request is never applied
@@ -118,7 +107,7 @@ impl<E: StepExecutor> OptionHooks<'_, E> {
                 fields.extend(more);
             }
             let report = self.call(service, operation, subject, arguments).await?;
-            let answer: Answer = serde_json::from_str(&report.table)?;
+            let answer: ChosenOptions = serde_json::from_str(&report.table)?;
             again |= answer.again && nodes.is_some();
             for (option, value) in answer.chosen.options {
                 if !is_allowed(&service.plugin.descriptor.options, &option, &value) {

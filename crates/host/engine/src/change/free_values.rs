@@ -64,18 +64,18 @@ pub(super) struct Attempts {
 
 impl Attempts {
     /// Returns whether an API server has refused the node ports. If so, the ports must be checked even if the chain is unchanged.
-    pub fn were_ports_refused(&self) -> bool {
+    pub(crate) fn were_ports_refused(&self) -> bool {
         self.refusals > 0
     }
 
-    pub fn report_choices(&self, progress: &Progress) {
+    pub(crate) fn report_choices(&self, progress: &Progress) {
         for choice in &self.unreported_choices.take() {
             progress.emit(ChangeEvent::ValueChosen(choice));
         }
     }
 
     /// Returns true if no attempt of this request has seen this warning before.
-    pub fn is_new_warning(&self, warning: &Finding) -> bool {
+    pub(crate) fn is_new_warning(&self, warning: &Finding) -> bool {
         self.reported_warnings
             .borrow_mut()
             .insert(warning.message.clone())

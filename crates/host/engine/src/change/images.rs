@@ -52,13 +52,12 @@ mod tests {
     use super::*;
     use chain_render::options::Options;
     use chain_runtime::Plugin;
-    use chain_runtime::builtin::Code;
 
     #[test]
     fn an_image_that_cannot_be_pulled_is_named_with_the_flag_for_another() {
         let descriptor =
             r#"{"name": "p", "stack": "s", "role": "controller", "container": "controller"}"#;
-        let plugin = Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap();
+        let plugin = Plugin::built_in(descriptor, "sha256:0", &[]).unwrap();
         let image = |name: &str, image: &str| (name.to_owned(), image.to_owned());
         let services = [ResolvedService {
             is_addon: false,
@@ -71,6 +70,7 @@ mod tests {
                 image("tool", "t:1"),
             ],
             resources: serde_json::Value::Null,
+            env: Vec::new(),
         }];
         let reason = "pod c-0-0: container controller: ImagePullBackOff: Back-off pulling image \"old/controller:4\"";
         let found = unpulled_images(&services, reason);

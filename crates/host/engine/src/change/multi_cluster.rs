@@ -33,7 +33,7 @@ struct Addresses {
 impl Rollout<'_> {
     /// For a chain in several clusters, finds the addresses at which the clusters reach each other's nodes. Renders the objects
     /// again if these addresses are new or have changed.
-    pub async fn exchange_addresses(&mut self) -> Result<()> {
+    pub(crate) async fn exchange_addresses(&mut self) -> Result<()> {
         if !is_multi_cluster(&self.plan.prepared.outcome.subjects) {
             return Ok(());
         }

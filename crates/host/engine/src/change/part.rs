@@ -33,7 +33,7 @@ pub(super) struct Part {
 
 impl Part {
     /// Returns the live objects if their list is recent.
-    pub fn recently_listed(&self) -> Option<&LiveObjects> {
+    pub(crate) fn recently_listed(&self) -> Option<&LiveObjects> {
         let (live, time) = self.listed.as_ref()?;
         (time.elapsed() < LIST_VALID_FOR).then_some(live)
     }

@@ -34,7 +34,7 @@ pub struct Preview {
 
 impl Plan {
     /// Prints the summary of a plan for a dry run. Fails if the plan [is unsafe](Self::check_safety).
-    pub async fn report_dry_run(&mut self, progress: &Progress) -> Result<()> {
+    pub(crate) async fn report_dry_run(&mut self, progress: &Progress) -> Result<()> {
         let mut parts = std::mem::take(&mut self.parts);
         for part in &mut parts {
             // Ignore errors. Without the live objects, the summary only omits the restarts.

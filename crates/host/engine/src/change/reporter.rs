@@ -44,7 +44,7 @@ impl<'a> ApplyReporter<'a> {
     }
 
     /// Delivers the updated files to the running pods immediately. If that fails, the kubelet delivers them within 90 seconds.
-    pub async fn deliver_files(&self) {
+    pub(crate) async fn deliver_files(&self) {
         let (plan, updated) = (&*self.rollout.plan, self.updated_files.take());
         for part in plan.parts.iter().filter(|_| !plan.request.is_scheduled) {
             let changed: Vec<_> = updated
@@ -136,7 +136,7 @@ impl Hooks for ApplyReporter<'_> {
                 Box::pin(plan.wait_for_turn(&nodes, plan.request.options.timeout, progress))
                     .await?;
                 let lost = Box::pin(plan.lost_by_restart(|id| id == member)).await?;
-                lost.map_or(Ok(()), |step| plan.request.intent.check_copies(&step))
+                lost.map_or(Ok(()), |step| plan.request.consent.check_copies(&step))
             };
             turn.await.map_err(|error| match error {
                 crate::Error::Cluster(error) => error,

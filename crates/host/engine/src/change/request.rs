@@ -150,8 +150,8 @@ pub struct ResolvedRequest {
     pub(super) permissions: Grants,
     pub(super) consents: Consents,
     pub(super) hook_timeout: Option<Duration>,
-    /// A copy of [`Engine::intent`].
-    pub(super) intent: crate::Intent,
+    /// A copy of [`Engine::consent`].
+    pub(super) consent: crate::Consent,
     /// True if a scheduled task runs this request. The request then applies only the Kubernetes kinds that the task's RBAC Role may
     /// write.
     pub(super) is_scheduled: bool,
@@ -231,7 +231,7 @@ impl ResolvedRequest {
             entropy,
             runtime,
             hook_timeout: engine.hook_timeout,
-            intent: engine.intent.clone(),
+            consent: engine.consent.clone(),
             is_scheduled: engine.is_scheduled,
             scaled: None,
             command: RevisionCommand {

@@ -234,7 +234,7 @@ impl<'a> Rollout<'a> {
     }
 
     /// Applies the objects, and prunes the objects that are no longer part of the chain.
-    pub async fn apply_and_prune(&self, is_repeated: bool) -> Result<()> {
+    pub(crate) async fn apply_and_prune(&self, is_repeated: bool) -> Result<()> {
         let plan = &*self.plan;
         let reporter = ApplyReporter::start(self, is_repeated);
         let applying = async {

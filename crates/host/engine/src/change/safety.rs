@@ -76,11 +76,11 @@ impl Plan {
 
     /// Asks the data-loss guard to approve an irreversible step of this plan. In a dry run, the user is not prompted.
     pub(super) async fn guard(&self, step: Step, progress: &Progress) -> Result<()> {
-        let intent = &self.request.intent;
+        let consent = &self.request.consent;
         if self.request.options.dry_run {
-            return intent.preview(&step, progress);
+            return consent.preview(&step, progress);
         }
-        Box::pin(intent.guard(step, progress)).await
+        Box::pin(consent.guard(step, progress)).await
     }
 
     /// Refuses to restart or pause a node if its Kubernetes node is down, or if its new pod could not rejoin the network.

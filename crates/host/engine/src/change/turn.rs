@@ -12,7 +12,7 @@ use crate::{Progress, Result};
 impl Plan {
     /// Returns the ID of the next node to stop, chosen from the IDs in `waiting`. If `returned` is given, it is the ID of a node
     /// that has just restarted. The function then first waits until that node passes its health check.
-    pub async fn next_to_stop(
+    pub(crate) async fn next_to_stop(
         &self,
         waiting: &BTreeSet<String>,
         returned: Option<&str>,

@@ -19,7 +19,7 @@ use crate::stored::chain_context::connect_clusters;
 use crate::transaction::{edit_head, exclusive};
 use crate::{Engine, Progress, Result};
 
-/// Builds the confirmation step for purging an add-on's data. Pass the result to [`Intent::guard`](crate::Intent::guard). `objects`
+/// Builds the confirmation step for purging an add-on's data. Pass the result to [`Consent::guard`](crate::Consent::guard). `objects`
 /// is the result of [`Engine::addon_data`].
 pub fn addon_purge(addon: &str, objects: &[ObjectId]) -> Step {
     let effects = objects.iter().map(|id| format!("deletes {id}"));
@@ -51,7 +51,7 @@ impl Engine {
                 .await?;
             let found = self.find_addon_data(&home, chain, addon).await?;
             let objects: Vec<_> = found.iter().map(|(_, id, _)| id.clone()).collect();
-            self.intent
+            self.consent
                 .preview(&addon_purge(addon, &objects), progress)?;
             let (keys, volumes): (Vec<_>, Vec<_>) = found
                 .into_iter()

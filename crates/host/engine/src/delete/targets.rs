@@ -45,7 +45,7 @@ impl Targets {
     }
 
     /// Reads which objects the stored revisions have applied.
-    pub async fn read_inventory(&mut self, head: &Head) -> Result<()> {
+    pub(crate) async fn read_inventory(&mut self, head: &Head) -> Result<()> {
         let mut inventory = Inventory::new();
         for number in self.store.list_revisions().await? {
             inventory.extend(self.store.read_revision(number).await?.inventory);
@@ -64,7 +64,7 @@ impl Targets {
     }
 
     /// The plan for each cluster. The primary cluster is first.
-    pub fn plans(&self) -> Vec<(&Connection, DeletePlan<'_>)> {
+    pub(crate) fn plans(&self) -> Vec<(&Connection, DeletePlan<'_>)> {
         let mut plans = Vec::new();
         for ((cluster, connection), namespaces) in self.clusters.all().zip(&self.namespaces) {
             let plan = DeletePlan {
@@ -84,7 +84,7 @@ impl Targets {
 
     /// Returns each namespace of the chain, together with its cluster's name and connection. The primary namespace comes last, because its
     /// records are needed to find the other namespaces.
-    pub fn record_namespaces(&self) -> Vec<(&str, &Connection, &str)> {
+    pub(crate) fn record_namespaces(&self) -> Vec<(&str, &Connection, &str)> {
         let mut places = Vec::new();
         for (connection, plan) in self.plans().into_iter().rev() {
             for namespace in plan.namespaces {

@@ -48,7 +48,6 @@ pub(crate) struct Signs {
 }
 
 /// Why a chain cannot commit.
-#[doc(hidden)]
 pub struct Halt {
     /// The chain's name.
     pub chain: String,
@@ -62,7 +61,6 @@ pub struct Halt {
 impl Engine {
     /// Explains why the chain is halted after a command has changed it. Call this after the command has ended, and pass the
     /// command's error, if any. Returns `None` if the chain can commit transactions, or if that is unknown.
-    #[doc(hidden)]
     pub async fn explain_halt(
         &mut self,
         error: Option<&(dyn std::error::Error + 'static)>,

@@ -30,7 +30,7 @@ impl NodePorts {
     }
 
     /// Returns the ports of live Services. `home` is the chain's primary namespace.
-    pub fn of_services(services: &Services, home: &str) -> Self {
+    pub(crate) fn of_services(services: &Services, home: &str) -> Self {
         let all = services
             .iter()
             .map(|(id, service)| (key(id, home), external_ports(service)));
@@ -62,7 +62,7 @@ fn key(id: &ObjectId, home: &str) -> String {
 }
 
 /// Lists the Services in the namespaces of a chain's nodes.
-pub async fn live_services(clusters: &Clusters, head: &Head) -> Result<Services> {
+pub(crate) async fn live_services(clusters: &Clusters, head: &Head) -> Result<Services> {
     let mut services = Services::new();
     for (cluster, connection) in clusters.all() {
         let nodes = head

@@ -151,7 +151,7 @@ fn digest(value: &impl Serialize) -> String {
 
 /// Returns whether other parties may be using the chain's external addresses. Earlier releases did not record exports. So a chain
 /// without an export record counts as published if it has other parties.
-pub fn is_published(head: &Head, public: &PublicData) -> bool {
+pub(crate) fn is_published(head: &Head, public: &PublicData) -> bool {
     let nodes = public.parties.values().flat_map(|party| &party.subjects);
     let mut addresses = nodes.flat_map(|node| &node.endpoints);
     head.parsed_mark("chain", PUBLISHED) == Some(true)

@@ -31,12 +31,12 @@ impl Copies {
     }
 
     /// Records that the step destroys the last copy of some data, such as a key. `what` describes that data.
-    pub fn add_last(&mut self, what: String) {
+    pub(crate) fn add_last(&mut self, what: String) {
         self.0.insert(what, Vec::new());
     }
 
     /// Returns the ledgers without another copy.
-    pub fn unseen(&self) -> Vec<&str> {
+    pub(crate) fn unseen(&self) -> Vec<&str> {
         let unseen = self.0.iter().filter(|(_, copies)| copies.is_empty());
         unseen.map(|(ledger, _)| ledger.as_str()).collect()
     }
@@ -112,7 +112,7 @@ impl Holders {
 
     /// Like [`Self::observe`], but a node counts as a copy only if it has the newest blocks. Use this only if the nodes that will
     /// lose their data are not on a fork.
-    pub async fn up_to_date(chain: &ChainContext) -> Result<Self> {
+    pub(crate) async fn up_to_date(chain: &ChainContext) -> Result<Self> {
         // Query the heights twice, and take the newest heights from the first round. The nodes answer at different times. Within a
         // single round, a node that answers early would seem to lag behind.
         let mut newest = Heights::new();

@@ -8,13 +8,13 @@ use super::*;
 use crate::network_view::tests::view_of;
 use crate::{Error, Event};
 
-fn intent(yes: bool, allow_data_loss: bool, answer: Option<Answer>) -> Intent {
-    let confirm = answer.map(|answer| -> crate::intent::Confirm { Arc::new(move |_| Ok(answer)) });
-    Intent {
+fn consent(yes: bool, allow_data_loss: bool, answer: Option<Answer>) -> Consent {
+    let confirm = answer.map(|answer| -> crate::consent::Confirm { Arc::new(move |_| Ok(answer)) });
+    Consent {
         yes,
         allow_data_loss,
         confirm,
-        ..Intent::default()
+        ..Consent::default()
     }
 }
 
@@ -22,8 +22,8 @@ fn step() -> Step {
     Step::deletion("the repair of a", vec!["deletes PVC a-data".to_owned()])
 }
 
-async fn result(intent: &Intent, step: Step) -> &'static str {
-    match intent.guard(step, &Progress::default()).await {
+async fn result(consent: &Consent, step: Step) -> &'static str {
+    match consent.guard(step, &Progress::default()).await {
         Ok(()) => "proceeds",
         Err(Error::Guard(Refusal::LastCopy(_))) => "last copy",
         Err(Error::Guard(Refusal::Unconfirmed(_))) => "unconfirmed",
@@ -35,22 +35,25 @@ async fn result(intent: &Intent, step: Step) -> &'static str {
 #[tokio::test]
 async fn each_consent_decides_for_programs_scripts_and_users() {
     let callers = [None, Some(Answer::Unavailable), Some(Answer::No)];
-    for (consent, expected) in [
-        (Consent::Implied, ["proceeds", "proceeds", "proceeds"]),
-        (Consent::Optional, ["proceeds", "proceeds", "declined"]),
+    for (confirmation, expected) in [
+        (Confirmation::Implied, ["proceeds", "proceeds", "proceeds"]),
+        (Confirmation::Optional, ["proceeds", "proceeds", "declined"]),
         (
-            Consent::Required,
+            Confirmation::Required,
             ["unconfirmed", "unconfirmed", "declined"],
         ),
     ] {
-        let step = || Step { consent, ..step() };
+        let step = || Step {
+            confirmation,
+            ..step()
+        };
         for (answer, expected) in callers.into_iter().zip(expected) {
-            let found = result(&intent(false, false, answer), step()).await;
-            assert_eq!(found, expected, "{consent:?} {answer:?}");
-            let confirmed = intent(true, false, answer);
+            let found = result(&consent(false, false, answer), step()).await;
+            assert_eq!(found, expected, "{confirmation:?} {answer:?}");
+            let confirmed = consent(true, false, answer);
             assert_eq!(result(&confirmed, step()).await, "proceeds");
         }
-        let user = intent(false, false, Some(Answer::Yes));
+        let user = consent(false, false, Some(Answer::Yes));
         assert_eq!(result(&user, step()).await, "proceeds");
     }
 }
@@ -61,7 +64,7 @@ async fn the_last_copy_needs_its_own_flag_and_harmless_remedies_come_first() {
         copies: Copies::none(),
         ..step().with_remedy("wait")
     };
-    let confirmed = intent(true, false, Some(Answer::Yes));
+    let confirmed = consent(true, false, Some(Answer::Yes));
     let refusal = confirmed.guard(last(), &Progress::default()).await;
     assert_eq!(
         refusal.unwrap_err().to_string(),
@@ -82,7 +85,7 @@ async fn the_last_copy_needs_its_own_flag_and_harmless_remedies_come_first() {
             received.lock().unwrap().push(finding.message.clone());
         }
     });
-    let allowed = intent(false, true, None);
+    let allowed = consent(false, true, None);
     allowed.guard(last(), &progress).await.unwrap();
     assert_eq!(*warnings.lock().unwrap(), [last().to_string()]);
 }

@@ -49,7 +49,6 @@ pub struct Written {
 
 impl Folder {
     /// Opens an output folder that already contains the chain. Detects whether the secrets are in a separate folder.
-    #[doc(hidden)]
     pub fn with_chain(path: &std::path::Path, chain: &str) -> Self {
         let separate_secrets = OutputFolder::new(path, true)
             .chains()

@@ -119,7 +119,7 @@ impl ObservedLedger {
     }
 
     /// Returns the average time between the remembered blocks, in milliseconds.
-    pub fn block_time_ms(&self) -> Option<u64> {
+    pub(crate) fn block_time_ms(&self) -> Option<u64> {
         let (first, last) = (self.blocks.front()?, self.blocks.back()?);
         let time = last.time_ms.saturating_sub(first.time_ms);
         time.checked_div(last.height.saturating_sub(first.height))

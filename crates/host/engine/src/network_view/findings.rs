@@ -48,7 +48,7 @@ impl NetworkView {
     }
 
     /// Returns the consensus groups that halt after `change`.
-    pub fn lost_quorums(&self, change: &Change) -> Vec<LostQuorum> {
+    pub(crate) fn lost_quorums(&self, change: &Change) -> Vec<LostQuorum> {
         let mut lost = Vec::new();
         for (quorum, shortage) in self.groups_with(Outcome::Halts, change) {
             let stopped = shortage
@@ -77,7 +77,7 @@ impl NetworkView {
     ///
     /// If other parties have caused the loss in any group, reports only such groups. If not, reports the groups in which one of this
     /// party's voters is broken, and adds `hint` to these errors. Nodes without a ready pod are reported elsewhere.
-    pub fn quorum_errors(
+    pub(crate) fn quorum_errors(
         &self,
         is_broken: impl Fn(&str) -> bool,
         hint: Option<&str>,
@@ -94,7 +94,7 @@ impl NetworkView {
     }
 
     /// Returns the warnings about other parties.
-    pub fn party_findings(&self) -> Vec<Finding> {
+    pub(crate) fn party_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (quorum, _) in self.groups_with(Outcome::Unknown, &Change::default()) {
             if self.is_safe_with_other_parties(quorum) {

@@ -123,14 +123,13 @@ fn is_inert(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use chain_runtime::builtin::Code;
     use chain_runtime::contract::Blob;
 
     use super::*;
 
     fn restricted(name: &str, has_folders: bool) -> Report {
         let descriptor = r#"{"name": "brook", "stack": "brook"}"#;
-        let mut plugin = Plugin::built_in(descriptor, "d", Code::Ready(&[])).unwrap();
+        let mut plugin = Plugin::built_in(descriptor, "d", &[]).unwrap();
         plugin.origin = "installed".to_owned();
         let granted = ["file:genesis.json", "file:keys/*"]
             .map(str::to_owned)

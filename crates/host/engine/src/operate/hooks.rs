@@ -151,7 +151,7 @@ impl<S: Store> HookRun<'_, S> {
 
     /// Waits until the chain itself works, which can be later than the moment when its pods are ready. To do so, calls the plugin hook
     /// `ready` for every subject that has this hook.
-    pub async fn wait_until_working(&self) -> Result<(), OperateError> {
+    pub(crate) async fn wait_until_working(&self) -> Result<(), OperateError> {
         for (service, operation) in self.operations(READY) {
             let own = self.prepared.outcome.subjects.iter();
             for subject in own.filter(|own| !own.foreign && own.kind == about(operation)) {
@@ -184,7 +184,7 @@ impl<S: Store> HookRun<'_, S> {
 
     /// Records in the chain's state that a workload (`member`) is about to restart and still needs a health check. If this command is
     /// interrupted, the next command finds this record and runs the check.
-    pub async fn record_restart(&self, member: &ObjectId) -> Result<(), StoreError> {
+    pub(crate) async fn record_restart(&self, member: &ObjectId) -> Result<(), StoreError> {
         match self.subject_of(member) {
             Some(subject) => self.set_gate_due(subject, true).await,
             None => Ok(()),
@@ -200,7 +200,7 @@ impl<S: Store> HookRun<'_, S> {
     }
 
     /// Asks the plugins which of these workloads should restart after all others, such as the current leader. Returns those workloads.
-    pub async fn restarts_last(
+    pub(crate) async fn restarts_last(
         &self,
         members: &[ObjectId],
     ) -> Result<BTreeSet<ObjectId>, OperateError> {
@@ -406,7 +406,7 @@ impl<S: Store> HookRun<'_, S> {
 /// Returns the RBAC permissions on pods that the plugin hooks of these services need during an apply. Hooks forward ports, run commands in
 /// containers, read logs and wait for pods. A stream into a pod starts with an HTTP GET. Depending on the API server, that request needs
 /// `get`, `create` or both.
-pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
+pub(crate) fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     let mut rights = BTreeSet::new();
     // Skip the following plugin hooks, because an apply can succeed without them and so needs no permissions for them. For example, if the
     // nodes cannot be queried, the list of voters is read from the stored state. The result of such a hook can be required only when

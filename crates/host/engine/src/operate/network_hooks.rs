@@ -83,7 +83,7 @@ impl<'a> NetworkHooks<'a> {
     }
 
     /// An executor that reports nothing and cannot change the chain.
-    pub fn quiet_executor(&self) -> ClusterExecutor<'_, ClusterStore> {
+    pub(crate) fn quiet_executor(&self) -> ClusterExecutor<'_, ClusterStore> {
         self.executor(&self.quiet, None)
     }
 
@@ -243,7 +243,7 @@ impl<'a> NetworkHooks<'a> {
     }
 
     /// Returns the merged results of all `backup` hooks.
-    pub async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
+    pub(crate) async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
         Ok(self.backup_rules_and_risks().await?.0.answer)
     }
 
@@ -330,7 +330,7 @@ impl fmt::Display for Lag {
 
 /// Compares a node's block heights (`heights`) with the target heights (`wanted`). Returns the first ledger in which the node is behind.
 /// Ignores ledgers that the node does not have.
-pub fn lag(heights: &Heights, wanted: &Heights) -> Option<Lag> {
+pub(crate) fn lag(heights: &Heights, wanted: &Heights) -> Option<Lag> {
     heights.iter().find_map(|(ledger, &height)| {
         let wanted = *wanted.get(ledger).filter(|wanted| height < **wanted)?;
         let ledger = ledger.clone();
@@ -343,7 +343,7 @@ pub fn lag(heights: &Heights, wanted: &Heights) -> Option<Lag> {
 }
 
 /// Merges `heights` into `greatest`, keeping the greater block height for each ledger.
-pub fn raise(greatest: &mut Heights, heights: &Heights) {
+pub(crate) fn raise(greatest: &mut Heights, heights: &Heights) {
     for (ledger, height) in heights {
         let known = greatest.entry(ledger.clone()).or_default();
         *known = (*known).max(*height);

@@ -190,7 +190,7 @@ impl Engine {
                 format!("operation {}", operation.name),
                 vec![effect.to_owned()],
             );
-            self.intent.guard(step, progress).await?;
+            self.consent.guard(step, progress).await?;
         }
         let mut executor = network.executor(progress, Some(&amender));
         executor.terminal = request.terminal;

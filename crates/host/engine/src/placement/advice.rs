@@ -32,7 +32,7 @@ fn names(needs: &[Need<'_>]) -> String {
 
 /// Returns a finding if stopped nodes put the chain at risk: either one more failure would halt the chain, or the chain already cannot
 /// commit. Returns `None` if the quorum is lost, because a separate error reports that.
-pub fn stopped_nodes(
+pub(crate) fn stopped_nodes(
     layout: &Layout,
     needs: &Needs,
     stopped: &BTreeSet<String>,
@@ -76,7 +76,7 @@ pub fn stopped_nodes(
 
 /// Warns about a quorum that cannot tolerate any failure, even though all its voters run. A chain with a single voter is reported only if
 /// it once had more (`has_shrunk`). A chain that was created with one voter is meant for development.
-pub fn too_few_voters(
+pub(crate) fn too_few_voters(
     needs: &Needs,
     has_shrunk: bool,
     hint: impl FnOnce(&Group) -> String,
@@ -99,7 +99,7 @@ pub fn too_few_voters(
 }
 
 /// Returns how many more voters `quorum` needs to tolerate one failure. Returns `None` if the number of voters does not decide that.
-pub fn missing_voters(quorum: &Group) -> Option<u128> {
+pub(crate) fn missing_voters(quorum: &Group) -> Option<u128> {
     // A plugin may compute a fixed number from the current voters, so assume the strictest rule.
     let rule = match quorum.needed {
         Rule::Number(_) => Rule::MoreThanTwoThirds,
@@ -111,7 +111,7 @@ pub fn missing_voters(quorum: &Group) -> Option<u128> {
 }
 
 /// Returns the hint for a quorum that tolerates no failure.
-pub fn add_voters(chain: &ChainContext, quorum: &Group) -> String {
+pub(crate) fn add_voters(chain: &ChainContext, quorum: &Group) -> String {
     let (name, home, called) = (&chain.head.chain, &chain.resolved.namespace, &quorum.called);
     let missing = missing_voters(quorum);
     let goal = match missing {
@@ -176,7 +176,7 @@ fn at_risk<'a>(layout: &Layout, needs: &'a Needs, level: Level) -> Vec<Need<'a>>
     at_risk.collect()
 }
 
-pub fn has_critical_domain(layout: &Layout, needs: &Needs) -> bool {
+pub(crate) fn has_critical_domain(layout: &Layout, needs: &Needs) -> bool {
     [Level::Host, Level::Zone]
         .into_iter()
         .any(|level| !at_risk(layout, needs, level).is_empty())

@@ -37,7 +37,10 @@ pub(crate) struct FirstPlacement<'a> {
 impl FirstPlacement<'_> {
     /// Binds the volumes of new nodes in different failure domains. Handles only the workloads for which spreading is required, and fails
     /// if they cannot be spread. If the user may not create the placeholder pods, only warns.
-    pub async fn of_new_nodes(&self, workloads: &[Workload<'_>]) -> Result<(), ClusterError> {
+    pub(crate) async fn of_new_nodes(
+        &self,
+        workloads: &[Workload<'_>],
+    ) -> Result<(), ClusterError> {
         let mut strict = workloads.to_vec();
         strict.retain(|(_, workload)| required_key(workload).is_some());
         let places: BTreeSet<_> = strict
@@ -67,7 +70,10 @@ impl FirstPlacement<'_> {
 
     /// Binds the volumes of all restored nodes, in different failure domains if possible. If the volumes cannot be spread, only warns,
     /// because the user may be restoring the chain after losing a zone.
-    pub async fn of_restored_nodes(&self, workloads: &[Workload<'_>]) -> Result<(), ClusterError> {
+    pub(crate) async fn of_restored_nodes(
+        &self,
+        workloads: &[Workload<'_>],
+    ) -> Result<(), ClusterError> {
         let mut is_strict = workloads
             .iter()
             .any(|(_, workload)| required_key(workload).is_some());
@@ -170,6 +176,6 @@ impl FirstPlacement<'_> {
                 .emit(ChangeEvent::WaitingForObject { id, reason });
         };
         let across = required_key(workload).filter(|_| is_strict);
-        volume_pod::place_with(&self.connection(id)?, pod, across, self.timeout, waiting).await
+        volume_pod::place(&self.connection(id)?, pod, across, self.timeout, waiting).await
     }
 }

@@ -122,7 +122,7 @@ impl Layout {
     }
 
     /// Returns the Kubernetes nodes on which the member's pod can be scheduled, based on their labels and taints.
-    pub fn usable_hosts<'a>(
+    pub(crate) fn usable_hosts<'a>(
         &'a self,
         member: &'a Member,
     ) -> impl Iterator<Item = (&'a String, &'a Host)> {
@@ -135,7 +135,7 @@ impl Layout {
 
     /// Picks the next pod to move in order to spread the pods more evenly. Prefers the pod that shares its zone and Kubernetes node with
     /// the most other pods of its group. Returns the member's ID and the target Kubernetes node, or `None` if no move helps.
-    pub fn next_move(
+    pub(crate) fn next_move(
         &self,
         freedom: Freedom,
         except: &BTreeSet<String>,

@@ -116,13 +116,13 @@ async fn review(
             || !claims.all(|claim| request.operator.allows_deletion(claim))
     };
     if !request.dry_run && found.iter().any(lacks_consent) {
-        advice.has_other_copy = step.copies.unseen().is_empty() || engine.intent.allow_data_loss;
+        advice.has_other_copy = step.copies.unseen().is_empty() || engine.consent.allow_data_loss;
         advice.is_repair = true;
         let (chain, problems) = (name.clone(), advice.findings(&found, name, home));
         return Err(OperationError::Unhealthy { chain, problems })
             .context("the repair needs a confirmation");
     } else if !request.dry_run {
-        engine.intent.check_copies(&step)?;
+        engine.consent.check_copies(&step)?;
     }
     for (node, outage) in outages {
         let Some(repair) = repairs
@@ -142,10 +142,10 @@ async fn review(
         return Ok(());
     }
     super::guard(engine, request, step.clone(), progress).await?;
-    if !request.dry_run && !engine.intent.yes && !lost.is_empty() {
+    if !request.dry_run && !engine.consent.yes && !lost.is_empty() {
         // Check again that other nodes still have the ledger. Their copies may have been lost while the user was reading the plan.
         step.copies = Holders::observe(chain).await?.without(&lost);
-        engine.intent.check_copies(&step)?;
+        engine.consent.check_copies(&step)?;
     }
     Ok(())
 }

@@ -35,7 +35,6 @@ const BINARY: &str = "application/octet-stream";
 /// A key Secret cannot be recreated.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot recreate secret/{}: {reason}{HINT}if you have a backup, run: {}{HINT}{remedy}", .lost.name, suggest!("restore", "FILE", "-i", "KEY_FILE"))]
-#[doc(hidden)]
 pub struct Unrecoverable {
     lost: Box<LostVault>,
     reason: String,

@@ -14,7 +14,7 @@ use super::discard::Volume;
 use super::{RepairError, Request};
 use crate::backup::volumes::{self, remove_left_pods};
 use crate::change::{Options, with_descendants};
-use crate::guard::{Consent, Holders, Step};
+use crate::guard::{Confirmation, Holders, Step};
 use crate::operate::cluster_executor::{Amend, Amendment, NodeStep};
 use crate::stop::changed;
 use crate::stored::ChainContext;
@@ -234,7 +234,7 @@ impl NodeSteps<'_> {
             effects.collect(),
         );
         if !copies.unseen().is_empty() {
-            step.consent = Consent::Required;
+            step.confirmation = Confirmation::Required;
             step.remedies.push(
                 "if another node has the ledger, start that node first; otherwise take a backup"
                     .to_owned(),
@@ -290,7 +290,7 @@ impl NodeSteps<'_> {
                     Some(keep) => volume.discard_tail(paths, keep).await?,
                     None => {
                         volume
-                            .discard(paths, chain, self.engine.intent.allow_data_loss)
+                            .discard(paths, chain, self.engine.consent.allow_data_loss)
                             .await?;
                     }
                 }

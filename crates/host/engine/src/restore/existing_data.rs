@@ -53,7 +53,7 @@ pub(super) async fn keeps(
         let found = content(&node.connection.client, pod, &directory).await;
         let owner = match found.context(format!("cannot restore {directory} of {}", node.name))? {
             Content::Chain(uid) if uid != head.uid => "another chain",
-            Content::Chain(_) if engine.intent.allow_data_loss => "this chain",
+            Content::Chain(_) if engine.consent.allow_data_loss => "this chain",
             Content::Chain(_) => {
                 progress.emit(BackupEvent::DataKept(&node.name));
                 return Ok(true);
@@ -66,7 +66,7 @@ pub(super) async fn keeps(
         step.copies.add_last(format!("the data in {directory}"));
     }
     if !step.effects.is_empty() {
-        engine.intent.guard(step, progress).await?;
+        engine.consent.guard(step, progress).await?;
     }
     let recording = edit_journal(&chain.store, |journal| {
         journal.untouched.remove(&node.id);

@@ -26,7 +26,6 @@ const MAX_CONCURRENT: usize = 4;
      again{HINT}to restore the chain with these nodes stopped, add -y",
     LINE.before_each("  ", .0)
 )]
-#[doc(hidden)]
 pub struct UnreachableKeys(Vec<String>);
 
 /// Warns if the chain has private keys that exist only in an external store. Backups do not contain these keys.
@@ -92,7 +91,7 @@ pub(super) async fn check(
         .map(|(key, problem)| (key.subject.clone(), format!("{key}: {problem}")))
         .unzip();
     if !lines.is_empty() {
-        if !engine.intent.yes {
+        if !engine.consent.yes {
             return Err(UnreachableKeys(lines).into());
         }
         let message = compose!(

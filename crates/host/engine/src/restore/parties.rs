@@ -141,13 +141,13 @@ impl Starter<'_> {
     /// Returns whether the user accepts that the other parties' newer blocks are lost. If so, the restore skips the comparison of block
     /// heights.
     pub(super) async fn accepts_data_loss(&self) -> Result<bool> {
-        let intent = &self.engine.intent;
-        if intent.allow_data_loss {
+        let consent = &self.engine.consent;
+        if consent.allow_data_loss {
             let effect = "replaces all blocks that the network has committed since the backup";
             let step = Step::deletion("starting the restored voters", vec![effect.to_owned()]);
-            intent.guard(step, self.progress).await?;
+            consent.guard(step, self.progress).await?;
         }
-        Ok(intent.allow_data_loss)
+        Ok(consent.allow_data_loss)
     }
 
     /// Returns the consensus groups and their voters at the time of the backup. Uses the chain's stored list of voters only if the backup

@@ -202,5 +202,5 @@ pub(super) async fn guard_newer_blocks(
     }
     step.copies
         .add_last("the blocks that were committed after the backup".to_owned());
-    engine.intent.guard(step, progress).await
+    engine.consent.guard(step, progress).await
 }

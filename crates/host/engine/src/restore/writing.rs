@@ -158,8 +158,11 @@ async fn plan_lost_nodes(
     let mut partial = chain.head.journal().partial.unwrap_or_default();
     if partial.lost.is_empty() && plan.stage != Stage::Starting {
         let lacks_objects;
-        (partial, lacks_objects) =
-            Box::pin(survivors::lost_nodes(&chain, engine.intent.allow_data_loss)).await?;
+        (partial, lacks_objects) = Box::pin(survivors::lost_nodes(
+            &chain,
+            engine.consent.allow_data_loss,
+        ))
+        .await?;
         if plan.stage == Stage::Exists && !lacks_objects {
             return Ok(false);
         }

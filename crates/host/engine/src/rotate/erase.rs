@@ -108,7 +108,6 @@ struct Eraser<'a, S> {
 impl Engine {
     /// Erases the chain's stored copy of a private key that is now kept externally. Returns the key's name, and whether a stored copy was
     /// found.
-    #[doc(hidden)]
     pub async fn erase_key(
         &self,
         chain: &ChainContext,
@@ -187,11 +186,11 @@ impl<S: Store> Eraser<'_, S> {
             if self.request.dry_run {
                 return self
                     .engine
-                    .intent
+                    .consent
                     .preview(&step, self.progress)
                     .map(|()| true);
             }
-            self.engine.intent.guard(step, self.progress).await?;
+            self.engine.consent.guard(step, self.progress).await?;
             let pods = self.mounting_pods(&contents).await?;
             Box::pin(self.move_other_items(&contents)).await?;
             contents = self.read().await?;

@@ -23,12 +23,12 @@ pub(super) async fn next_key(
     engine: &Engine,
     chain: &ChainContext,
     subject: &Subject,
+    given: &[(String, String)],
     rotation: &mut Rotation,
 ) -> Result<Option<NextKey>> {
     let (name, key) = (subject.name.clone(), rotation.key.clone());
     let is_unfinished = chain.head.journal().rotations.contains_key(&subject.id);
     let stored = chain.head.next_key(&subject.id).filter(|_| is_unfinished);
-    let given = &engine.intent.key_options;
     if given.is_empty() {
         let current =
             external_keys::find(&chain.public, &subject.id, &key).filter(|_| !is_unfinished);

@@ -36,7 +36,7 @@ impl<'a> Series<'a> {
     }
 
     /// Deletes the incomplete backup files that remain after a backup process was killed.
-    pub fn delete_partial(&self, progress: &Progress) {
+    pub(crate) fn delete_partial(&self, progress: &Progress) {
         delete(self.list(".part", progress), progress);
     }
 

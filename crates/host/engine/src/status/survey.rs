@@ -109,7 +109,7 @@ impl Observation {
 
     /// Returns a view of the network at low cost. Queries the nodes if the chain is small. Also queries them if other parties are involved,
     /// because no Kubernetes object shows the state of those parties. In all other cases, uses the stored view.
-    pub async fn quick(
+    pub(crate) async fn quick(
         chain: &ChainContext,
         status: &ChainStatus,
         recorded: NetworkView,

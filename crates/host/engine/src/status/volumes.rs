@@ -160,7 +160,7 @@ fn growth_hint(
 }
 
 /// Returns a single warning that lists all PVCs with a pending expansion. The capacity of such a PVC is less than its requested size.
-pub fn pending_expansion(chain: &ChainContext, nodes: &[LiveNode<'_>]) -> Option<Finding> {
+pub(crate) fn pending_expansion(chain: &ChainContext, nodes: &[LiveNode<'_>]) -> Option<Finding> {
     let claims: Vec<&Value> = nodes
         .iter()
         .flat_map(|node| &node.claims)
@@ -184,7 +184,7 @@ pub fn pending_expansion(chain: &ChainContext, nodes: &[LiveNode<'_>]) -> Option
 }
 
 /// Waits until the PVCs of all running nodes have their requested size.
-pub async fn wait_for_expansion(
+pub(crate) async fn wait_for_expansion(
     chain: &ChainContext,
     timeout: Duration,
     progress: &Progress,

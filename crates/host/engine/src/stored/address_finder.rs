@@ -85,7 +85,7 @@ impl<'a> AddressFinder<'a> {
 
     /// Returns the address at which other parties can reach a port. If the port is exposed through a `NodePort` Service, the argument
     /// `host` sets the host part of the address.
-    pub fn for_parties(
+    pub(crate) fn for_parties(
         &self,
         subject: &Subject,
         endpoint: &Endpoint,
@@ -128,7 +128,7 @@ impl<'a> AddressFinder<'a> {
 
     /// Returns a copy of the chain's subjects, such as its nodes. In the copy, each of this party's endpoints has the address that clients
     /// outside the cluster must use.
-    pub fn subjects_for_clients(&self) -> Vec<Subject> {
+    pub(crate) fn subjects_for_clients(&self) -> Vec<Subject> {
         let mut subjects = self.subjects.to_vec();
         for subject in subjects.iter_mut().filter(|subject| !subject.foreign) {
             let found: Vec<Option<String>> = subject

@@ -11,7 +11,7 @@ use chain_runtime::Plugin;
 use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
 
 /// Warns about each of the chain's plugin files that overrides a built-in plugin.
-pub fn warn_of_overrides(resolved: &Resolved, progress: &Progress) {
+pub(crate) fn warn_of_overrides(resolved: &Resolved, progress: &Progress) {
     for plugin in files(resolved).filter(|plugin| plugin.replaces.is_some()) {
         let (path, plugin) = (&plugin.origin, plugin.name());
         progress.emit(StoredEvent::BuiltInOverridden { plugin, path });
@@ -19,7 +19,7 @@ pub fn warn_of_overrides(resolved: &Resolved, progress: &Progress) {
 }
 
 /// Saves a copy of each of the chain's plugin files, so that later commands do not need the file's path. Warns if a copy cannot be written.
-pub fn keep_copies(resolved: &Resolved, progress: &Progress) {
+pub(crate) fn keep_copies(resolved: &Resolved, progress: &Progress) {
     // Save no copies if the user has no home directory. Such a user must pass the plugin's path to every command.
     let Ok(installed) = InstalledPlugins::of_user() else {
         return;

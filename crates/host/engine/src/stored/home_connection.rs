@@ -83,7 +83,7 @@ pub fn note_home(home_reference: &HomeReference, progress: &Progress) {
 /// returns the same connection and `None`.
 ///
 /// Fails if the primary namespace is in another cluster or is unreadable.
-pub async fn follow_reference(
+pub(crate) async fn follow_reference(
     connection: Connection,
     name: &str,
     progress: &Progress,

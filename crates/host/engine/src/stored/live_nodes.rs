@@ -105,7 +105,11 @@ pub async fn outages<'a>(
 
 /// Fails if any pod is affected by a failed Kubernetes node, which means that `outages` is not empty. The error suggests a fix. Without
 /// this check, a command would wait for pods that can neither stop nor start.
-pub fn refuse_outages(chain: &str, home: &str, outages: &[&Outage]) -> Result<(), OperationError> {
+pub(crate) fn refuse_outages(
+    chain: &str,
+    home: &str,
+    outages: &[&Outage],
+) -> Result<(), OperationError> {
     let problems = outage::findings(outages, chain, home);
     if problems.is_empty() {
         Ok(())

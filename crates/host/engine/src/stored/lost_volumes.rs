@@ -18,7 +18,7 @@ const CLAIM: &str = "PersistentVolumeClaim";
 pub type LostVolumes = BTreeMap<String, BTreeSet<String>>;
 
 /// Whether nodes of this kind need `repair` after they lose a volume.
-pub fn needs_repair(services: &[ResolvedService], kind: &str) -> bool {
+pub(crate) fn needs_repair(services: &[ResolvedService], kind: &str) -> bool {
     hooks(services, REPAIR).any(|(_, operation)| {
         about(operation) == kind && operation.args.pointer("/properties/lostVolumes").is_some()
     })

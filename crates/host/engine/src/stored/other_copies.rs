@@ -201,7 +201,7 @@ impl<'a> CopySearch<'a> {
 
     /// Updates the chain's list of the places where its backups were restored. Removes each place in which the restored copy can no longer
     /// be found.
-    pub async fn forget_missing(
+    pub(crate) async fn forget_missing(
         &self,
         head: &Head,
         store: &ClusterStore,
@@ -223,7 +223,7 @@ impl<'a> CopySearch<'a> {
     /// cannot list.
     ///
     /// Fails if another copy is running. Also fails if a backup of this chain was restored elsewhere and that copy cannot be checked.
-    pub async fn check_start(&self, head: &Head, progress: &Progress) -> Result<()> {
+    pub(crate) async fn check_start(&self, head: &Head, progress: &Progress) -> Result<()> {
         let chain = self.chain;
         let mut copies = self.in_cluster().await?;
         let recorded = head.other_copies::<Origin>();

@@ -127,7 +127,7 @@ impl Member {
     }
 
     /// Moves the node back: stops the chain's workload, and starts the other deployment tool's workload.
-    pub async fn give_back(
+    pub(crate) async fn give_back(
         &self,
         engine: &Engine,
         stored: &ChainContext,

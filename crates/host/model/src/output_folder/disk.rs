@@ -65,7 +65,7 @@ impl Disk {
     }
 
     /// Like [`Disk::open`], but fails if the last component of the path is a symbolic link.
-    pub fn open_without_link(path: &Path) -> Result<Self, FileError> {
+    pub(crate) fn open_without_link(path: &Path) -> Result<Self, FileError> {
         if path.is_symlink() {
             return Err(FileError::new(path.to_owned(), not_a_folder()));
         }
@@ -73,7 +73,7 @@ impl Disk {
     }
 
     /// Opens a subfolder for state, or the folder itself for ".". Missing folders are created with mode 0700.
-    pub fn state_folder(&self, path: &str) -> Result<Self, FileError> {
+    pub(crate) fn state_folder(&self, path: &str) -> Result<Self, FileError> {
         self.check_folders([Path::new(path)], Some(0o700))?;
         Ok(Self {
             root: self.root.open_dir(path).map_err(self.failed(path))?,
@@ -356,7 +356,7 @@ fn folder_of<'a>(file: &'a File<'_>) -> Option<&'a Path> {
 }
 
 /// Returns the relative path to store in a symbolic link. For example, a link at `a/link` to the target `b/file` stores `../b/file`.
-pub fn link_text(path: &str, target: &str) -> String {
+pub(crate) fn link_text(path: &str, target: &str) -> String {
     "../".repeat(path.matches('/').count()) + target
 }
 

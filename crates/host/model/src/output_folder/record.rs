@@ -175,7 +175,7 @@ impl Record {
 
     /// Removes the obsolete files of one group (`part`) from the list of written files. Returns the obsolete files that still exist on
     /// disk. Files that may contain private keys stay in the list.
-    pub fn take_obsolete(&mut self, part: Part<'_>) -> Vec<Obsolete> {
+    pub(crate) fn take_obsolete(&mut self, part: Part<'_>) -> Vec<Obsolete> {
         let mut all = std::mem::take(&mut self.entries);
         if let Part::GitOps { unrecorded } = part {
             for (key, entry) in entries(unrecorded, false) {

@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use schemars::{JsonSchema, Schema};
+use schemars::JsonSchema;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
-use super::{Expose, Placement, Service, Storage, env};
+use super::{Placement, Service, Storage};
 
 /// The maximum number of add-ons in one chain.
 pub const MAX_ADDONS: usize = 64;
@@ -22,7 +22,6 @@ pub const MAX_NAME: usize = 20;
 /// A plugin that runs beside the stack's nodes and fills none of the stack's roles.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields, remote = "Self")]
-#[schemars(transform = env::extend_schema)]
 pub struct Addon {
     /// name of the add-on in this chain; defaults to the plugin's name
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,13 +43,18 @@ pub struct Addon {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(example = json!({"NAME": "mirror.example/tool:v1"}))]
     pub images: BTreeMap<String, String>,
-    // This field also stores the `env` variables; see `env::split`. The alias exists only so that the error about an unknown field lists
-    // `env` as a valid key.
     /// resource requests and limits of the main container; defaults to the plugin's values
-    #[serde(alias = "env", skip_serializing_if = "Value::is_null")]
+    #[serde(skip_serializing_if = "Value::is_null")]
     #[schemars(example = json!({"requests": {"cpu": "500m", "memory": "1Gi"}, "limits": {"memory": "2Gi"}}))]
     #[schemars(schema_with = "super::schema::resources")]
     pub resources: Value,
+    /// additional environment variables of the main container
+    #[serde(
+        skip_serializing_if = "Vec::is_empty",
+        deserialize_with = "super::env::deserialize"
+    )]
+    #[schemars(schema_with = "super::env::schema")]
+    pub env: Vec<Value>,
     /// identity whose connection settings the add-on receives; defaults to an ordinary user or account
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(example = &"NAME")]
@@ -65,25 +69,26 @@ pub struct Addon {
     pub placement: Placement,
     /// access to the add-on from outside the cluster
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(example = json!({"type": "LoadBalancer"}), transform = describe_expose)]
-    pub expose: Expose,
+    #[schemars(example = json!({"type": "LoadBalancer"}))]
+    pub expose: AddonExpose,
 }
 
-/// Adapts the description of `expose`, because the defaults of an add-on differ from the chain's.
-fn describe_expose(schema: &mut Schema) {
-    let mut describe = |key: &str, text: &str| {
-        if let Some(description) = schema.pointer_mut(&format!("/properties/{key}/description")) {
-            *description = text.into();
-        }
-    };
-    describe(
-        "type",
-        "type of a second Service with the add-on's client ports; by default, the add-on is not exposed",
-    );
-    describe(
-        "port",
-        "first NodePort of the add-on; by default, Kubernetes assigns the ports",
-    );
+/// The access to an add-on from outside the cluster.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub struct AddonExpose {
+    /// type of a second Service with the add-on's client ports; by default, the add-on is not exposed
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"LoadBalancer", extend("enum" = ["ClusterIP", "NodePort", "LoadBalancer"]))]
+    pub kind: Option<String>,
+    /// first NodePort of the add-on; by default, Kubernetes assigns the ports
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = 30004, range(min = 1))]
+    pub port: Option<u16>,
+    /// annotations to add to the external Services
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"example.com/internal": "true"}))]
+    pub annotations: BTreeMap<String, String>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -111,16 +116,14 @@ impl Addon {
             image: self.image.clone(),
             images: self.images.clone(),
             resources: self.resources.clone(),
+            env: self.env.clone(),
         }
     }
 }
 
 impl Serialize for Addon {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        if env::split(&self.resources).1.is_empty() {
-            return Self::serialize(self, to);
-        }
-        env::serialize(Self::serialize(self, serde_json::value::Serializer), to)
+        Self::serialize(self, to)
     }
 }
 
@@ -143,9 +146,7 @@ impl<'de> Deserialize<'de> for Addon {
             }
 
             fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Addon, A::Error> {
-                let mut map = env::WithoutEnv::new(map);
-                let mut addon = Addon::deserialize(MapAccessDeserializer::new(&mut map))?;
-                map.add_to(&mut addon.resources).map(|()| addon)
+                Addon::deserialize(MapAccessDeserializer::new(map))
             }
         }
         from.deserialize_any(AddonVisitor)

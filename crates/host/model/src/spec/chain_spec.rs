@@ -9,15 +9,26 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use super::Addon;
 pub use super::placement::{Placement, Spread};
 use super::platform::{Platform, Routes};
 use super::schema::{NameOr, by_kind};
+use super::{Addon, Expose};
 
 /// The `apiVersion` of chain.yaml.
 pub const API_VERSION: &str = "chain.dev/v1alpha1";
 /// The maximum number of nodes in a chain.
 pub const MAX_NODES: usize = 10_000;
+
+/// The keys of [`ChainSpec`] that a stack may also declare, because they are newer than the contract. List every new key here.
+pub const SHARED_KEYS: [&str; 7] = [
+    "addons",
+    "connectSecrets",
+    "nodeClaims",
+    "platform",
+    "plugins",
+    "routes",
+    "schedules",
+];
 
 /// The top level of chain.yaml.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -123,8 +134,7 @@ pub struct ChainSpec {
     pub storage: Storage,
     /// access to the chain from outside the cluster
     #[serde(default, skip_serializing_if = "is_default")]
-    #[serde(deserialize_with = "super::expose::deserialize")]
-    #[schemars(example = json!({"type": "NodePort", "port": 30004}), transform = super::expose::extend_schema)]
+    #[schemars(example = json!({"type": "NodePort", "port": 30004}))]
     pub expose: Expose,
     /// objects that replace the Ingresses of the chain
     #[serde(default, skip_serializing_if = "is_default")]
@@ -167,9 +177,14 @@ pub struct ChainSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(example = json!([{"target": {"kind": "StatefulSet"}, "patch": {"metadata": {"annotations": {"example.com/tier": "gold"}}}}]))]
     pub patches: Vec<Patch>,
-    /// The newer settings, and which keys belong to the stack although the host has them too.
+    /// existing PVCs by node name; each node uses the root of its PVC as its own volume, and a purge keeps that PVC
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(alias = "chain.dev/nodeClaims")]
+    #[schemars(example = json!({"node0": "data-besu-node-validator-1-0"}))]
+    pub node_claims: BTreeMap<String, String>,
+    /// Where the keys and values come from.
     #[serde(skip)]
-    pub shared: super::shared_keys::SharedKeys,
+    pub origins: super::origin::Origins,
     /// The values of the keys that the stack's kinds declare, such as `orgs`.
     #[serde(flatten)]
     #[schemars(skip)]
@@ -302,7 +317,7 @@ pub enum Services {
     deny_unknown_fields,
     remote = "Self"
 )]
-#[schemars(rename = "Service", transform = super::env::extend_schema)]
+#[schemars(rename = "Service")]
 pub struct Service {
     /// instance name, for a role with several services; defaults to the role name
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -324,13 +339,18 @@ pub struct Service {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(example = json!({"NAME": "mirror.example/tool:v1"}))]
     pub images: BTreeMap<String, String>,
-    // This field also stores the `env` variables; see `env::split`. The alias exists only so that the error about an unknown field lists
-    // `env` as a valid key.
     /// resource requests and limits of the main container; defaults to the plugin's values
-    #[serde(alias = "env", skip_serializing_if = "Value::is_null")]
+    #[serde(skip_serializing_if = "Value::is_null")]
     #[schemars(example = json!({"requests": {"cpu": "500m", "memory": "1Gi"}, "limits": {"memory": "2Gi"}}))]
     #[schemars(schema_with = "super::schema::resources")]
     pub resources: Value,
+    /// additional environment variables of the main container
+    #[serde(
+        skip_serializing_if = "Vec::is_empty",
+        deserialize_with = "super::env::deserialize"
+    )]
+    #[schemars(schema_with = "super::env::schema")]
+    pub env: Vec<Value>,
 }
 
 /// A plugin that is not built in.
@@ -387,24 +407,6 @@ pub struct Storage {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(skip)]
     pub by_kind: BTreeMap<String, Storage>,
-}
-
-/// The settings for access from outside the cluster.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
-pub struct Expose {
-    /// type of the external Services; defaults to the stack's value
-    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
-    #[schemars(example = &"LoadBalancer", extend("enum" = ["ClusterIP", "NodePort", "LoadBalancer"]))]
-    pub kind: Option<String>,
-    /// first port of the chain's port range; defaults to the stack's standard port, or to a free port
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(example = 30004, range(min = 1))]
-    pub port: Option<u16>,
-    /// annotations to add to the external Services
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(example = json!({"example.com/internal": "true"}))]
-    pub annotations: BTreeMap<String, String>,
 }
 
 /// The settings for pulling images.

@@ -10,7 +10,6 @@ use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor}
 use serde::{Serialize, Serializer};
 
 use super::chain_spec::{Nodes, Service, Services, Stopped};
-use super::env;
 
 impl<'de> Deserialize<'de> for Nodes {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
@@ -52,17 +51,12 @@ impl<'de> Deserialize<'de> for Stopped {
 }
 
 fn service<'de, A: MapAccess<'de>>(map: A) -> Result<Service, A::Error> {
-    let mut map = env::WithoutEnv::new(map);
-    let mut service = Service::deserialize(MapAccessDeserializer::new(&mut map))?;
-    map.add_to(&mut service.resources).map(|()| service)
+    Service::deserialize(MapAccessDeserializer::new(map))
 }
 
 impl Serialize for Service {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        if env::split(&self.resources).1.is_empty() {
-            return Self::serialize(self, to);
-        }
-        env::serialize(Self::serialize(self, serde_json::value::Serializer), to)
+        Self::serialize(self, to)
     }
 }
 

@@ -1,23 +1,15 @@
 //! Parses the `env` field of a service or an add-on, which lists environment variables.
-//!
-//! A new field in [`Service`](super::Service) or [`Addon`](super::Addon) would break the code that uses these types. So the variables are
-//! stored inside the existing field `resources`, which also describes the main container. Use [`split`] to read that field. Add new keys to
-//! [`Settings`](super::settings::Settings) instead.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
-use schemars::Schema;
-use serde::de::{DeserializeSeed, Error, IntoDeserializer as _, MapAccess, SeqAccess, Visitor};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use schemars::{Schema, SchemaGenerator, json_schema};
+use serde::de::{Error, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
-use crate::object::{list, set, text};
+use crate::object::text;
 
-const KEY: &str = "env";
-/// The internal map key that stores the environment variables inside `resources`. A chain file cannot set this key, because `resources`
-/// accepts only the fields that Kubernetes defines.
-const IN_RESOURCES: &str = "\0env";
 /// The fields of a [`Variable`].
 const FIELDS: &[&str] = &["name", "value", "valueFrom"];
 
@@ -131,48 +123,32 @@ impl Variable {
     }
 }
 
-/// Splits the `resources` field into the Kubernetes resources and the environment variables that are stored with them. The returned
-/// resources are null if none are set.
-pub fn split(resources: &Value) -> (Value, &[Value]) {
-    let mut own = resources.clone();
-    if let Some(fields) = own.as_object_mut()
-        && fields.remove(IN_RESOURCES).is_some()
-        && fields.is_empty()
-    {
-        own = Value::Null;
+/// Reads and checks the field `env`. Returns the variables in the form that Kubernetes uses.
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Value>, D::Error> {
+    let Variables(variables) = Option::deserialize(from)?.unwrap_or_default();
+    let mut names = BTreeSet::new();
+    for variable in &variables {
+        let is_repeated = !names.insert(&variable.name);
+        if let Some(mistake) = variable
+            .mistake()
+            .or(is_repeated.then_some("is listed twice"))
+        {
+            let name = &variable.name;
+            return Err(Error::custom(format!(
+                "the variable `{name}` in `env` {mistake}"
+            )));
+        }
     }
-    (own, list(resources, &[IN_RESOURCES]))
+    Ok(variables.iter().map(|variable| json!(variable)).collect())
 }
 
-fn join(mut resources: Value, variables: Vec<Value>) -> Value {
-    if !variables.is_empty() {
-        set(&mut resources, &[], IN_RESOURCES, variables.into());
-    }
-    resources
-}
-
-/// Merges a node's `resources` field with the chain's `resources` field. The node's requests and limits replace those of the chain. The
-/// node's environment variables override the chain's variables of the same name.
-pub fn merge(chain: &Value, node: &Value) -> Value {
-    let ((resources, inherited), (own_resources, own)) = (split(chain), split(node));
+/// Merges a node's variables with the chain's. The node's variables override those with the same name.
+pub fn merge(chain: &[Value], node: &[Value]) -> Vec<Value> {
     let is_kept = |variable: &&Value| {
-        own.iter()
-            .all(|other| other.get("name") != variable.get("name"))
+        node.iter()
+            .all(|own| own.get("name") != variable.get("name"))
     };
-    let variables = inherited
-        .iter()
-        .filter(is_kept)
-        .chain(own)
-        .cloned()
-        .collect();
-    join(
-        if own_resources.is_null() {
-            resources
-        } else {
-            own_resources
-        },
-        variables,
-    )
+    chain.iter().filter(is_kept).chain(node).cloned().collect()
 }
 
 /// Finds all `secretKeyRef` and `configMapKeyRef` entries in `value`, at any depth. Returns the kind and name of each referenced object.
@@ -191,26 +167,8 @@ pub fn references(value: &Value) -> Vec<(&'static str, &str)> {
     }
 }
 
-/// Serializes a service or an add-on that has environment variables, and moves the variables from `resources` to `env`. `fields` is the
-/// output of the derived `Serialize` implementation.
-pub(super) fn serialize<S: Serializer>(
-    fields: serde_json::Result<Value>,
-    to: S,
-) -> Result<S::Ok, S::Error> {
-    let mut fields = fields.map_err(serde::ser::Error::custom)?;
-    if let Some(fields) = fields.as_object_mut() {
-        let joined = fields.remove("resources").unwrap_or_default();
-        let (resources, variables) = split(&joined);
-        fields.insert(KEY.to_owned(), variables.into());
-        if !resources.is_null() {
-            fields.insert("resources".to_owned(), resources);
-        }
-    }
-    fields.serialize(to)
-}
-
-/// Adds the `env` property to the JSON schema of a service or an add-on.
-pub(super) fn extend_schema(schema: &mut Schema) {
+/// Returns the JSON schema of the field `env`.
+pub(super) fn schema(_: &mut SchemaGenerator) -> Schema {
     let variable = json!({
         "type": ["object", "string"], "required": ["name"], "additionalProperties": false,
         "properties": {
@@ -222,96 +180,5 @@ pub(super) fn extend_schema(schema: &mut Schema) {
             },
         },
     });
-    if let Some(keys) = schema.get_mut("properties") {
-        let field = json!({
-            "description": "additional environment variables of the main container",
-            "examples": [[{"name": "TZ", "value": "UTC"}]],
-            "type": ["array", "object"], "items": variable,
-        });
-        set(keys, &[], KEY, field);
-    }
-}
-
-/// Wraps a map, and hides its entry `env` from the derived `Deserialize` implementation. We avoid `#[serde(flatten)]`, because it would
-/// lose the line numbers of errors.
-pub(super) struct WithoutEnv<A> {
-    map: A,
-    variables: Vec<Variable>,
-}
-
-impl<A> WithoutEnv<A> {
-    pub(super) fn new(map: A) -> Self {
-        Self {
-            map,
-            variables: Vec::new(),
-        }
-    }
-
-    /// Checks the variables that were read, and adds them to the field `resources`.
-    pub(super) fn add_to<E: Error>(self, resources: &mut Value) -> Result<(), E> {
-        let mut names = BTreeSet::new();
-        for variable in &self.variables {
-            let is_repeated = !names.insert(&variable.name);
-            if let Some(mistake) = variable
-                .mistake()
-                .or(is_repeated.then_some("is listed twice"))
-            {
-                return Err(E::custom(format!(
-                    "the variable `{}` in `env` {mistake}",
-                    variable.name
-                )));
-            }
-        }
-        let is_map = resources.is_null() || resources.is_object();
-        if !is_map && !self.variables.is_empty() || resources.get(IN_RESOURCES).is_some() {
-            return Err(E::custom(
-                "`resources` must be a map with `requests` and `limits`",
-            ));
-        }
-        *resources = join(
-            resources.take(),
-            self.variables
-                .iter()
-                .map(|variable| json!(variable))
-                .collect(),
-        );
-        Ok(())
-    }
-}
-
-/// Deserializes a map key by passing it to the wrapped `DeserializeSeed`. Returns `None` for the map key `env`.
-struct OtherKey<'a, K>(&'a mut Option<K>);
-
-impl<'de, K: DeserializeSeed<'de>> DeserializeSeed<'de> for OtherKey<'_, K> {
-    type Value = Option<K::Value>;
-
-    fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<Self::Value, D::Error> {
-        let key = String::deserialize(from)?;
-        let seed = self.0.take_if(|_| key != KEY);
-        seed.map(|seed| seed.deserialize(key.into_deserializer()))
-            .transpose()
-    }
-}
-
-impl<'de, A: MapAccess<'de>> MapAccess<'de> for WithoutEnv<A> {
-    type Error = A::Error;
-
-    fn next_key_seed<K: DeserializeSeed<'de>>(
-        &mut self,
-        seed: K,
-    ) -> Result<Option<K::Value>, A::Error> {
-        let mut seed = Some(seed);
-        while let Some(key) = self.map.next_key_seed(OtherKey(&mut seed))? {
-            if key.is_some() {
-                return Ok(key);
-            }
-            let variables: Option<Variables> = self.map.next_value()?;
-            self.variables = variables.unwrap_or_default().0;
-        }
-        Ok(None)
-    }
-
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, A::Error> {
-        self.map.next_value_seed(seed)
-    }
+    json_schema!({"examples": [[{"name": "TZ", "value": "UTC"}]], "type": ["array", "object"], "items": variable})
 }

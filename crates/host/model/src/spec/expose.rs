@@ -1,25 +1,33 @@
-//! Parses `expose.sourceRanges` and `expose.nodes`. These settings are stored outside [`Expose`], because adding fields to that public type
-//! would break the code that uses it.
+//! The key `expose`: access to a chain from outside the cluster.
+
+// Allow names without backticks in doc comments, because the field comments become descriptions in the JSON schema.
+#![allow(clippy::doc_markdown)]
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use schemars::{JsonSchema, Schema};
-use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
-use super::{Expose, LoadedSpec, SpecError};
+use super::{LoadedSpec, SpecError};
 
-/// The name of a temporary annotation that carries the extra `expose` keys from [`deserialize`] to [`ExposeAccess::take_from`]. No valid
-/// annotation has this name.
-const IN_TRANSIT: &str = "\0";
-
-/// Who may connect to the external Services, and the overrides of single nodes. Read it as `spec.shared.expose`.
-// A doc comment would become part of the schema. New keys belong in `Settings`, not here.
+/// The settings for access from outside the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
-pub struct ExposeAccess {
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub struct Expose {
+    /// type of the external Services; defaults to the stack's value
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"LoadBalancer", extend("enum" = ["ClusterIP", "NodePort", "LoadBalancer"]))]
+    pub kind: Option<String>,
+    /// first port of the chain's port range; defaults to the stack's standard port, or to a free port
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(example = 30004, range(min = 1))]
+    pub port: Option<u16>,
+    /// annotations to add to the external Services
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(example = json!({"example.com/internal": "true"}))]
+    pub annotations: BTreeMap<String, String>,
     /// CIDR ranges that may connect to any load balancer of the chain; defaults to all addresses
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(example = json!(["192.0.2.0/24"]))]
@@ -33,7 +41,6 @@ pub struct ExposeAccess {
 /// The overrides of one node.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct NodeExpose {
     /// annotations that are merged into `expose.annotations`
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -45,68 +52,21 @@ pub struct NodeExpose {
     pub source_ranges: Option<Vec<String>>,
 }
 
-/// All fields of `expose` in one struct, for parsing. We avoid `#[serde(flatten)]`, because it would lose the line numbers of errors.
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
-struct AllKeys {
-    #[serde(rename = "type")]
-    kind: Option<String>,
-    port: Option<u16>,
-    annotations: BTreeMap<String, String>,
-    source_ranges: Vec<String>,
-    nodes: BTreeMap<String, NodeExpose>,
-}
-
-/// Reads the field `expose` of a spec.
-pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Expose, D::Error> {
-    let mut keys = AllKeys::deserialize(from)?;
-    let access = json!({"sourceRanges": keys.source_ranges, "nodes": keys.nodes});
-    keys.annotations
-        .insert(IN_TRANSIT.to_owned(), access.to_string());
-    Ok(Expose {
-        kind: keys.kind,
-        port: keys.port,
-        annotations: keys.annotations,
-    })
-}
-
-/// Adds `sourceRanges` and `nodes` to the JSON schema of `expose`.
-pub(super) fn extend_schema(schema: &mut Schema) {
-    let own = super::schema::derive::<ExposeAccess>();
-    if let (Some(Value::Object(keys)), Some(Value::Object(own))) =
-        (schema.get_mut("properties"), own.get("properties"))
-    {
-        keys.extend(own.clone());
-    }
-}
-
-impl ExposeAccess {
-    /// Removes the temporary annotation that [`deserialize`] added to `expose`, and parses `sourceRanges` and `nodes` from it.
-    pub(super) fn take_from(expose: &mut Expose) -> serde_json::Result<Self> {
-        let text = expose.annotations.remove(IN_TRANSIT);
-        text.map_or_else(|| Ok(Self::default()), |text| serde_json::from_str(&text))
-    }
-
-    /// Writes `sourceRanges` and `nodes` under `expose` in a serialized spec. Skips empty values.
-    pub(super) fn add_to(&self, spec: &mut Value) {
-        for (key, value) in json!(self).as_object().into_iter().flatten() {
-            crate::object::set(spec, &["expose"], key, value.clone());
-        }
-    }
-
+impl Expose {
     /// Refuses invalid IP address ranges, and ranges that would not restrict access.
     pub(super) fn check(&self, loaded: &LoadedSpec) -> Result<(), SpecError> {
         let of_nodes = self.nodes.iter().filter_map(|(name, node)| {
             let name = plugin_yaml::json_pointer::escape(name);
             Some((format!("/nodes/{name}"), node.source_ranges.as_ref()?))
         });
-        let spec = &loaded.file.spec;
-        let mut exposed = spec
+        let mut kinds = loaded
+            .file
+            .spec
             .addons
             .iter()
-            .map(|addon| &addon.expose)
-            .chain([&spec.expose]);
-        let has_balancer = exposed.any(|expose| expose.kind.as_deref() == Some("LoadBalancer"));
+            .map(|addon| &addon.expose.kind)
+            .chain([&self.kind]);
+        let has_balancer = kinds.any(|kind| kind.as_deref() == Some("LoadBalancer"));
         for (place, ranges) in of_nodes.chain([(String::new(), &self.source_ranges)]) {
             for (index, range) in ranges.iter().enumerate() {
                 let (message, hint) = if !is_cidr(range) {

@@ -4,7 +4,7 @@ use super::LoadedSpec;
 
 impl LoadedSpec {
     /// Returns the flag that set the value at `pointer` or one of its ancestors.
-    pub fn flag_at(&self, pointer: &str) -> Option<&str> {
+    pub(crate) fn flag_at(&self, pointer: &str) -> Option<&str> {
         let mut rest = Some(pointer);
         while let Some(here) = rest.filter(|path| !path.is_empty()) {
             if let Some(flag) = self.flags.get(here) {

@@ -8,7 +8,7 @@ use chain_process::text::HINT;
 use plugin_yaml::DeserializeError;
 
 use super::RawFile;
-use super::chain_spec::{API_VERSION, ChainFile, Expose, MAX_NODES, Nodes, Service, Services};
+use super::chain_spec::{API_VERSION, ChainFile, MAX_NODES, Nodes, Service, Services};
 use super::examples::{belongs_under_spec, example, needs_patch};
 use super::locate::line_of;
 use super::names::{
@@ -63,13 +63,6 @@ pub struct LoadedSpec {
     pub flags: BTreeMap<String, String>,
     /// The plugins that may use a different build than the one pinned in the file or the chain's state. The user has approved this change.
     pub accepted_plugins: BTreeSet<String>,
-}
-
-/// A chain file reduced to its [`Settings`](super::Settings). It is parsed only to report invalid settings with their line numbers.
-#[derive(serde::Deserialize)]
-struct SettingsFile {
-    #[serde(rename = "spec")]
-    _spec: super::Settings,
 }
 
 impl LoadedSpec {
@@ -194,11 +187,8 @@ impl LoadedSpec {
                 path,
                 text: self.text.clone(),
             };
-            // Deserialize `SettingsFile` first, because it reports errors with line numbers. `ChainSpec` loses the line numbers of the
-            // newer settings.
-            let tree = raw.tree()?;
-            tree.read::<SettingsFile>()
-                .and_then(|_| tree.read::<ChainFile>())
+            raw.tree()?
+                .read::<ChainFile>()
                 .map_err(|fault| schema_error(&raw, &fault))?;
         }
         if let Some(name) = &self.file.metadata.name
@@ -246,22 +236,31 @@ impl LoadedSpec {
         }
         self.check_images()?;
         self.check_amounts()?;
-        self.check_expose("/spec", &spec.expose)?;
-        spec.shared.expose.check(self)?;
+        self.check_expose("/spec", spec.expose.kind.as_ref(), spec.expose.port)?;
+        spec.expose.check(self)?;
         for (index, addon) in spec.addons.iter().enumerate() {
-            self.check_expose(&format!("/spec/addons/{index}"), &addon.expose)?;
+            self.check_expose(
+                &format!("/spec/addons/{index}"),
+                addon.expose.kind.as_ref(),
+                addon.expose.port,
+            )?;
         }
         Ok(())
     }
 
     /// Validates the port and the Service type in `expose`. `pointer` is the JSON pointer of the object that contains `expose`.
-    fn check_expose(&self, pointer: &str, expose: &Expose) -> Result<(), SpecError> {
-        if expose.port == Some(0) {
+    fn check_expose(
+        &self,
+        pointer: &str,
+        kind: Option<&String>,
+        port: Option<u16>,
+    ) -> Result<(), SpecError> {
+        if port == Some(0) {
             let why = "expose.port `0`: expected a number from 1 to 65535";
             return Err(self.refuse(&format!("{pointer}/expose/port"), why, None));
         }
         let types = ["ClusterIP", "NodePort", "LoadBalancer"];
-        invalid_choice("expose.type", expose.kind.as_ref(), &types).map_or(Ok(()), |why| {
+        invalid_choice("expose.type", kind, &types).map_or(Ok(()), |why| {
             Err(self.refuse(&format!("{pointer}/expose/type"), why, None))
         })
     }
@@ -371,8 +370,7 @@ impl LoadedSpec {
             }
         }
         for (pointer, service) in self.services() {
-            let (resources, _) = super::env::split(&service.resources);
-            for (kind, amounts) in resources.as_object().into_iter().flatten() {
+            for (kind, amounts) in service.resources.as_object().into_iter().flatten() {
                 let pointer = format!("{pointer}/resources/{kind}");
                 if let Some(why) =
                     invalid_choice("resources", Some(kind), &["requests", "limits", "claims"])

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use plugin_yaml::Node;
 
 /// Returns the 1-based line of the value at `pointer` in `text`. If the value is missing, uses its nearest existing ancestor.
-pub fn line_of(text: &str, pointer: &str) -> Option<usize> {
+pub(crate) fn line_of(text: &str, pointer: &str) -> Option<usize> {
     let tree = Node::parse(text).ok()?;
     tree.find(pointer).map(|mark| mark.line)
 }

@@ -26,7 +26,6 @@ pub mod redact;
 mod scalars;
 pub mod schedule;
 pub mod schema;
-mod settings;
 pub mod shared_keys;
 #[cfg(test)]
 mod spellings;
@@ -34,12 +33,12 @@ pub mod text;
 
 pub use addon::Addon;
 pub use chain_spec::{
-    ChainFile, ChainSpec, ClusterEntry, ConnectSecret, Expose, Images, Metadata, NodeEntry, Nodes,
+    ChainFile, ChainSpec, ClusterEntry, ConnectSecret, Images, Metadata, NodeEntry, Nodes,
     OutsidePlugin, Patch, PatchTarget, Placement, Service, Services, Spread, Stopped, Storage,
 };
+pub use expose::Expose;
 pub use load::{LoadedSpec, SpecError};
 pub use locate::Source;
 pub use origin::{LocalInput, UserInput};
 pub use platform::{Platform, RouteType, Routes};
 pub use raw::RawFile;
-pub use settings::Settings;

@@ -4,13 +4,30 @@
 //! attached to the string's value, not to its position in the spec. So the mark survives when an option is renamed, inherited or merged
 //! with a flag.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
 
 use super::{ChainSpec, LoadedSpec, Nodes, Services};
+
+/// Where the keys and values of a spec come from. It is not stored, and does not affect whether two specs are equal.
+#[derive(Debug, Clone, Default)]
+pub struct Origins {
+    /// The original values of the shared keys that were parsed as host settings. If the stack declares such a key, it gets that value.
+    pub(super) undecided: BTreeMap<String, Value>,
+    /// The shared keys that the stack declares.
+    pub(super) of_stack: BTreeSet<String>,
+    pub(super) foreign: ForeignTexts,
+    local_inputs: Vec<LocalInput>,
+}
+
+impl PartialEq for Origins {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
 
 /// The untrusted (foreign) strings in a spec. They come from stored state or from a plugin, so they must not be used as local file paths.
 #[derive(Debug, Clone, Default)]
@@ -77,10 +94,8 @@ pub struct LocalInput {
     /// The path, or the name of the variable or object.
     pub source: String,
     /// The kind of a Kubernetes object. Empty for a file, a folder or a variable.
-    #[doc(hidden)]
     pub kind: &'static str,
     /// Whether the value comes from stored state or a plugin.
-    #[doc(hidden)]
     pub is_foreign: bool,
     /// Whether the value is a secret. Secrets are never stored in a revision.
     pub is_secret: bool,
@@ -102,7 +117,7 @@ impl LoadedSpec {
                     && file.pointer(pointer).and_then(Value::as_str) == Some(text)
             })
         };
-        (!self.file.spec.shared.foreign.contains(text) || is_typed()).then(|| UserInput {
+        (!self.file.spec.origins.foreign.contains(text) || is_typed()).then(|| UserInput {
             text,
             folder: self.folder(),
         })
@@ -112,18 +127,17 @@ impl LoadedSpec {
 impl ChainSpec {
     /// Returns the user's inputs, such as local files, that were read for third-party plugins while the spec was resolved.
     pub fn local_inputs(&self) -> &[LocalInput] {
-        &self.shared.local_inputs
+        &self.origins.local_inputs
     }
 
     /// Returns whether any string in the spec comes from stored state or a plugin, rather than from the user.
-    #[doc(hidden)]
     pub fn has_foreign_texts(&self) -> bool {
-        !self.shared.foreign.0.is_empty()
+        !self.origins.foreign.0.is_empty()
     }
 
     /// Stores the list that [`Self::local_inputs`] returns.
     pub fn set_local_inputs(&mut self, inputs: Vec<LocalInput>) {
-        self.shared.local_inputs = inputs;
+        self.origins.local_inputs = inputs;
     }
 
     /// Returns whether the user chose the plugin `name` for the stack, a service or an add-on. A name that comes from stored state or from
@@ -141,7 +155,7 @@ impl ChainSpec {
             .values()
             .flat_map(Services::instances)
             .chain(of_nodes);
-        !self.shared.foreign.contains(name)
+        !self.origins.foreign.contains(name)
             && (self.stack.as_deref() == Some(name)
                 || self.addons.iter().any(|addon| addon.plugin() == Some(name))
                 || services.any(|service| service.plugin.as_deref() == Some(name)))
@@ -150,19 +164,19 @@ impl ChainSpec {
     /// Replaces the spec with an edited copy. Strings that came from stored state or a plugin stay untrusted. New strings count as user
     /// input.
     pub fn replace_keeping_origins(&mut self, mut edited: Self) {
-        edited.shared.foreign = std::mem::take(&mut self.shared.foreign);
+        edited.origins.foreign = std::mem::take(&mut self.origins.foreign);
         *self = edited;
     }
 
     /// Marks all strings in `value` as untrusted, so that they are never used as local file paths. Use this for data from another party.
     pub fn mark_foreign(&mut self, value: &Value) {
         let texts = ForeignTexts::of(value);
-        Arc::make_mut(&mut self.shared.foreign.0).extend(texts.0.iter().cloned());
+        Arc::make_mut(&mut self.origins.foreign.0).extend(texts.0.iter().cloned());
     }
 
     /// Marks the strings that `is_from_user` selects as trusted user input. Use this for strings that a plugin has only copied from the
     /// user's file.
     pub fn attribute_to_user(&mut self, is_from_user: impl Fn(&str) -> bool) {
-        Arc::make_mut(&mut self.shared.foreign.0).retain(|text| !is_from_user(text));
+        Arc::make_mut(&mut self.origins.foreign.0).retain(|text| !is_from_user(text));
     }
 }

@@ -43,12 +43,12 @@ impl RawFile {
             file.take(most).read_to_end(&mut bytes)
         }
         .map_err(refuse)?;
-        Self::decode(path, bytes)
+        Self::decode(path, &bytes)
     }
 
     /// Decodes bytes that were read from `path`. Fails if the input is too large, or not text in a known encoding.
-    pub fn decode(path: &Path, bytes: Vec<u8>) -> Result<Self, SpecError> {
-        let text = text::decode(bytes).map_err(|fault| SpecError::encoding(path, fault))?;
+    pub fn decode(path: &Path, bytes: &[u8]) -> Result<Self, SpecError> {
+        let text = text::decode(bytes).map_err(|error| SpecError::encoding(path, &error))?;
         if text.len() > MAX_BYTES {
             return Err(SpecError::Shape {
                 path: path.display().to_string(),
@@ -238,23 +238,12 @@ fn look_alike_hint(line: &str) -> Option<String> {
 }
 
 impl SpecError {
-    /// Builds the error for a file that is not UTF-8. The hint gives the command to convert the file.
-    fn encoding(path: &Path, fault: DecodeError) -> Self {
-        let file = path.display();
-        let hint = match fault.encoding {
-            Some(encoding) if path == Path::new("-") => Some(format!(
-                "pipe the input through `iconv -f {encoding} -t UTF-8`"
-            )),
-            Some(encoding) => Some(format!(
-                "to convert the file to UTF-8, run: iconv -f {encoding} -t UTF-8 {file} > utf8-{}",
-                path.file_name().unwrap_or_default().to_string_lossy()
-            )),
-            None => Some("save the file as UTF-8".to_owned()),
-        };
+    /// Builds the error for a file that is not UTF-8.
+    fn encoding(path: &Path, error: &DecodeError) -> Self {
         Self::Value {
-            place: format!("{file}:{}:{}: ", fault.line, fault.column),
-            message: fault.what,
-            hint,
+            place: format!("{}:{}:{}: ", path.display(), error.line, error.column),
+            message: "the file is not UTF-8 text".to_owned(),
+            hint: Some("save the file as UTF-8".to_owned()),
         }
     }
 }

@@ -13,11 +13,7 @@ use crate::object::set;
 /// Returns the schema of chain.yaml without any plugin's additions. `options` and `services` accept anything, and stack-specific keys
 /// are absent.
 pub fn host_schema() -> Value {
-    let mut schema = derive::<ChainFile>();
-    if let Some(Value::Object(keys)) = schema.pointer_mut("/properties/spec/properties") {
-        keys.extend(super::Settings::properties().clone());
-    }
-    schema
+    derive::<ChainFile>()
 }
 
 /// Returns the schema of a role, which accepts a plugin name, one service or a list of services.

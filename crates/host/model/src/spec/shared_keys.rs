@@ -4,61 +4,29 @@
 //! In a conflict, the stack's key wins. The host's setting is always available as `chain.dev/KEY`. A spec is parsed before its stack is
 //! known, so a key without that prefix is first read as the host's setting. [`ChainSpec::yield_keys`] corrects that later.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::mem::take;
 use std::rc::Rc;
 
 use plugin_yaml::{Kind, Node};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
-use super::expose::ExposeAccess;
-use super::origin::{ForeignTexts, LocalInput};
-use super::{ChainSpec, Settings};
+use super::ChainSpec;
+use super::chain_spec::SHARED_KEYS;
+use super::origin::ForeignTexts;
 
-/// The host settings that are fields of [`ChainSpec`] and whose names a stack may also use. Add new settings to [`Settings`] instead.
-pub const KEYS: [&str; 6] = [
-    "addons",
-    "connectSecrets",
-    "platform",
-    "plugins",
-    "routes",
-    "schedules",
-];
 /// The prefix that marks a YAML key as a host setting, as in `chain.dev/addons`. A stack cannot use a key with this prefix.
 pub const PREFIX: &str = "chain.dev/";
 
-/// Returns the names of all host settings that may conflict with a stack's YAML keys: [`KEYS`] and the fields of [`Settings`].
+/// Returns the names of all host settings that may conflict with a stack's YAML keys.
 pub fn keys() -> impl Iterator<Item = &'static str> {
-    KEYS.into_iter()
-        .chain(Settings::properties().keys().map(String::as_str))
+    SHARED_KEYS.into_iter()
 }
 
 /// Returns whether `key` is the name of a host setting that may conflict with a stack's YAML key.
 pub fn is_shared(key: &str) -> bool {
     keys().any(|shared| shared == key)
-}
-
-/// Additional data of a `ChainSpec`. Holds the settings that have no field in that type. Also tracks which YAML keys belong to the stack,
-/// and which values come from the user.
-#[derive(Debug, Clone, Default)]
-pub struct SharedKeys {
-    /// The settings under `spec` that have no field in [`ChainSpec`].
-    pub settings: Settings,
-    /// The settings under `expose` that have no field in [`Expose`](super::Expose).
-    pub expose: ExposeAccess,
-    /// The original values of the YAML keys that were parsed as host settings. If the stack turns out to use such a key, the stack receives
-    /// the original value.
-    undecided: BTreeMap<String, Value>,
-    of_stack: BTreeSet<String>,
-    pub(super) foreign: ForeignTexts,
-    pub(super) local_inputs: Vec<LocalInput>,
-}
-
-/// Two specs with the same settings are equal, regardless of how the keys were written.
-impl PartialEq for SharedKeys {
-    fn eq(&self, other: &Self) -> bool {
-        self.settings == other.settings && self.expose == other.expose
-    }
 }
 
 /// Adds the prefix `chain.dev/` to a setting's name. The prefixed name never conflicts with a stack's YAML keys.
@@ -108,7 +76,7 @@ impl ChainSpec {
         }
         let mut parsed: Self = serde_json::from_value(spec)?;
         parsed.note_short_keys(short);
-        parsed.shared.foreign = foreign;
+        parsed.origins.foreign = foreign;
         Ok(parsed)
     }
 
@@ -119,7 +87,7 @@ impl ChainSpec {
             let values = if is_of_stack {
                 &mut self.kinds
             } else {
-                &mut self.shared.undecided
+                &mut self.origins.undecided
             };
             values.insert(key.to_owned(), value);
         }
@@ -129,37 +97,42 @@ impl ChainSpec {
     /// moves its value to the stack and resets the host setting.
     pub fn yield_keys<'a>(&mut self, of_stack: impl Iterator<Item = &'a str>) {
         for key in of_stack.filter(|key| is_shared(key)) {
-            self.shared.of_stack.insert(key.to_owned());
-            let Some(value) = self.shared.undecided.remove(key) else {
+            self.origins.of_stack.insert(key.to_owned());
+            let Some(value) = self.origins.undecided.remove(key) else {
                 continue;
             };
             self.kinds.insert(key.to_owned(), value);
-            match key {
-                "addons" => self.addons.clear(),
-                "connectSecrets" => self.connect_secrets = None,
-                "platform" => self.platform = None,
-                "plugins" => self.plugins.clear(),
-                "routes" => self.routes = super::Routes::default(),
-                "schedules" => self.schedules.clear(),
-                _ => self.shared.settings.unset(key),
+            if let Ok(Value::Object(mut fields)) = self.host_fields()
+                && fields.remove(key).is_some()
+                && let Ok(reset) = serde_json::from_value(Value::Object(fields))
+            {
+                *self = Self {
+                    kinds: take(&mut self.kinds),
+                    origins: take(&mut self.origins),
+                    ..reset
+                };
             }
         }
     }
 
+    /// Serializes the host's keys, without the stack's keys.
+    fn host_fields(&self) -> serde_json::Result<Value> {
+        let of_host = Self {
+            kinds: BTreeMap::new(),
+            ..self.clone()
+        };
+        Self::serialize(&of_host, serde_json::value::Serializer)
+    }
+
     /// Returns whether the spec has an invalid host setting. An invalid value does not count if the stack uses the same YAML key.
     pub(super) fn has_stray_key(&self) -> bool {
-        keys().any(|key| self.kinds.contains_key(key) && !self.shared.of_stack.contains(key))
+        keys().any(|key| self.kinds.contains_key(key) && !self.origins.of_stack.contains(key))
     }
 }
 
 impl<'de> Deserialize<'de> for ChainSpec {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let mut spec = Self::deserialize(from)?;
-        spec.shared.settings =
-            Settings::take_from(&mut spec.kinds).map_err(serde::de::Error::custom)?;
-        spec.shared.expose =
-            ExposeAccess::take_from(&mut spec.expose).map_err(serde::de::Error::custom)?;
-        Ok(spec)
+        Self::deserialize(from)
     }
 }
 
@@ -168,23 +141,12 @@ impl<'de> Deserialize<'de> for ChainSpec {
 impl Serialize for ChainSpec {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let is_of_stack =
-            |key: &&str| self.kinds.contains_key(*key) || self.shared.of_stack.contains(*key);
-        let settings = self.shared.settings.fields();
-        if settings.is_empty()
-            && self.shared.expose == ExposeAccess::default()
-            && !keys().any(|key| is_of_stack(&key))
-        {
+            |key: &&str| self.kinds.contains_key(*key) || self.origins.of_stack.contains(*key);
+        if !keys().any(|key| is_of_stack(&key)) {
             return Self::serialize(self, to);
         }
-        let of_host = Self {
-            kinds: BTreeMap::new(),
-            ..self.clone()
-        };
-        let mut spec = Self::serialize(&of_host, serde_json::value::Serializer)
-            .map_err(serde::ser::Error::custom)?;
-        self.shared.expose.add_to(&mut spec);
+        let mut spec = self.host_fields().map_err(serde::ser::Error::custom)?;
         if let Some(fields) = spec.as_object_mut() {
-            fields.extend(settings);
             for key in keys().filter(is_of_stack) {
                 let value = fields.remove(key).unwrap_or_default();
                 fields.insert(qualified(key), value);
@@ -197,6 +159,8 @@ impl Serialize for ChainSpec {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
     use crate::spec::{LoadedSpec, RawFile};
 

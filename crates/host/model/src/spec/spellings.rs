@@ -227,7 +227,7 @@ fn every_spelling_is_the_same_chain() {
     for seed in 1..=400 {
         let bytes = SpellingWriter::new(seed, &tree).file(&tree);
         let shown = String::from_utf8_lossy(&bytes).into_owned();
-        let raw = RawFile::decode(Path::new("chain.yaml"), bytes);
+        let raw = RawFile::decode(Path::new("chain.yaml"), &bytes);
         let read = raw.and_then(LoadedSpec::parse);
         let read = read.unwrap_or_else(|fault| panic!("{seed}: {fault}\n{shown}"));
         assert_eq!(read.file, meant, "{seed}:\n{shown}");

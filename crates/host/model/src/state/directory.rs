@@ -5,7 +5,6 @@
 //! The version of the state record is the digest of `head.json`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -61,12 +60,6 @@ struct ItemFile {
 }
 
 impl DirectoryStore {
-    /// Opens the folder, creating it with mode 0700 if needed. Fails if it is a symbolic link or other users can write to it.
-    #[deprecated = "this function follows symbolic links above `path`; use `chain_engine::local::Folder`"]
-    pub fn open(path: &Path, chain: &str) -> Result<Self, StoreError> {
-        Self::on_disk(Disk::open_without_link(path), chain)
-    }
-
     /// Creates a store in an opened folder. If `disk` is an error, returns it as a `StoreError`.
     pub(crate) fn on_disk(disk: Result<Disk, FileError>, chain: &str) -> Result<Self, StoreError> {
         Ok(Self {

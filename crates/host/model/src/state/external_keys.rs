@@ -91,7 +91,6 @@ impl NextKey {
     }
 }
 
-#[doc(hidden)]
 impl Head {
     /// Returns the names of a subject's private keys that exist only externally. They must stay external, because no Kubernetes Secret has
     /// a copy.

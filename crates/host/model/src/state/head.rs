@@ -243,7 +243,6 @@ pub fn name_of_id(id: &str) -> &str {
 
 /// Returns the `repair` command that recovers a subject's private keys from its pod. The command targets the current chain. Returns `None`
 /// for the chain itself, which has no pod.
-#[doc(hidden)]
 pub fn key_repair(subject: &str) -> Option<Suggestion> {
     subject
         .contains('/')

@@ -2,10 +2,9 @@
 //!
 //! Compare-and-swap ensures that only one of two competing commands acquires the lock. The lock expires, so a killed client does not
 //! block other commands for long. Commands hold the lock through `chain_transaction::Transaction`.
-#![allow(deprecated, reason = "the deprecated functions write to a store")]
 
 use super::head::{Head, Lock};
-use super::store::{Store, StoreError, StoredHead, update_head};
+use super::store::StoreError;
 use chain_process::suggestion::suggest;
 use chain_process::text::{LINE, compose};
 
@@ -99,88 +98,5 @@ pub fn held(head: &Head, lock: &Lock) -> LockError {
         operation: lock.operation.clone(),
         since_ms: lock.since_ms,
         expires_ms: lock.expires_ms,
-    }
-}
-
-/// Acquires the lock for `ttl_ms`, or extends it if this run already holds it. Returns the updated state record. Fails with
-/// [`LockError::Held`] if another run holds an unexpired lock.
-#[deprecated(note = "use `chain_transaction::Transaction`")]
-pub async fn acquire<S: Store>(
-    store: &S,
-    claim: &LockRequest,
-    now_ms: u64,
-    ttl_ms: u64,
-) -> Result<StoredHead, LockError> {
-    update_head(store, |head| {
-        let mut lock = claim.lock(now_ms, ttl_ms);
-        match &head.lock {
-            Some(other) if other.holder != claim.holder && other.expires_ms > now_ms => {
-                return Err(held(head, other));
-            }
-            Some(own) if own.holder == claim.holder => lock.since_ms = own.since_ms,
-            _ => {}
-        }
-        head.lock = Some(lock);
-        Ok(())
-    })
-    .await
-}
-
-/// Rereads the state record, and extends this run's lock once half of its lifetime has passed. An expired lock stays valid until
-/// another run acquires it. After that, this fails with [`LockError::Held`] or [`LockError::Lost`].
-#[deprecated(note = "use `chain_transaction::Transaction`")]
-pub async fn renew<S: Store>(
-    store: &S,
-    holder: &str,
-    now_ms: u64,
-    ttl_ms: u64,
-) -> Result<StoredHead, LockError> {
-    update_head(store, |head| {
-        check_holder(head, holder)?;
-        if let Some(lock) = &mut head.lock
-            && lock.expires_ms.saturating_sub(now_ms) < ttl_ms / 2
-        {
-            lock.expires_ms = now_ms.saturating_add(ttl_ms);
-        }
-        Ok(())
-    })
-    .await
-}
-
-/// Releases the lock. Does nothing if this run does not hold the lock, or if the chain was deleted.
-#[deprecated(note = "use `chain_transaction::Transaction`")]
-pub async fn release<S: Store>(store: &S, holder: &str) -> Result<(), LockError> {
-    let result = update_head(store, |head| {
-        if head.lock.as_ref().is_some_and(|l| l.holder == holder) {
-            head.lock = None;
-        }
-        Ok::<_, LockError>(())
-    })
-    .await;
-    match result {
-        Ok(_) | Err(LockError::Store(StoreError::Missing { .. })) => Ok(()),
-        Err(error) => Err(error),
-    }
-}
-
-/// Rereads the state record, and fails with [`LockError::Held`], [`LockError::Lost`] or [`LockError::Gone`] if this run does not hold the
-/// lock. Call this before each batch of writes.
-pub async fn fence<S: Store>(store: &S, holder: &str) -> Result<StoredHead, LockError> {
-    let Some(stored) = store.load_head().await? else {
-        return Err(LockError::Gone {
-            chain: store.chain().to_owned(),
-        });
-    };
-    check_holder(&stored.head, holder)?;
-    Ok(stored)
-}
-
-fn check_holder(head: &Head, holder: &str) -> Result<(), LockError> {
-    match &head.lock {
-        Some(lock) if lock.holder == holder => Ok(()),
-        Some(other) => Err(held(head, other)),
-        None => Err(LockError::Lost {
-            chain: head.chain.clone(),
-        }),
     }
 }

@@ -97,7 +97,7 @@ impl Head {
     }
 
     /// Records the ID of the backup that is being restored. `None` marks the restore as complete.
-    pub fn mark_restored(&mut self, backup: Option<&str>) {
+    pub(crate) fn mark_restored(&mut self, backup: Option<&str>) {
         self.set_mark(CHAIN, RESTORE, backup.map(Value::from));
     }
 
@@ -107,7 +107,7 @@ impl Head {
     }
 
     /// Records that `restore` is starting the nodes after restoring this backup. Pass `None` when all nodes have started.
-    pub fn mark_starting(&mut self, backup: Option<&str>) {
+    pub(crate) fn mark_starting(&mut self, backup: Option<&str>) {
         self.set_mark(CHAIN, RESTORE_START, backup.map(Value::from));
     }
 
@@ -124,11 +124,6 @@ impl Head {
     /// Returns the pod name of the latest scheduled job. Other jobs wait while that pod is running.
     pub fn scheduled_pod(&self) -> Option<&str> {
         self.mark(CHAIN, SCHEDULED_POD)?.as_str()
-    }
-
-    /// Records the pod name of a scheduled job when the job starts.
-    pub fn mark_scheduled_pod(&mut self, pod: &str) {
-        self.set_mark(CHAIN, SCHEDULED_POD, Some(pod.into()));
     }
 
     /// Returns the locations of other copies of this chain, which were created by restoring backups.
@@ -197,7 +192,6 @@ impl Head {
     }
 
     /// Returns the names of a subject's key Secrets that are not in the backup, because they were already missing when it was taken.
-    #[doc(hidden)]
     pub fn unsaved_keys(&self, subject: &str) -> BTreeSet<String> {
         self.parsed_mark(subject, LOST_KEYS).unwrap_or_default()
     }
@@ -245,7 +239,6 @@ impl Head {
     }
 
     /// Records that a failed revision cannot be rolled back.
-    #[doc(hidden)]
     pub fn mark_irreversible(&mut self, revision: u32) {
         self.set_mark(CHAIN, IRREVERSIBLE, Some(json!(revision)));
     }

@@ -8,7 +8,6 @@
 pub mod activity;
 pub mod bundle;
 pub mod directory;
-#[doc(hidden)]
 pub mod external_keys;
 pub mod head;
 pub mod home_reference;

@@ -8,8 +8,11 @@
 //! - A listed key Secret that is unreadable or has the wrong digest causes an error. It is never treated as absent.
 //! - A state record from a newer host is never overwritten.
 //!
-//! Only `chain_transaction` calls the methods that write. They are deprecated so that `make lint` rejects any other caller.
-#![allow(deprecated, reason = "the deprecated functions call each other")]
+//! Only `chain_transaction` calls the methods that write. `clippy.toml` lists them, so `make lint` rejects any other caller.
+#![allow(
+    clippy::disallowed_methods,
+    reason = "the functions that write call each other"
+)]
 
 mod error;
 
@@ -160,14 +163,12 @@ pub trait Store: Send + Sync {
     fn load_head(&self) -> impl Future<Output = Result<Option<StoredHead>, StoreError>> + Send;
 
     /// Creates the state record, which reserves the chain's name. Exactly one of several concurrent callers gets `Created`.
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn create_head(
         &self,
         head: &Head,
     ) -> impl Future<Output = Result<HeadCreation, StoreError>> + Send;
 
     /// Replaces the state record if it is still at `version`.
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn put_head(
         &self,
         head: &Head,
@@ -176,7 +177,6 @@ pub trait Store: Send + Sync {
 
     /// Deletes the state record, as the last step of `delete --purge`. Does nothing if the record is missing. Returns a conflict if the
     /// record is no longer at `version`.
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn delete_head(
         &self,
         version: &HeadVersion,
@@ -184,7 +184,6 @@ pub trait Store: Send + Sync {
 
     /// Writes a [`HomeReference`] to each of the chain's secondary namespaces. Each reference lists the Kubernetes kinds that the chain has
     /// in that namespace. Skips references that are known to be up to date. A store without namespaces, such as a folder, does nothing.
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_home_references(
         &self,
         head: &Head,
@@ -222,7 +221,6 @@ pub trait Store: Send + Sync {
     ) -> impl Future<Output = Result<Option<Vault>, StoreError>> + Send;
 
     /// Creates a key Secret. Never overwrites an existing Secret.
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn create_vault(
         &self,
         location: ClusterNamespace<'_>,
@@ -231,7 +229,6 @@ pub trait Store: Send + Sync {
     ) -> impl Future<Output = Result<VaultCreation, StoreError>> + Send;
 
     /// Like [`Store::create_vault`], but creates several Secrets. The results are in the same order as `vaults`.
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn create_vaults(
         &self,
         vaults: &[NewVault<'_>],
@@ -246,8 +243,6 @@ pub trait Store: Send + Sync {
 
     /// Overwrites a key Secret in order to erase its private keys. The state record must already list the Secret as erased. This is
     /// idempotent.
-    #[doc(hidden)]
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn replace_vault(
         &self,
         new: &NewVault<'_>,
@@ -266,7 +261,6 @@ pub trait Store: Send + Sync {
     ) -> impl Future<Output = Result<PublicData, StoreError>> + Send;
 
     /// Writes public data under its digest, and returns the digest. This is idempotent.
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_public(
         &self,
         public: &PublicData,
@@ -277,7 +271,6 @@ pub trait Store: Send + Sync {
     -> impl Future<Output = Result<Vec<u8>, StoreError>> + Send;
 
     /// Writes the archive of a packed folder under its digest. This is idempotent.
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_folder(&self, archive: &[u8]) -> impl Future<Output = Result<(), StoreError>> + Send;
 
     /// Reads one revision.
@@ -288,7 +281,6 @@ pub trait Store: Send + Sync {
 
     /// Writes a revision. Call this before updating the state record to point to the revision. If an interrupted run left a revision with
     /// the same number, replaces it. Never replaces the current revision or an older one.
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_revision(
         &self,
         revision: &Revision,
@@ -299,7 +291,6 @@ pub trait Store: Send + Sync {
 
     /// Deletes the [obsolete](super::revision::obsolete) revisions, up to revision `current`. Also deletes the public data and folder
     /// archives that are no longer used by any revision.
-    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn collect_revisions(
         &self,
         current: u32,
@@ -308,7 +299,6 @@ pub trait Store: Send + Sync {
 
 /// Applies `change` to the current state record, retries on conflicts, and returns the written record. Fails if the record is missing
 /// or from a newer host, or if `change` fails. Too many conflicts result in [`StoreError::Busy`].
-#[deprecated(note = "write through `chain_transaction::Transaction`")]
 pub async fn update_head<S, E, F>(store: &S, mut change: F) -> Result<StoredHead, E>
 where
     S: Store,

@@ -76,7 +76,6 @@ pub struct Vault {
 
 impl Vault {
     /// Registers the private items for redaction, so that no later message shows them.
-    #[doc(hidden)]
     #[must_use]
     pub fn redacted_from_now(self) -> Self {
         for item in self.items.values().filter(|item| item.secret) {

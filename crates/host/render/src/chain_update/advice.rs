@@ -114,7 +114,7 @@ pub(super) fn exposed_nodes(
     let pods = subjects.iter().filter(|subject| subject.workload.is_some());
     let names: Vec<&str> = pods.map(|subject| subject.name.as_str()).collect();
     let is_balanced = resolved.spec.expose.kind.as_deref() == Some("LoadBalancer");
-    let entries = resolved.spec.shared.expose.nodes.iter();
+    let entries = resolved.spec.expose.nodes.iter();
     let notes = entries.filter_map(|(name, entry)| {
         let note = if !names.contains(&name.as_str()) {
             let message =

@@ -8,10 +8,9 @@ use crate::expand::site_of;
 use crate::resolve::Resolved;
 use crate::shape::vault_name;
 use chain_model::state::home_reference::kinds_by_namespace;
-use chain_model::state::lock::{LockError, LockRequest};
 use chain_model::state::store::NewVault;
-use chain_model::state::{ClusterNamespace, Phase, Revision, Store, StoredHead, Vault};
-use chain_transaction::{Commit, CommitError, Transaction, WhenBusy, has_same_records};
+use chain_model::state::{ClusterNamespace, Phase, Store, StoredHead, Vault};
+use chain_transaction::{Commit, has_same_records};
 
 impl Prepared {
     /// Returns the cluster and namespace of each subject.
@@ -115,80 +114,4 @@ impl Prepared {
             fingerprint: self.outcome.fingerprint.as_deref(),
         })
     }
-
-    /// Takes the chain's lock. Then stores the new subjects, and reserves the values that no other chain may use, such as node ports.
-    #[deprecated(note = "use `Transaction::claim`")]
-    pub async fn claim<S: Store>(
-        &self,
-        store: &S,
-        resolved: &Resolved,
-        request: &LockRequest,
-    ) -> Result<StoredHead, ChainUpdateError> {
-        let records = self.records(resolved)?;
-        let transaction = records.begin(store, request.clone()).await?;
-        let result = transaction.claim(store, &records).await;
-        state_after(result, &transaction, store).await
-    }
-
-    /// Takes the lock, and stores all records.
-    #[deprecated(note = "use `Transaction::commit`")]
-    pub async fn commit<S: Store>(
-        &mut self,
-        store: &S,
-        resolved: &Resolved,
-        request: &LockRequest,
-    ) -> Result<StoredHead, ChainUpdateError> {
-        let records = self.records(resolved)?;
-        let transaction = records.begin(store, request.clone()).await?;
-        let result = transaction.commit(store, &records).await;
-        state_after(result, &transaction, store).await
-    }
-}
-
-/// Handles the `result` of a write. On success, reads and returns the chain's new state. On failure, releases the lock and returns the
-/// error.
-async fn state_after<S: Store>(
-    result: Result<(), CommitError>,
-    transaction: &Transaction,
-    store: &S,
-) -> Result<StoredHead, ChainUpdateError> {
-    if result.is_err() {
-        transaction.end(store).await?;
-    }
-    result?;
-    Ok(transaction.read(store).await?)
-}
-
-/// Takes the lock.
-#[deprecated(note = "use `Transaction::begin`")]
-#[allow(deprecated)]
-pub async fn acquire<S: Store>(
-    store: &S,
-    request: &LockRequest,
-    now_ms: u64,
-) -> Result<StoredHead, LockError> {
-    let expiring = chain_model::state::store::update_head(store, |head| {
-        chain_transaction::holder::expire(head);
-        Ok::<(), LockError>(())
-    });
-    expiring.await?;
-    chain_model::state::lock::acquire(store, request, now_ms, super::LOCK_MS).await
-}
-
-/// Records that the revision is applied, and releases the lock.
-#[deprecated(note = "use `Transaction::mark_applied` and `Transaction::end`")]
-pub async fn finish<S: Store>(
-    store: &S,
-    revision: &Revision,
-    holder: &str,
-    _known: Option<StoredHead>,
-) -> Result<(), ChainUpdateError> {
-    let request = LockRequest {
-        holder: holder.to_owned(),
-        by: revision.by.clone(),
-        operation: "apply".to_owned(),
-    };
-    let transaction = Transaction::begin(store, request, WhenBusy::Fail).await?;
-    let marking = transaction.mark_applied(store, revision);
-    Ok(transaction.end_after(store, marking).await?)
 }

@@ -37,7 +37,7 @@ pub enum OldDefaults {
 
 impl<S: Store> Run<'_, S> {
     /// Closes the open values that the user has not asked for. Also returns the answer about old defaults, if it is new.
-    pub fn close_old_defaults<'r>(
+    pub(crate) fn close_old_defaults<'r>(
         &self,
         mut resolved: Cow<'r, Resolved>,
         head: &Head,

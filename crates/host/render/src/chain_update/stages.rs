@@ -82,7 +82,7 @@ impl<S: Store> Run<'_, S> {
 
     /// Fills in the spec with values that carry over from the last revision, such as earlier defaults and immutable fields. Also
     /// removes private keys from options that are stored publicly.
-    pub fn complete_spec<'r>(
+    pub(crate) fn complete_spec<'r>(
         &self,
         resolved: &'r Resolved,
         head: &Head,
@@ -117,7 +117,7 @@ impl<S: Store> Run<'_, S> {
 
     /// Validates the new spec, and fails if it is incompatible with the last revision. Returns the services whose plugin is being
     /// replaced.
-    pub fn check_spec<'r>(
+    pub(crate) fn check_spec<'r>(
         &self,
         resolved: &'r Resolved,
         head: &Head,
@@ -159,7 +159,7 @@ impl<S: Store> Run<'_, S> {
 
     /// Computes the chain's members after the update. First adds or removes another party, if requested. Then expands the spec into
     /// subjects, such as nodes, and records them in the chain's state (`head`).
-    pub async fn update_members(
+    pub(crate) async fn update_members(
         &self,
         resolved: &Resolved,
         head: &mut Head,
@@ -273,7 +273,7 @@ impl<S: Store> Run<'_, S> {
     }
 
     /// Loads the private keys that the plugins need, and runs the plugins. The warnings in `notes` are added to the returned `Outcome`.
-    pub async fn call_plugins(
+    pub(crate) async fn call_plugins(
         &self,
         resolved: &Resolved,
         head: &Head,

@@ -63,7 +63,7 @@ pub(super) struct LoadedKeys {
 impl LoadedKeys {
     /// Loads the secrets that the plugin's `connect` hook failed to read in its last call. Skips secrets that the hook is not allowed
     /// to read. Returns false if there was nothing to load.
-    pub async fn load_missed<S: Store>(
+    pub(crate) async fn load_missed<S: Store>(
         &mut self,
         source: &KeySource<'_, S>,
         scope: &OperationScope<'_>,

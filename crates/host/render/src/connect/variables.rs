@@ -12,7 +12,7 @@ use crate::undeclared::warning;
 /// The prefix of the permission to set one variable.
 pub const PERMISSION: &str = "env:";
 /// The prefix of variables that need no permission, because no other program reads them.
-pub const SAFE_PREFIX: &str = "CHAIN_PLUGIN_";
+pub(crate) const SAFE_PREFIX: &str = "CHAIN_PLUGIN_";
 
 /// Who receives the settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use chain_model::object::{get, list, set, text};
-use chain_model::spec::env;
+use chain_model::object::{get, list, text};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -13,9 +12,6 @@ use crate::resolve::ResolvedService;
 /// keyword is at the top level of the plugin's `options` schema.
 const KEYWORD: &str = "x-chain-variables";
 
-/// An internal map key in a role's `resources`. It lists the user's environment variables that override the plugin's variables.
-const REPLACING: &str = "\0replacing";
-
 /// How the user may set a variable.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -23,6 +19,7 @@ pub(super) struct Rule {
     /// Whether the user's value replaces the plugin's value.
     preset: bool,
     /// The plugin option that controls the same setting as this environment variable.
+    #[serde(deserialize_with = "crate::options::deserialize_name")]
     pub option: Option<String>,
     /// The reason why the variable is restricted, or `None` if any value is allowed. A restricted variable must equal one of `values`,
     /// or the current value of the plugin option.
@@ -43,7 +40,7 @@ impl Rule {
 
     /// Checks the user's value for an environment variable. If the value would break the node, returns the reason. A `valueFrom`
     /// reference cannot be checked, so it is treated as a bad value.
-    pub fn objection(&self, service: &ResolvedService, variable: &Value) -> Option<&str> {
+    pub(crate) fn objection(&self, service: &ResolvedService, variable: &Value) -> Option<&str> {
         let value = text(variable, &["value"]);
         let option = self.option.as_ref();
         let of_option = option.and_then(|name| service.options.public.get(name));
@@ -55,7 +52,11 @@ impl Rule {
 
     /// Checks an environment variable that holds a path. Returns the path if neither the image nor a volume mount is known to provide
     /// it.
-    pub fn missing_path<'a>(&self, variable: &'a Value, container: &Value) -> Option<&'a str> {
+    pub(crate) fn missing_path<'a>(
+        &self,
+        variable: &'a Value,
+        container: &Value,
+    ) -> Option<&'a str> {
         let value = text(variable, &["value"]);
         let path = Path::new(value);
         let mut mounts = list(container, &["volumeMounts"]).iter();
@@ -68,23 +69,8 @@ impl Rule {
     }
 }
 
-/// Returns a copy of a service's `resources` with an extra map key. That key lists the user's variables that override the plugin's
-/// variables. The list is passed inside `resources` because the input types of the `manifest` module cannot get a new field.
-pub(crate) fn mark_presets(service: &ResolvedService) -> Value {
-    let mut resources = service.resources.clone();
-    let variables = env::split(&service.resources).1.iter();
-    let presets = variables.filter(|variable| Rule::of(service, variable).preset);
-    let presets: Vec<Value> = presets.cloned().collect();
-    if !presets.is_empty() {
-        set(&mut resources, &[], REPLACING, presets.into());
-    }
-    resources
-}
-
-/// Removes the internal field that [`mark_presets`] added to `resources`, and returns its value. The value lists the user's environment
-/// variables that override the plugin's variables.
-pub(crate) fn take_presets(resources: &mut Value) -> Value {
-    let fields = resources.as_object_mut();
-    let presets = fields.and_then(|fields| fields.remove(REPLACING));
-    presets.unwrap_or_default()
+/// Returns the user's variables that replace the plugin's variables.
+pub(crate) fn presets(service: &ResolvedService) -> Vec<Value> {
+    let is_preset = |variable: &&Value| Rule::of(service, variable).preset;
+    service.env.iter().filter(is_preset).cloned().collect()
 }

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 use crate::{Inputs, resolve};
 use chain_model::spec::{ChainFile, LoadedSpec};
-use chain_runtime::{Catalog, Plugin, builtin::Code};
+use chain_runtime::{Catalog, Plugin};
 
 /// Returns a catalog with two test plugins. Each has an option that must be unique across chains: a node port for the stack, and a
 /// number for the other plugin.
@@ -23,7 +23,7 @@ fn catalog() -> Catalog {
     });
     let mut catalog = Catalog::default();
     for descriptor in [stack, plugin] {
-        let plugin = Plugin::built_in(&descriptor.to_string(), "d", Code::Ready(&[])).unwrap();
+        let plugin = Plugin::built_in(&descriptor.to_string(), "d", &[]).unwrap();
         catalog.add(plugin);
     }
     catalog

@@ -76,7 +76,6 @@ impl PreviousFolder {
 
     /// Regenerates the files in the subfolder [`FIRST_START`](super::FIRST_START) for the workloads of the earlier run. These files
     /// exist only while a chain is new.
-    #[doc(hidden)]
     pub fn first_start_files(&self) -> Result<Vec<OutputFile>, yaml::Error> {
         let workloads = self.objects.iter().filter(|object| is_workload(object));
         let file = |workload: &Object| {

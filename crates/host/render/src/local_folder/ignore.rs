@@ -66,10 +66,8 @@ impl IgnoreRules {
             }
             bytes = read(root, IGNORE_FILE, MAX_IGNORE_FILE_BYTES)?;
         }
-        let Ok(Ok(text)) = chain_model::spec::text::decode_unicode(bytes) else {
-            let error = std::io::Error::other("the file is not valid UTF-8");
-            return Err(PackError::reading(IGNORE_FILE)(error));
-        };
+        let text = chain_model::spec::text::decode(&bytes)
+            .map_err(|error| PackError::reading(IGNORE_FILE)(error.into()))?;
         let of_plugin = of_plugin.iter().map(|line| match line.split_once(" if ") {
             Some((line, file)) => (line, Some(file)),
             None => (line.as_str(), None),

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
-use chain_model::spec::text::decode_unicode;
+use chain_model::spec::text::decode;
 
 use super::ignore::{IgnoreRules, matches, pattern};
 use super::walk::{MAX_DEPTH, MAX_ENTRIES};
@@ -23,11 +23,12 @@ pub(crate) fn read_keys(
     let root = Dir::open_ambient_dir(path, ambient_authority())?;
     let (mut files, mut total) = (BTreeMap::new(), 0);
     for name in find(&root, patterns)? {
-        let text = match decode_unicode(read(&root, &name, (FACTOR * MAX_READ_BYTES) as u64 + 1)?) {
-            Ok(Ok(text)) => text,
-            // Tolerate invalid UTF-8 in a text file, because the comments around a PEM block may use any encoding.
-            Ok(Err(bytes)) if !bytes.contains(&0) => String::from_utf8_lossy(&bytes).into_owned(),
-            _ => String::new(),
+        let bytes = read(&root, &name, (FACTOR * MAX_READ_BYTES) as u64 + 1)?;
+        let text = match decode(&bytes) {
+            Ok(text) => text,
+            Err(_) if bytes.contains(&0) => String::new(),
+            // The comments around a PEM block may use any encoding.
+            Err(_) => String::from_utf8_lossy(&bytes).into_owned(),
         };
         total += text.len();
         if total > FACTOR * MAX_READ_BYTES || files.len() == FACTOR * MAX_READ_FILES {

@@ -80,7 +80,7 @@ pub fn add<'a>(
 
 /// Adds the add-on's label to each PVC in `claims` that holds an add-on's data. The label identifies the PVC after the add-on is
 /// removed.
-pub fn label_claims(layout: &ChainLayout, subject: &Subject, claims: &mut [Object]) {
+pub(crate) fn label_claims(layout: &ChainLayout, subject: &Subject, claims: &mut [Object]) {
     for service in layout
         .services
         .iter()

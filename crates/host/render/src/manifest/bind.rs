@@ -136,13 +136,13 @@ pub struct BindContext<'s, 'a> {
 
 /// Returns the object name from a container reference of the form `OBJECT/CONTAINER`, such as the name of a Job. Returns `None` for a
 /// plain container name, which refers to the subject's own pod.
-pub fn object_of(binding: &Binding) -> Option<&str> {
+pub(crate) fn object_of(binding: &Binding) -> Option<&str> {
     Some(binding.container.split_once('/')?.0)
 }
 
 /// Plans the volumes, files and variables of a subject's pod. `parts` must be in container order. If `object` is set, plans the pods of
 /// that object, such as a Job, instead.
-pub fn plan_bindings<'a>(
+pub(crate) fn plan_bindings<'a>(
     subject: &'a Subject,
     workload: &'a str,
     object: Option<&str>,

@@ -134,7 +134,7 @@ pub fn script(checkpoints: &[Checkpoint<'_>]) -> String {
 
 /// Adds a `postStart` hook to each container that has a checkpoint. If a container already has its own `postStart` hook, the container gets
 /// no checkpoint.
-pub fn add_hooks(checkpoints: &[Checkpoint<'_>], template: &mut Value) {
+pub(crate) fn add_hooks(checkpoints: &[Checkpoint<'_>], template: &mut Value) {
     for container in super::pod::containers(template.get_mut("spec"), "containers") {
         let own = checkpoints
             .iter()

@@ -207,7 +207,7 @@ impl<'a> SharedFiles<'a> {
     }
 
     /// See [`Archives::put`].
-    pub fn put_archive(
+    pub(crate) fn put_archive(
         &self,
         place: (&'a str, &'a str),
         of: AddressKey<'a>,

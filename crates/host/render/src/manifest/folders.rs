@@ -13,7 +13,7 @@ use super::volume_source::{Items, VolumeSource, locate, source_json, volume_fiel
 use chain_model::object::{list, set, text};
 
 /// Returns (container name, mount path) for each `volumeMounts` entry that plugins have written directly into the pod template.
-pub fn fragment_mounts(template: &Value) -> Vec<(String, String)> {
+pub(crate) fn fragment_mounts(template: &Value) -> Vec<(String, String)> {
     let mut mounts = Vec::new();
     for field in ["containers", "initContainers"] {
         for container in list(template, &["spec", field]) {
@@ -30,7 +30,7 @@ pub fn fragment_mounts(template: &Value) -> Vec<(String, String)> {
 pub type Folders<'p, 'a> = BTreeMap<(String, String), Vec<&'p FileMount<'a>>>;
 
 /// Splits the files into folder mounts and single-file mounts. `mounted` has the container and path of all other mounts.
-pub fn split_folders<'p, 'a>(
+pub(crate) fn split_folders<'p, 'a>(
     plan: &'p PodPlan<'a>,
     mounted: &[(String, String)],
     problems: &mut Vec<Problem>,
@@ -93,7 +93,7 @@ pub fn split_folders<'p, 'a>(
 }
 
 /// Builds the volume for a folder. If the files come from several objects, the volume is projected.
-pub fn folder_volume(
+pub(crate) fn folder_volume(
     name: &str,
     folder: &str,
     inside: &[&FileMount<'_>],

@@ -104,6 +104,10 @@ pub struct Service {
 pub struct RoleSettings {
     /// The `resources` to merge over the main container's resources, or null.
     pub resources: Value,
+    /// The environment variables to add.
+    pub env: Vec<Value>,
+    /// The variables among `env` that replace the plugin's variables.
+    pub presets: Vec<Value>,
     /// Fields to merge over the main container's `securityContext`, for an image that cannot run under the `restricted` profile. They
     /// need the same permissions as if the plugin had set them.
     pub security: Value,
@@ -216,7 +220,7 @@ pub struct AddonLayout {
     /// The ports of nodes that the add-on connects to.
     pub node_ports: BTreeSet<u16>,
     /// The external access settings for the add-on's client ports.
-    pub expose: chain_model::spec::Expose,
+    pub expose: chain_model::spec::addon::AddonExpose,
     /// The add-on's public options. Its Jobs run again when the options change.
     pub options: Value,
     /// Whether the add-on changes the pods of nodes.

@@ -21,7 +21,7 @@ const NAME: &[&str] = &["name"];
 
 /// Returns the merge strategy for the list at `path` in an object of this `kind`. `path` has only field names and no list indexes, such
 /// as `["spec", "ports"]`. For a standalone pod template, `kind` is `PodTemplate`.
-pub fn list_kind_at(kind: &str, path: &[&str]) -> ListKind {
+pub(crate) fn list_kind_at(kind: &str, path: &[&str]) -> ListKind {
     use ListKind::{Atomic, Keyed};
     if let ["metadata", "ownerReferences"] = path {
         return Keyed(&["uid"]);
@@ -67,7 +67,7 @@ fn in_pod(path: &[&str]) -> ListKind {
 
 /// Returns the identity of a list entry, such as `network` or `40000/UDP`, or `None` if a key is missing. A missing protocol defaults
 /// to TCP, as in the API server.
-pub fn entry_key(keys: &[&str], entry: &Value) -> Option<String> {
+pub(crate) fn entry_key(keys: &[&str], entry: &Value) -> Option<String> {
     let mut out = String::new();
     for key in keys {
         if !out.is_empty() {

@@ -59,7 +59,7 @@ enum MergeError {
 /// Merges the partial objects from several plugins (`layers`) into one object. `kind` determines how lists merge; use `PodTemplate` for
 /// a pod. `object` is the name to use in messages. On a conflict, keeps the first value, reports a problem and continues, so that one
 /// run finds all problems.
-pub fn combine(
+pub(crate) fn combine(
     kind: &str,
     object: &str,
     layers: Vec<Layer<'_>>,

@@ -49,7 +49,7 @@ struct PodVolumes<'s> {
 }
 
 /// Writes a plan into a pod template whose containers are already merged.
-pub fn write_plan<'a>(
+pub(crate) fn write_plan<'a>(
     plan: &PodPlan<'a>,
     template: &mut Value,
     context: &mut WriteContext<'_, 'a>,

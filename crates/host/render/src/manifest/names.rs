@@ -6,10 +6,10 @@ use sha2::{Digest, Sha256};
 
 /// The maximum length of a workload name. Kubernetes appends a hash to the name and stores the result in a label, which is limited to
 /// 63 characters. Kubernetes accepts a longer workload name, but then never creates the pods.
-pub const WORKLOAD_MAX: usize = 52;
+pub(crate) const WORKLOAD_MAX: usize = 52;
 
 /// Validates a DNS label: at most `max` lowercase letters, digits and `-`, starting and ending with a letter or digit.
-pub fn check_label(name: &str, max: usize) -> Result<(), String> {
+pub(crate) fn check_label(name: &str, max: usize) -> Result<(), String> {
     if name.is_empty() || name.len() > max {
         return Err(format!(
             "name {name} has {} characters; the limit is {max}",
@@ -29,7 +29,7 @@ pub fn check_label(name: &str, max: usize) -> Result<(), String> {
 }
 
 /// Validates a Service name: a DNS label of at most 63 characters that starts with a letter.
-pub fn check_service_name(name: &str) -> Result<(), String> {
+pub(crate) fn check_service_name(name: &str) -> Result<(), String> {
     check_label(name, 63)?;
     if name.starts_with(|c: char| c.is_ascii_digit()) {
         return Err(format!("Service name {name} must not start with a digit"));
@@ -38,7 +38,7 @@ pub fn check_service_name(name: &str) -> Result<(), String> {
 }
 
 /// Validates a general object name: DNS labels joined by dots, with at most 253 characters.
-pub fn check_subdomain(name: &str) -> Result<(), String> {
+pub(crate) fn check_subdomain(name: &str) -> Result<(), String> {
     if name.len() > 253 {
         return Err(format!(
             "name {name} has {} characters; the limit is 253",
@@ -49,7 +49,7 @@ pub fn check_subdomain(name: &str) -> Result<(), String> {
 }
 
 /// Validates a label value: at most 63 letters, digits, `-`, `_` and `.`, starting and ending with a letter or digit.
-pub fn check_label_value(value: &str) -> Result<(), String> {
+pub(crate) fn check_label_value(value: &str) -> Result<(), String> {
     let ends = |c: Option<char>| c.is_none_or(|c| c.is_ascii_alphanumeric());
     let inside = value
         .chars()
@@ -62,7 +62,7 @@ pub fn check_label_value(value: &str) -> Result<(), String> {
 
 /// Validates a container path. It must be absolute and normalized, and must not be the root or a path that the kernel or the kubelet
 /// uses.
-pub fn check_container_path(path: &str) -> Result<(), String> {
+pub(crate) fn check_container_path(path: &str) -> Result<(), String> {
     let Some(rest) = path.strip_prefix('/') else {
         return Err("a container path must be absolute".to_owned());
     };
@@ -112,7 +112,7 @@ fn components(path: &str) -> Result<(), String> {
 }
 
 /// Returns whether `path` equals `folder` or is inside it.
-pub fn is_beneath(path: &str, folder: &str) -> bool {
+pub(crate) fn is_beneath(path: &str, folder: &str) -> bool {
     path.strip_prefix(folder)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || folder.ends_with('/'))
 }
@@ -123,7 +123,7 @@ pub fn parent(path: &str) -> &str {
 }
 
 /// Validates the name of an environment variable.
-pub fn check_variable_name(name: &str) -> Result<(), String> {
+pub(crate) fn check_variable_name(name: &str) -> Result<(), String> {
     let good = |c: char| c.is_ascii_alphanumeric() || c == '_';
     if !name.is_empty() && name.chars().all(good) && !name.starts_with(|c: char| c.is_ascii_digit())
     {
@@ -152,13 +152,13 @@ pub fn data_key(role: &str, instance: &str, name: &str) -> String {
 }
 
 /// Like [`data_key`], but appends a hash. Used for the second of two files whose keys collide.
-pub fn hashed_key(role: &str, instance: &str, name: &str) -> String {
+pub(crate) fn hashed_key(role: &str, instance: &str, name: &str) -> String {
     let hash = short_hash(&[role, instance, name], 8);
     format!("{}-{hash}", data_key(role, instance, name))
 }
 
 /// Returns the first `digits` hex digits of the SHA-256 digest of the length-prefixed `parts`.
-pub fn short_hash(parts: &[&str], digits: usize) -> String {
+pub(crate) fn short_hash(parts: &[&str], digits: usize) -> String {
     let mut hash = Sha256::new();
     for part in parts {
         hash.update((part.len() as u64).to_be_bytes());
@@ -168,7 +168,7 @@ pub fn short_hash(parts: &[&str], digits: usize) -> String {
 }
 
 /// Returns the first `digits` hex digits of `bytes`.
-pub fn hex_prefix(bytes: &[u8], digits: usize) -> String {
+pub(crate) fn hex_prefix(bytes: &[u8], digits: usize) -> String {
     let mut out = String::with_capacity(digits + 1);
     for byte in bytes.iter().take(digits.div_ceil(2)) {
         // Writing into a String cannot fail.

@@ -11,7 +11,7 @@ use chain_model::object::{display, get, list, text};
 use chain_runtime::contract::Place;
 
 /// The name prefix of the volumes and containers that the host creates.
-pub const HOST_PREFIX: &str = "chain-";
+pub(crate) const HOST_PREFIX: &str = "chain-";
 
 /// The output of one plugin for one subject, with its partial manifests (fragments) parsed from JSON.
 #[derive(Debug)]
@@ -281,7 +281,7 @@ impl<'a> ParsedPart<'a> {
 }
 
 /// Parses `statefulset/NAME` or `deployment/NAME` into a kind and a name, such as (`StatefulSet`, `NAME`).
-pub fn parse_workload(text: &str) -> Option<(&'static str, &str)> {
+pub(crate) fn parse_workload(text: &str) -> Option<(&'static str, &str)> {
     match text.split_once('/') {
         Some(("statefulset", name)) => Some(("StatefulSet", name)),
         Some(("deployment", name)) => Some(("Deployment", name)),
@@ -290,7 +290,7 @@ pub fn parse_workload(text: &str) -> Option<(&'static str, &str)> {
 }
 
 /// Formats a workload for messages.
-pub fn workload_display(text: &str) -> String {
+pub(crate) fn workload_display(text: &str) -> String {
     parse_workload(text).map_or_else(
         || text.to_owned(),
         |(kind, name)| display("apps/v1", kind, name),

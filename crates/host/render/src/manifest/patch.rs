@@ -57,7 +57,7 @@ impl<'a> Patches<'a> {
     }
 
     /// Returns whether any patch matches the object.
-    pub fn has_one_for(&self, id: &ObjectId) -> bool {
+    pub(crate) fn has_one_for(&self, id: &ObjectId) -> bool {
         self.usable.iter().any(|(_, patch)| fits(patch, id))
     }
 

@@ -13,7 +13,6 @@ use super::labels;
 use super::mounts::{WriteContext, write_plan};
 use super::problem::Problem;
 use chain_model::object::{Object, fill_missing, list, map_mut, override_with, push, set, text};
-use chain_model::spec::env;
 
 /// An annotation for a pod in which the user has set the main container's resources individually. These resources override the
 /// resources that are set for the whole service.
@@ -36,7 +35,7 @@ pub struct TemplateParts<'s, 'a> {
 }
 
 /// Builds the pod template of a workload.
-pub fn make_template<'a>(
+pub(crate) fn make_template<'a>(
     parts: TemplateParts<'_, 'a>,
     context: &mut WriteContext<'_, 'a>,
 ) -> Value {
@@ -105,7 +104,7 @@ pub fn make_template<'a>(
 }
 
 /// Builds a subject's `ServiceAccount`, and its workload without the pod template. `kind` is `StatefulSet` or `Deployment`.
-pub fn make_workload(
+pub(crate) fn make_workload(
     layout: &ChainLayout,
     subject: &Subject,
     (kind, name): (&str, &str),
@@ -153,7 +152,7 @@ fn service_name<'a>(subject: &'a Subject, name: &'a str) -> &'a str {
 }
 
 /// Sets the pod defaults of the `restricted` profile. A plugin needs a permission to relax them.
-pub fn harden_pod(template: &mut Value, account: Option<&str>) {
+pub(crate) fn harden_pod(template: &mut Value, account: Option<&str>) {
     let mut defaults = json!({"spec": {
         "automountServiceAccountToken": false,
         "enableServiceLinks": false,
@@ -190,7 +189,7 @@ fn allow_root(context: &mut Value) {
 }
 
 /// Sets the container defaults of the `restricted` profile. All capabilities are dropped, unless the plugin lists which to drop.
-pub fn harden_containers(template: &mut Value) {
+pub(crate) fn harden_containers(template: &mut Value) {
     for field in ["containers", "initContainers"] {
         for container in containers(template.get_mut("spec"), field) {
             if let Some(context) = container.get_mut("securityContext") {
@@ -224,7 +223,7 @@ pub(super) fn containers<'a>(
 }
 
 /// Adds the user's placement and pull secrets to a pod spec.
-pub fn apply_placement(spec: &mut Value, settings: &SubjectSettings) {
+pub(crate) fn apply_placement(spec: &mut Value, settings: &SubjectSettings) {
     override_with(spec, &settings.placement);
     for name in &settings.pull_secrets {
         if list(spec, &["imagePullSecrets"])
@@ -273,21 +272,18 @@ fn apply_role_settings(
         let Some(role) = settings.roles.get(&(role.clone(), instance.clone())) else {
             continue;
         };
-        let mut given = role.resources.clone();
-        let presets = crate::container_settings::take_presets(&mut given);
-        let (resources, variables) = env::split(&given);
-        for resources in [resources, own.unwrap_or_default()] {
+        for resources in [role.resources.clone(), own.unwrap_or_default()] {
             if !resources.is_null() {
                 override_with(container, &json!({"resources": resources}));
                 super::requests::cap(container, &resources);
             }
         }
-        for variable in variables {
+        for variable in &role.env {
             let existing = container.get_mut("env").and_then(Value::as_array_mut);
             let mut existing = existing.into_iter().flatten();
             match existing.find(|other| other.get("name") == variable.get("name")) {
                 None => push(container, &[], "env", variable.clone()),
-                Some(own) if list(&presets, &[]).contains(variable) => own.clone_from(variable),
+                Some(own) if role.presets.contains(variable) => own.clone_from(variable),
                 // The plugin already sets this environment variable, so keep the plugin's value. The module `container_settings`
                 // reports the conflict.
                 Some(_) => {}

@@ -38,7 +38,7 @@ pub(crate) fn over_limit(resources: &Value) -> impl Iterator<Item = (&String, &V
 
 /// Resolves conflicts in which a container's request exceeds its limit. `resources` holds the user's settings. If the user set only the
 /// limit, lowers the request. If the user set only the request, raises the limit.
-pub fn cap(container: &mut Value, resources: &Value) {
+pub(crate) fn cap(container: &mut Value, resources: &Value) {
     for (given, other) in [("limits", "requests"), ("requests", "limits")] {
         for (name, value) in amounts(resources, given) {
             let merged = container.get("resources").unwrap_or(&Value::Null);
@@ -70,7 +70,7 @@ pub(super) fn error(template: &Value) -> Option<String> {
 }
 
 /// Calls [`cap`] for each container of a workload whose resources the patch changes.
-pub fn cap_patched(workload: &mut Value, patch: &Value) {
+pub(crate) fn cap_patched(workload: &mut Value, patch: &Value) {
     for field in ["containers", "initContainers"] {
         for entry in list(patch, &["spec", "template", "spec", field]) {
             let mut containers =

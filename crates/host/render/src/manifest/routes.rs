@@ -35,7 +35,7 @@ enum RouteError {
 }
 
 /// Replaces all Ingresses with the routes that `settings` select.
-pub fn replace_ingresses(
+pub(crate) fn replace_ingresses(
     settings: &Routes,
     objects: &mut Vec<Object>,
     origin: &mut Origin<'_>,

@@ -10,7 +10,7 @@ const FIELD: &str = "loadBalancerSourceRanges";
 /// Runs `patch` on an object, and manages a Service's `loadBalancerSourceRanges` around that call. Before the call, sets the ranges
 /// that the user configured, replacing any ranges from a plugin. After the call, removes the ranges unless the Service is a load
 /// balancer. This order lets a patch change both the Service type and the ranges.
-pub fn around_patches(
+pub(crate) fn around_patches(
     layout: &ChainLayout,
     subject: Option<&str>,
     object: &mut Object,

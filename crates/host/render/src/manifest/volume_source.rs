@@ -51,7 +51,7 @@ pub fn locate<'s>(
 }
 
 /// Returns the name of the volume field for this source: `configMap`, `secret` or `emptyDir`.
-pub fn volume_field(from: &VolumeSource<'_>) -> &'static str {
+pub(crate) fn volume_field(from: &VolumeSource<'_>) -> &'static str {
     match from {
         VolumeSource::Object(group, ..) if !group.secret => "configMap",
         VolumeSource::Unpacked(_) => "emptyDir",
@@ -61,7 +61,7 @@ pub fn volume_field(from: &VolumeSource<'_>) -> &'static str {
 
 /// Builds the `configMap`, `secret` or `emptyDir` field of a volume. `volume` is false for a source in a projected volume, which names its
 /// Secret with `name` instead of `secretName`.
-pub fn source_json(from: &VolumeSource<'_>, items: &Items, volume: bool) -> Value {
+pub(crate) fn source_json(from: &VolumeSource<'_>, items: &Items, volume: bool) -> Value {
     let object = match from {
         VolumeSource::Object(_, _, object) | VolumeSource::Vault(object) => object,
         VolumeSource::Unpacked(true) => return json!({"medium": "Memory"}),

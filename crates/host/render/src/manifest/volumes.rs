@@ -17,7 +17,7 @@ const DEFAULT_SIZE: &str = "10Gi";
 
 /// Returns all declared volumes by name, and the name of the first disk volume. Reports a problem if two descriptors disagree on a
 /// volume's medium.
-pub fn declared_volumes<'a>(
+pub(crate) fn declared_volumes<'a>(
     layout: &'a ChainLayout,
     problems: &mut Vec<Problem>,
 ) -> (BTreeMap<&'a str, &'a VolumeDecl>, Option<&'a str>) {
@@ -60,7 +60,7 @@ pub fn declared_volumes<'a>(
 }
 
 /// Returns the name of a workload's dedicated PVC for `volume`.
-pub fn claim_name(subject: &Subject, volume: &str) -> String {
+pub(crate) fn claim_name(subject: &Subject, volume: &str) -> String {
     let name = subject
         .workload
         .as_deref()
@@ -120,7 +120,11 @@ pub fn claims(
 }
 
 /// Builds the pod's `volumes` entry for a declared volume.
-pub fn pod_volume(plan: &PodPlan<'_>, decl: &VolumeDecl, settings: &SubjectSettings) -> Value {
+pub(crate) fn pod_volume(
+    plan: &PodPlan<'_>,
+    decl: &VolumeDecl,
+    settings: &SubjectSettings,
+) -> Value {
     let name = &decl.name;
     let mut empty: Map<String, Value> = Map::new();
     if let Some(size) = &decl.size {

@@ -6,7 +6,6 @@ use std::io::{self, Read};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_model::spec::UserInput;
-use chain_model::spec::text::decode_unicode;
 
 /// The maximum file size, which matches the limit of a `ConfigMap` or Secret.
 pub(super) const MAX_BYTES: usize = 1 << 20;
@@ -14,7 +13,8 @@ pub(super) const MAX_BYTES: usize = 1 << 20;
 /// Reads a text file, so that the spec can store the content instead of the path. Appends a line break if the content has none, because the
 /// host uses line breaks to distinguish content from paths.
 pub(crate) fn read_text(input: &UserInput<'_>) -> io::Result<String> {
-    decode(read_limited(File::open(input.path())?, MAX_BYTES)?).map(with_line_break)
+    let bytes = read_limited(File::open(input.path())?, MAX_BYTES)?;
+    Ok(with_line_break(chain_model::spec::text::decode(&bytes)?))
 }
 
 /// Like [`read_text`], but encodes any bytes as base64.
@@ -30,12 +30,6 @@ pub(super) fn read(input: &UserInput<'_>, limit: usize) -> io::Result<Vec<u8>> {
     } else {
         read_limited(File::open(input.path())?, limit)
     }
-}
-
-/// Decodes text. The error does not show the content, which may be a password.
-pub(super) fn decode(bytes: Vec<u8>) -> io::Result<String> {
-    let text = decode_unicode(bytes).map_err(|cause| io::Error::other(cause.to_string()))?;
-    text.map_err(|_| io::Error::other("the file is not valid UTF-8; save it as UTF-8"))
 }
 
 pub(super) fn with_line_break(mut text: String) -> String {

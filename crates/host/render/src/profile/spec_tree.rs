@@ -36,7 +36,11 @@ fn segments(path: &str) -> Vec<&str> {
 }
 
 impl SpecTree {
-    pub fn of_request(spec: &ChainSpec, stack: &SharedPlugin, catalog: &mut Catalog) -> Self {
+    pub(crate) fn of_request(
+        spec: &ChainSpec,
+        stack: &SharedPlugin,
+        catalog: &mut Catalog,
+    ) -> Self {
         let (mut spec, descriptor) = (spec.clone(), &stack.descriptor);
         rename(&descriptor.options, &mut spec.options);
         let mut plugins = BTreeMap::from([(STACK_ROLE.to_owned(), stack.clone())]);
@@ -64,7 +68,7 @@ impl SpecTree {
         }
     }
 
-    pub fn of_stored(spec: Value, resolved: &Resolved) -> Self {
+    pub(crate) fn of_stored(spec: Value, resolved: &Resolved) -> Self {
         let single = resolved.all().filter(|service| {
             !service.is_addon() && list(&spec, &["services", service.role.as_str()]).is_empty()
         });
@@ -77,7 +81,7 @@ impl SpecTree {
         }
     }
 
-    pub fn into_spec(self) -> Result<ChainSpec, serde_json::Error> {
+    pub(crate) fn into_spec(self) -> Result<ChainSpec, serde_json::Error> {
         ChainSpec::from_json(self.spec)
     }
 
@@ -166,7 +170,7 @@ impl SpecTree {
     }
 
     /// Like [`Self::paths`], but also returns the paths at which single nodes override the setting.
-    pub fn paths_with_nodes(&self, rule: &Rule) -> Vec<String> {
+    pub(crate) fn paths_with_nodes(&self, rule: &Rule) -> Vec<String> {
         let mut paths = self.paths(rule);
         if !paths.is_empty() && rule.hint.is_none() {
             let of_nodes = self.expand(&format!("/nodes/*{}", rule.path)).into_iter();
@@ -208,7 +212,7 @@ impl SpecTree {
 
     /// Returns whether a profile may write `value` at `path`. Profiles come from plugins, but the host trusts the spec as if the user wrote
     /// it. A profile therefore must not write arbitrary text, such as a patch or the name of a file, a Secret or an image.
-    pub fn may_set(&self, path: &str, value: &Value) -> bool {
+    pub(crate) fn may_set(&self, path: &str, value: &Value) -> bool {
         let is_plain = value.is_boolean() || value.is_number();
         if let Some(PluginOption { schema, .. }) = self.option(path) {
             let is_choice =

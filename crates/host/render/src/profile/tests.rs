@@ -1,5 +1,4 @@
 use chain_runtime::Plugin;
-use chain_runtime::builtin::Code;
 use serde_json::json;
 
 use super::*;
@@ -12,7 +11,7 @@ fn filled(profile: &Value, mut spec: Value) -> Value {
         "genesis": {"format": "file", "enum": ["genesis.json"]},
     }}});
     let mut catalog = Catalog::default();
-    catalog.add(Plugin::built_in(&descriptor.to_string(), "sha256:0", Code::Ready(b"")).unwrap());
+    catalog.add(Plugin::built_in(&descriptor.to_string(), "sha256:0", &[]).unwrap());
     spec["release"] = json!("1");
     spec["options"]["profile"] = json!("production");
     let mut loaded = LoadedSpec::default();

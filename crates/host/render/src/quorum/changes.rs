@@ -99,7 +99,6 @@ impl NodeChanges {
 
     /// Describes how the change affects the voters of one consensus group. If another party is removed, its nodes still count as voters,
     /// because plugin hooks add and remove only local voters.
-    #[doc(hidden)]
     pub fn effect_on(&self, quorum: &Group) -> Change {
         let removed = || self.removed.iter();
         let mut change = Change::stop(self.stopping.clone());

@@ -26,7 +26,11 @@ pub(super) fn fill_in(
     let of_roles = services.iter().filter(|service| !service.is_addon());
     for service in std::iter::once(stack).chain(of_roles) {
         let of_stack = service.role == STACK_ROLE;
-        if of_stack && service.images.is_empty() && service.resources.is_null() {
+        if of_stack
+            && service.images.is_empty()
+            && service.resources.is_null()
+            && service.env.is_empty()
+        {
             continue;
         }
         let main = &service.plugin.descriptor.container;
@@ -54,6 +58,7 @@ pub(super) fn fill_in(
                     .cloned()
                     .collect(),
                 resources: service.resources.clone(),
+                env: service.env.clone(),
             });
     }
     spec.services = roles

@@ -2,7 +2,6 @@
 //! tests combine every way to name a file or variable, every location in a spec, and every source of a value.
 
 use chain_runtime::Plugin;
-use chain_runtime::builtin::Code;
 use serde_json::{Value, json};
 
 use super::*;
@@ -38,7 +37,7 @@ fn catalog(option: &Value, default: &str) -> Catalog {
         json!({"name": "other", "stack": "brook", "role": "talker", "series": ["v1"]}),
         json!({"name": "extra", "stack": "*", "role": "addon", "on": {"render": ["addon"]}, "options": options}),
     ] {
-        catalog.add(Plugin::built_in(&descriptor.to_string(), "d", Code::Ready(&[])).unwrap());
+        catalog.add(Plugin::built_in(&descriptor.to_string(), "d", &[]).unwrap());
     }
     catalog
 }

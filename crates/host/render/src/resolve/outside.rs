@@ -238,12 +238,11 @@ pub(crate) fn not_installed(listed: &OutsidePlugin) -> PluginError {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use chain_runtime::builtin::Code;
 
     /// Returns version 2 of the plugin `bed`, as if loaded from a file.
     fn bed() -> Plugin {
         let about = r#"{"name": "bed", "version": "2", "stack": "brook", "role": "bed"}"#;
-        let mut plugin = Plugin::built_in(about, "sha256:2", Code::Ready(&[])).unwrap();
+        let mut plugin = Plugin::built_in(about, "sha256:2", &[]).unwrap();
         plugin.origin = "./bed.wasm".to_owned();
         plugin
     }

@@ -26,7 +26,10 @@ pub(super) struct Resolver<'a> {
 impl Resolver<'_> {
     /// Resolves the options and images of the stack plugin. Also replaces local paths with their content in the parts of `spec` that the
     /// stack defines.
-    pub fn stack_service(&mut self, spec: &mut ChainSpec) -> Result<ResolvedService, ResolveError> {
+    pub(crate) fn stack_service(
+        &mut self,
+        spec: &mut ChainSpec,
+    ) -> Result<ResolvedService, ResolveError> {
         let (loaded, stack) = (self.loaded, self.stack);
         let descriptor = &stack.descriptor;
         self.folders
@@ -51,7 +54,7 @@ impl Resolver<'_> {
     }
 
     /// Resolves each instance of each role, in the order of the release.
-    pub fn role_services(
+    pub(crate) fn role_services(
         &mut self,
         spec: &ChainSpec,
     ) -> Result<Vec<ResolvedService>, ResolveError> {
@@ -92,7 +95,7 @@ impl Resolver<'_> {
     }
 
     /// Resolves the services that single nodes override, by node index and service key.
-    pub fn node_overrides(
+    pub(crate) fn node_overrides(
         &mut self,
         spec: &ChainSpec,
         stack: &ResolvedService,

@@ -115,6 +115,7 @@ pub(super) fn service(
         options,
         images: images(descriptor, given, spec, release),
         resources: given.resources.clone(),
+        env: given.env.clone(),
         is_addon: false,
     })
 }
@@ -174,10 +175,11 @@ pub(super) fn merged(base: Option<&Service>, over: &Service, same_plugin: bool) 
             .clone()
             .or(if same_plugin { base.image } else { None }),
         images,
-        resources: if same_plugin {
-            env::merge(&base.resources, &over.resources)
+        resources: if over.resources.is_null() {
+            base.resources
         } else {
-            env::merge(&env::split(&base.resources).0, &over.resources)
+            over.resources.clone()
         },
+        env: env::merge(if same_plugin { &base.env } else { &[] }, &over.env),
     }
 }

@@ -21,7 +21,7 @@ pub struct Entry<'a> {
 impl Entry<'_> {
     /// Removes each option and image for which `is_selected` returns true. The callback receives the setting's path, such as
     /// `options/NAME`, and its value.
-    pub fn remove_if(&mut self, mut is_selected: impl FnMut(&str, &Value) -> bool) {
+    pub(crate) fn remove_if(&mut self, mut is_selected: impl FnMut(&str, &Value) -> bool) {
         self.options
             .retain(|name, value| !is_selected(&format!("options/{name}"), value));
         self.image

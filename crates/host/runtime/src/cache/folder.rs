@@ -27,7 +27,7 @@ pub fn of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
 }
 
 /// Returns the subfolder for compiled components.
-pub fn in_cache(folder: &Path) -> PathBuf {
+pub(crate) fn in_cache(folder: &Path) -> PathBuf {
     folder.join("plugins")
 }
 

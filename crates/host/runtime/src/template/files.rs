@@ -32,7 +32,7 @@ pub fn too_large(path: &Path) -> PluginError {
 }
 
 /// Returns whether the plugin contract allows `name` as one segment of a file path.
-pub fn is_valid_name(name: &str) -> bool {
+pub(crate) fn is_valid_name(name: &str) -> bool {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-@+".contains(c);
     !name.is_empty() && !name.starts_with('.') && name.chars().all(is_allowed)
 }
@@ -49,18 +49,13 @@ pub fn read_text(path: &Path) -> Result<String, PluginError> {
     if bytes.len() > MAX_BUNDLE_BYTES {
         return Err(too_large(path));
     }
-    let text = String::from_utf8(bytes).or_else(|error| {
-        let decoded = chain_model::spec::text::decode_unicode(error.into_bytes());
-        decoded
-            .ok()
-            .and_then(Result::ok)
-            .ok_or_else(|| invalid(path, "expected UTF-8 text"))
-    })?;
-    Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
+    let text =
+        chain_model::spec::text::decode(&bytes).map_err(|error| cannot_read(path)(error.into()))?;
+    Ok(text.replace("\r\n", "\n"))
 }
 
 /// Reads all templates. Skips hidden files and editors' backups.
-pub fn read_templates(root: &Path) -> Result<Templates, PluginError> {
+pub(crate) fn read_templates(root: &Path) -> Result<Templates, PluginError> {
     let mut pending: Vec<String> = FOLDERS.map(str::to_owned).into();
     pending.retain(|name| root.join(name).symlink_metadata().is_ok());
     let (mut templates, mut entries, mut bytes) = (Templates::new(), 0, 0);
@@ -124,7 +119,10 @@ pub fn read_templates(root: &Path) -> Result<Templates, PluginError> {
 }
 
 /// Returns the names of the templates in a subfolder.
-pub fn names_in<'a>(templates: &'a Templates, folder: &'a str) -> impl Iterator<Item = &'a str> {
+pub(crate) fn names_in<'a>(
+    templates: &'a Templates,
+    folder: &'a str,
+) -> impl Iterator<Item = &'a str> {
     let paths = templates.keys();
     paths.filter_map(move |path| path.strip_prefix(folder)?.strip_prefix('/'))
 }

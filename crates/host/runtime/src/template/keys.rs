@@ -60,7 +60,7 @@ impl Key {
         !matches!(self.algorithm, Algorithm::Random | Algorithm::Password)
     }
 
-    pub fn is_replaceable_pair(&self) -> bool {
+    pub(crate) fn is_replaceable_pair(&self) -> bool {
         self.replaceable && self.is_pair()
     }
 

@@ -96,7 +96,7 @@ fn table(plugins: &BTreeMap<String, Entry>) -> String {
     let mut rows = Vec::new();
     let mut template_engine = "None".to_owned();
     for (name, entry) in plugins {
-        let code = format!("Code::Ready(&Page(*include_bytes!(\"{name}.cwasm\")).0)");
+        let code = format!("&Page(*include_bytes!(\"{name}.cwasm\")).0");
         if name == index::TEMPLATE_ENGINE {
             template_engine = format!("Some((include_bytes!(\"{name}.wasm\"), {code}))");
         } else {

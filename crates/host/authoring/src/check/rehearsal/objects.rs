@@ -27,7 +27,11 @@ pub struct SeenParts {
 }
 
 /// Checks each rendered part before merging, while errors can still be attributed to a plugin.
-pub fn check_parts(subject: &CheckedPlugin<'_>, outcome: &Outcome, check: &mut Check) -> SeenParts {
+pub(crate) fn check_parts(
+    subject: &CheckedPlugin<'_>,
+    outcome: &Outcome,
+    check: &mut Check,
+) -> SeenParts {
     let mut seen = SeenParts::default();
     // Track the reported errors, so that an error that repeats for every node is reported only once.
     let mut told = BTreeSet::new();
@@ -75,7 +79,7 @@ pub fn check_parts(subject: &CheckedPlugin<'_>, outcome: &Outcome, check: &mut C
 }
 
 /// Checks the merged objects. Missing fields can be detected only after merging.
-pub fn check_merged(seen: &SeenParts, objects: &[Finished], check: &mut Check) {
+pub(crate) fn check_merged(seen: &SeenParts, objects: &[Finished], check: &mut Check) {
     let (mut told, mut ports) = (BTreeSet::new(), BTreeSet::new());
     for object in objects.iter().map(Finished::object) {
         for (port, message) in undeclared_probe_ports(&object) {

@@ -19,7 +19,7 @@ pub struct OutputKey {
 }
 
 /// Returns all plugin outputs of a run as text.
-pub fn all_outputs(outcome: &Outcome) -> BTreeMap<OutputKey, String> {
+pub(crate) fn all_outputs(outcome: &Outcome) -> BTreeMap<OutputKey, String> {
     let mut all = BTreeMap::new();
     let mut put = |service: &str, subject: &str, what: &str, text: String| {
         let made = OutputKey {
@@ -71,7 +71,7 @@ pub fn all_outputs(outcome: &Outcome) -> BTreeMap<OutputKey, String> {
 }
 
 /// Returns the plugin name and description of each output that differs between two runs or exists in only one run.
-pub fn changed_outputs(
+pub(crate) fn changed_outputs(
     resolved: &Resolved,
     one: &BTreeMap<OutputKey, String>,
     other: &BTreeMap<OutputKey, String>,

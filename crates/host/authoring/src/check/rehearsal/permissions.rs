@@ -50,7 +50,7 @@ pub async fn used(
 
 /// Checks actions of the plugin that need a permission, such as running an undeclared image. `notes` describes these actions. Adds a
 /// warning if the plugin does not request the permission. Returns the permissions that the actions need.
-pub fn check_effects(
+pub(crate) fn check_effects(
     subject: &CheckedPlugin<'_>,
     notes: Vec<(String, Diagnostic)>,
     check: &mut Check,

@@ -7,14 +7,13 @@ use kube::config::{Kubeconfig, KubeconfigError};
 use serde_json::{Map, Value};
 use serde_saphyr::DuplicateKeyPolicy;
 
-use chain_model::spec::text::decode_unicode;
+use chain_model::spec::text::decode;
 
 /// Reads the file at `path`. Relative paths in it are resolved against its directory.
 pub fn read_kubeconfig_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let unreadable = |source| KubeconfigError::ReadConfig(source, path.to_owned());
-    let Ok(Ok(text)) = decode_unicode(std::fs::read(path).map_err(unreadable)?) else {
-        return Err(unreadable(io::Error::other("the file is not valid UTF-8")));
-    };
+    let bytes = std::fs::read(path).map_err(unreadable)?;
+    let text = decode(&bytes).map_err(|error| unreadable(error.into()))?;
     match parse(&text, path.parent().unwrap_or(Path::new(""))) {
         Some(kubeconfig) => Ok(kubeconfig),
         // Fall back to kube's parser, which reports the line of an error and accepts a number as a name.

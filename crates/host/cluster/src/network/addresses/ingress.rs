@@ -50,7 +50,7 @@ pub(super) struct Route<'a> {
 
 impl Route<'_> {
     /// Returns the address of the route if it covers all paths of its host.
-    pub fn whole_host(self) -> Option<String> {
+    pub(crate) fn whole_host(self) -> Option<String> {
         match (self.path, self.tls) {
             ("/", false) => Some(host_port(self.host, 80)),
             ("/", true) => Some(format!("{}://{}", self.scheme(), host_port(self.host, 443))),

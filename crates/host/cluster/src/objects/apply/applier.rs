@@ -117,7 +117,7 @@ impl<H: Hooks> Applier<'_, H> {
     }
 
     /// Applies one object and reports its outcome to the hooks.
-    pub async fn apply_one(&self, item: &Item<'_>) -> Result<Outcome, ClusterError> {
+    pub(crate) async fn apply_one(&self, item: &Item<'_>) -> Result<Outcome, ClusterError> {
         let mut outcome = self.create_or_update(item).await?;
         if self.plan.options.restarted_at.is_some() {
             outcome = Outcome::Restarted;

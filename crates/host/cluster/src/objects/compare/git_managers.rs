@@ -45,7 +45,7 @@ pub fn manager(live: &Value) -> Option<&str> {
 /// fields.
 ///
 /// Our next apply then removes the fields that it does not send, except for [`KEEP_ANNOTATIONS`].
-pub fn taken_over(live: &Value) -> Option<Vec<Value>> {
+pub(crate) fn taken_over(live: &Value) -> Option<Vec<Value>> {
     let git_entry = entries(live).find(|entry| is_git_entry(entry, live))?;
     let (merged, others): (Vec<&Value>, Vec<&Value>) =
         entries(live).partition(|entry| is_ours(entry) || is_git_entry(entry, live));

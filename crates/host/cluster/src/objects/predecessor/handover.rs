@@ -78,7 +78,6 @@ fn use_port_numbers(service: &mut Value, old: &Value, new: &Value) -> bool {
 
 impl Predecessor {
     /// Returns whether the workload's pod runs as root, or uses its image's default user.
-    #[doc(hidden)]
     pub async fn may_run_as_root(&self, connection: &Connection) -> Result<bool, ClusterError> {
         let Some(workload) = self.get(connection).await? else {
             return Ok(false);
@@ -96,7 +95,6 @@ impl Predecessor {
     }
 
     /// Returns the name of the Helm release that manages the workload.
-    #[doc(hidden)]
     pub async fn helm_release(
         &self,
         connection: &Connection,
@@ -107,7 +105,6 @@ impl Predecessor {
     }
 
     /// Checks that the new workload (`successor`) would find the node's data. Returns a message and a hint for each problem.
-    #[doc(hidden)]
     pub async fn obstacles(
         &self,
         connection: &Connection,
@@ -211,7 +208,6 @@ impl Predecessor {
 
     /// Changes the ports of the old workload's Services so that they also work for the new workload (`successor`). Returns the Services
     /// that do not select the new pod.
-    #[doc(hidden)]
     pub async fn share_services(
         &self,
         connection: &Connection,

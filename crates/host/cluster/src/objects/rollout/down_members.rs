@@ -91,7 +91,7 @@ impl DownMembers {
 
     /// Returns whether an unready member is still in its grace period. During that period, the member may only have a slow readiness probe.
     /// The grace period is always shorter than `timeout`, the rollout's time limit.
-    pub fn is_in_grace(&self, id: &ObjectId, timeout: Duration) -> bool {
+    pub(crate) fn is_in_grace(&self, id: &ObjectId, timeout: Duration) -> bool {
         let since = self.unready_since.get(id);
         since.is_some_and(|since| since.elapsed() < GRACE.min(timeout / 2))
     }

@@ -16,7 +16,7 @@ use super::tls::{self, TlsSettings};
 use super::{ForwardError, ForwardStream, PodPort};
 
 /// The maximum size of a response body, in bytes.
-pub const LARGEST_ANSWER: usize = 16 * 1024 * 1024;
+pub(crate) const LARGEST_ANSWER: usize = 16 * 1024 * 1024;
 
 /// An HTTP request. Corresponds to the `http` record of the plugin contract.
 #[derive(Debug, Clone, PartialEq, Eq)]

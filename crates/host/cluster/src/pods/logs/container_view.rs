@@ -45,13 +45,13 @@ impl Run {
     }
 
     /// Returns whether both runs belong to the same pod, so that their timestamps are comparable.
-    pub fn is_same_pod(&self, other: &Self) -> bool {
+    pub(crate) fn is_same_pod(&self, other: &Self) -> bool {
         self.pod_uid == other.pod_uid
     }
 
     /// Returns whether this run of the container directly follows the given earlier run (`before`). If so, Kubernetes serves the earlier
     /// run's log as the "previous" log.
-    pub fn is_next_after(&self, before: &Self) -> bool {
+    pub(crate) fn is_next_after(&self, before: &Self) -> bool {
         self.is_same_pod(before)
             && self.restarts == before.restarts + 1
             && (self.previous_id == before.id
@@ -60,12 +60,12 @@ impl Run {
     }
 
     /// Returns whether the container has run before in this pod, so that a `previous` log may exist.
-    pub fn has_previous(&self) -> bool {
+    pub(crate) fn has_previous(&self) -> bool {
         self.restarts > 0
     }
 
     /// Returns how often the container has restarted since the given earlier run (`before`). The result is at least 1.
-    pub fn restarts_since(&self, before: &Self) -> i32 {
+    pub(crate) fn restarts_since(&self, before: &Self) -> i32 {
         (self.restarts - before.restarts).max(1)
     }
 }

@@ -93,7 +93,7 @@ impl FakeServer {
         self.write_raw(format!("{stamp} {text}\n").as_bytes());
     }
 
-    pub fn write_raw(&self, bytes: &[u8]) {
+    pub(crate) fn write_raw(&self, bytes: &[u8]) {
         self.with(|server_state| {
             server_state
                 .runs
@@ -105,7 +105,7 @@ impl FakeServer {
     }
 
     /// Terminates the container.
-    pub fn end_run(&self) {
+    pub(crate) fn end_run(&self) {
         self.with(|server_state| server_state.runs.last_mut().unwrap().ended = true);
     }
 
@@ -124,7 +124,7 @@ impl FakeServer {
     }
 
     /// Deletes the pod and its logs.
-    pub fn delete_pod(&self) {
+    pub(crate) fn delete_pod(&self) {
         self.with(|server_state| {
             server_state.pod = None;
             server_state.runs.clear();
@@ -132,7 +132,7 @@ impl FakeServer {
     }
 
     /// Creates a new pod with an empty log.
-    pub fn new_pod(&self, uid: &str) {
+    pub(crate) fn new_pod(&self, uid: &str) {
         self.with(|server_state| {
             server_state.pod = Some(uid.into());
             server_state.runs = vec![FakeRun {
@@ -149,7 +149,7 @@ impl FakeServer {
     }
 
     /// Accepts the given number of further log requests (`pass`). Then rejects all requests until [`FakeServer::release`] is called.
-    pub fn hold_after(&self, pass: usize) {
+    pub(crate) fn hold_after(&self, pass: usize) {
         self.with(|server_state| {
             server_state.refusals = std::iter::repeat_n(None, pass)
                 .chain(vec![Some(503); 1000])

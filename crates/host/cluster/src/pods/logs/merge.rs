@@ -3,8 +3,8 @@
 use tokio::sync::mpsc::Receiver;
 use tokio::task::JoinSet;
 
+use super::LogEvent;
 use super::line::LogLine;
-use super::{LogError, LogEvent};
 
 /// The merged events of several logs. Dropping the stream closes all connections.
 pub struct LogStream {
@@ -132,15 +132,7 @@ impl LogStream {
     }
 }
 
-impl LogEvent {
-    /// Returns the error if this event ends a log with an error.
-    pub fn into_error(self) -> Option<LogError> {
-        match self {
-            Self::End(error) => error,
-            _ => None,
-        }
-    }
-}
+impl LogEvent {}
 
 #[cfg(test)]
 mod tests {

@@ -16,7 +16,7 @@ use chain_model::state::labels;
 use chain_process::suggestion::suggest;
 
 /// The kubectl annotation that names a pod's default container.
-pub const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
+pub(crate) const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
 /// A node of a chain, and the pod that runs it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -83,7 +83,7 @@ impl Resume {
     /// Prepares to read the same log again over a new connection. If the container has restarted, that log is now its "previous" log. Lines
     /// that were already read will be skipped. The server must resend the last read line before any new line, or else a gap is reported.
     /// Returns the `sinceTime` to request, or `None` if nothing has been read yet.
-    pub fn reconnect(&mut self) -> Option<Timestamp> {
+    pub(crate) fn reconnect(&mut self) -> Option<Timestamp> {
         self.begin(true)
     }
 
@@ -110,13 +110,13 @@ impl Resume {
     }
 
     /// Returns whether the server has not yet resent the last line that was read before the reconnection.
-    pub fn misses_anchor(&self) -> bool {
+    pub(crate) fn misses_anchor(&self) -> bool {
         self.expects_anchor
     }
 
     /// Marks the last existing line of a log as read without printing it, so that output starts after that line. All lines with the same
     /// timestamp and text also count as read, because their number is unknown.
-    pub fn join_at(&mut self, stamp: Timestamp, text: &[u8]) {
+    pub(crate) fn join_at(&mut self, stamp: Timestamp, text: &[u8]) {
         self.feed(stamp, text);
         self.seen.insert(LineKey::new(stamp, text), u32::MAX);
     }

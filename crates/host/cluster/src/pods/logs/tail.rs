@@ -219,7 +219,7 @@ impl Tail {
     }
 
     /// Reads the container's status. Returns `None` if the pod does not exist.
-    pub async fn read_pod(&self) -> Result<Option<ContainerView>, kube::Error> {
+    pub(crate) async fn read_pod(&self) -> Result<Option<ContainerView>, kube::Error> {
         let pod = timeout(self.timing.answer, self.pods.get_opt(&self.target.pod)).await;
         let pod = pod.map_err(timed_out)??;
         Ok(pod.map(|pod| ContainerView::of(&pod, &self.target.container)))
@@ -236,7 +236,7 @@ impl Tail {
         }))
     }
 
-    pub fn pod_not_found(&self) -> StopReason {
+    pub(crate) fn pod_not_found(&self) -> StopReason {
         StopReason::Failed(LogError::NoPod {
             namespace: self.target.namespace.clone(),
             pod: self.target.pod.clone(),
@@ -245,7 +245,7 @@ impl Tail {
 
     /// Reads lines from one connection. `expected` is the container run whose log the caller wants. If it is set, reads the pod's status
     /// again before accepting the first new line. This detects a restart, after which the connection would deliver the log of another run.
-    pub async fn read_connection(
+    pub(crate) async fn read_connection(
         &mut self,
         log: impl AsyncBufRead + Unpin,
         expected: Option<&Run>,
@@ -298,7 +298,7 @@ impl Tail {
     }
 
     /// Emits a line if it is new.
-    pub async fn accept_line(&mut self, line: LogLine) -> TailResult {
+    pub(crate) async fn accept_line(&mut self, line: LogLine) -> TailResult {
         let Some(stamp) = line.stamp else {
             if line.is_kubelet_message() {
                 let text = String::from_utf8_lossy(line.text()).into_owned();
@@ -326,7 +326,7 @@ impl Tail {
     }
 
     /// Emits the buffered line that has no newline. Call this when the rest of the line can no longer arrive.
-    pub async fn emit_partial_line(&mut self) -> TailResult {
+    pub(crate) async fn emit_partial_line(&mut self) -> TailResult {
         match self.partial_line.take() {
             Some(line) => self.accept_line(line).await,
             None => Ok(()),
@@ -356,7 +356,7 @@ impl Tail {
     }
 
     /// Sends a note for stderr, unless it repeats the last note and no line was emitted in between.
-    pub async fn note_once(&mut self, text: String) -> TailResult {
+    pub(crate) async fn note_once(&mut self, text: String) -> TailResult {
         if self.last_note.as_ref() == Some(&text) {
             return Ok(());
         }
@@ -380,7 +380,7 @@ impl Tail {
     }
 
     /// Waits before a retry if the error is transient. Fails if it is permanent, or once [`LogTiming::give_up`] has elapsed.
-    pub async fn retry_or_fail(&mut self, error: kube::Error) -> TailResult {
+    pub(crate) async fn retry_or_fail(&mut self, error: kube::Error) -> TailResult {
         let target = self.target.name();
         let may_retry = is_transient(&error);
         let reason = crate::error::ClientError::from(error);

@@ -12,7 +12,6 @@ use crate::labels::MIN_DOMAINS;
 use crate::labels::{ZONE, annotation, meta};
 use crate::monitoring::wakeup::Wakeup;
 use crate::scheduling::{self, condition};
-use crate::wait::WaitError;
 use crate::{ClusterError, Connection, spread};
 
 /// Returns whether the location of any volume of a workload is already fixed. That is the case if a PVC is bound, or if the scheduler has
@@ -38,27 +37,11 @@ pub async fn is_placed(connection: &Connection, workload: &Value) -> Result<bool
 
 /// Binds a node's PVCs in a location where the node can run. To do so, creates a placeholder pod that the scheduler treats exactly like the
 /// node's pod, and waits until it is scheduled. Keep the placeholder pod until the PVCs of the other nodes are bound too.
-pub async fn place(
-    connection: &Connection,
-    volumes: VolumePod<'_>,
-    timeout: Duration,
-) -> Result<(), WaitError> {
-    let what = format!("pod/{}", placeholder_name(volumes.workload));
-    match place_with(connection, volumes, None, timeout, |_| {}).await {
-        Err(ClusterError::NotReady { after, why, .. }) => Err(WaitError::Timeout {
-            what,
-            until: "scheduled",
-            after,
-            why: Some(why),
-        }),
-        result => Ok(result?),
-    }
-}
-
-/// Like [`place`], but can also require the pods of the node's group to be spread evenly. The argument `across` is the topology key for
-/// this spread. While the pod cannot be scheduled, the callback `waiting` receives the reason. After the timeout, fails with
+///
+/// `across` is a topology key over which the pods of the node's group must be spread evenly.
+/// While the pod cannot be scheduled, the callback `waiting` receives the reason. After the timeout, fails with
 /// [`ClusterError::NotReady`].
-pub async fn place_with(
+pub async fn place(
     connection: &Connection,
     volumes: VolumePod<'_>,
     across: Option<&str>,

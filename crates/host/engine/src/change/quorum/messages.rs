@@ -126,7 +126,7 @@ impl QuorumMessages<'_> {
     }
 
     /// Explains why a restart is refused.
-    pub fn no_restart(&self, shortage: &Shortage<'_>) -> String {
+    pub(crate) fn no_restart(&self, shortage: &Shortage<'_>) -> String {
         self.error(&self.view.describe(shortage), &self.advice(shortage))
     }
 
@@ -174,7 +174,7 @@ impl QuorumMessages<'_> {
     }
 
     /// Explains that no voter may restart until the user starts or repairs other voters.
-    pub fn no_margin(&self, shortage: &Shortage<'_>) -> String {
+    pub(crate) fn no_margin(&self, shortage: &Shortage<'_>) -> String {
         let off = self.own_absent(shortage);
         let are_stopped = off.iter().all(|id| self.changes.stopped.contains(*id));
         let state = if are_stopped { "stopped" } else { "down" };

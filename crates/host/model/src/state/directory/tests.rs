@@ -1,14 +1,17 @@
 //! Tests the guarantees that all stores share, and the additional guarantees of the folder store.
-#![allow(deprecated, reason = "these tests write to the store directly")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "these tests write to the store directly"
+)]
 
 use std::collections::BTreeMap;
 
 use serde_json::json;
 
 use super::*;
-use crate::state::lock::{LockError, LockRequest, acquire, fence, release};
 use crate::state::memory::MemoryStore;
 use crate::state::{Inventory, Phase};
+use std::path::Path;
 
 fn head() -> Head {
     Head {
@@ -172,21 +175,6 @@ async fn keeps_its_promises<S: Store>(store: &S) {
     assert!(store.read_folder(&old).await.is_err());
     assert_eq!(store.read_folder(&kept).await.unwrap(), b"new");
 
-    let claim = |holder: &str| LockRequest {
-        holder: holder.into(),
-        by: "somebody@host".into(),
-        operation: "apply".into(),
-    };
-    acquire(store, &claim("a"), 1_000, 500).await.unwrap();
-    assert!(matches!(
-        acquire(store, &claim("b"), 1_499, 500).await,
-        Err(LockError::Held { .. })
-    ));
-    acquire(store, &claim("b"), 1_500, 500).await.unwrap();
-    assert!(fence(store, "a").await.is_err());
-    fence(store, "b").await.unwrap();
-    release(store, "b").await.unwrap();
-
     assert_eq!(store.delete_head(&second).await.unwrap(), HeadPut::Conflict);
     let last = store.load_head().await.unwrap().unwrap();
     assert!(matches!(
@@ -199,7 +187,7 @@ async fn keeps_its_promises<S: Store>(store: &S) {
 #[tokio::test]
 async fn a_folder_keeps_the_promises_of_a_store() {
     let folder = tempfile::tempdir().unwrap();
-    let store = DirectoryStore::open(&folder.path().join("out"), "c").unwrap();
+    let store = open(&folder.path().join("out")).unwrap();
     keeps_its_promises(&store).await;
 }
 
@@ -215,7 +203,7 @@ async fn vaults_are_for_the_owner_alone_and_open_folders_are_refused() {
     let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o7777;
     let parent = tempfile::tempdir().unwrap();
     let path = parent.path().join("out");
-    let store = DirectoryStore::open(&path, "c").unwrap();
+    let store = open(&path).unwrap();
     let _ = store
         .create_vault(ClusterNamespace::home("n"), "v", &vault(b"KEY"))
         .await
@@ -229,7 +217,7 @@ async fn vaults_are_for_the_owner_alone_and_open_folders_are_refused() {
     );
 
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o777)).unwrap();
-    let error = DirectoryStore::open(&path, "c").unwrap_err();
+    let error = open(&path).unwrap_err();
     assert!(
         matches!(error, StoreError::WritableByOthers { .. }),
         "{error}"
@@ -241,7 +229,7 @@ async fn vaults_are_for_the_owner_alone_and_open_folders_are_refused() {
 async fn links_are_not_followed() {
     let parent = tempfile::tempdir().unwrap();
     let path = parent.path().join("out");
-    let store = DirectoryStore::open(&path, "c").unwrap();
+    let store = open(&path).unwrap();
     std::fs::write(parent.path().join("theirs.json"), "{}").unwrap();
     std::os::unix::fs::symlink("../theirs.json", path.join("head.json")).unwrap();
     assert!(store.load_head().await.is_err());
@@ -260,5 +248,9 @@ async fn links_are_not_followed() {
             .is_err()
     );
     std::os::unix::fs::symlink(&path, parent.path().join("link")).unwrap();
-    assert!(DirectoryStore::open(&parent.path().join("link"), "c").is_err());
+    assert!(open(&parent.path().join("link")).is_err());
+}
+
+fn open(path: &Path) -> Result<DirectoryStore, StoreError> {
+    DirectoryStore::on_disk(Disk::open_without_link(path), "c")
 }

@@ -68,7 +68,7 @@ pub struct Origin<'a> {
 
 impl Origin<'_> {
     /// Returns the plugin of the add-on that owns an object.
-    pub fn addon_plugin(&self, id: &ObjectId) -> Option<&str> {
+    pub(crate) fn addon_plugin(&self, id: &ObjectId) -> Option<&str> {
         self.addons.get(id).map(|addon| addon.plugin.as_str())
     }
 }
@@ -84,7 +84,7 @@ pub struct Earlier {
 
 /// Checks a plugin's partial object (a fragment) before it is merged. `found` lists the fragment's restricted fields. Reports a problem
 /// for each field that the plugin has no permission to use.
-pub fn check_fragment(
+pub(crate) fn check_fragment(
     layout: &ChainLayout,
     plugin: &str,
     object: &str,
@@ -188,7 +188,6 @@ impl<'a> FinalCheck<'a> {
 }
 
 /// Returns whether the field at `path` in `object` requires the given `permission`.
-#[doc(hidden)]
 pub fn uses_permission(kind: &str, object: &Value, path: &str, permission: &str) -> bool {
     let mut found = Vec::new();
     requirements(kind, object, &mut found);

@@ -155,7 +155,7 @@ fn secret(value: &Value, out: &mut Vec<Requirement>) {
 }
 
 /// Returns every cluster and namespace that the chain uses.
-pub fn chain_namespaces(layout: &ChainLayout) -> HashSet<(&str, &str)> {
+pub(crate) fn chain_namespaces(layout: &ChainLayout) -> HashSet<(&str, &str)> {
     let mut chain_namespaces: HashSet<_> = layout
         .subjects
         .iter()
@@ -167,7 +167,7 @@ pub fn chain_namespaces(layout: &ChainLayout) -> HashSet<(&str, &str)> {
 }
 
 /// Checks that an object's name starts with the chain's name, and that its namespace belongs to the chain.
-pub fn check_identity(
+pub(crate) fn check_identity(
     layout: &ChainLayout,
     chain_namespaces: &HashSet<(&str, &str)>,
     object: &Object,
@@ -211,7 +211,7 @@ pub fn check_identity(
 
 /// Checks that selectors match only this chain's pods. For a workload that the host built (`from_bindings`), also checks that two pods
 /// cannot run with the same identity.
-pub fn check_isolation(
+pub(crate) fn check_isolation(
     layout: &ChainLayout,
     object: &Object,
     from_bindings: bool,

@@ -13,7 +13,7 @@ use sha2::{Digest as _, Sha256};
 use super::*;
 use crate::local_folder::{self, MAX_BYTES};
 
-pub fn incompressible(size: usize) -> Vec<u8> {
+pub(crate) fn incompressible(size: usize) -> Vec<u8> {
     let blocks = (0u32..).flat_map(|number| Sha256::digest(number.to_be_bytes()));
     blocks.take(size).collect()
 }

@@ -111,7 +111,7 @@ fn host_keys_win_over_plugins_and_patches_over_all() {
                 ("net".to_owned(), "net".to_owned()),
                 RoleSettings {
                     resources: json!({"requests": {"cpu": "2"}, "limits": {"memory": "200Mi"}}),
-                    security: Value::Null,
+                    ..RoleSettings::default()
                 },
             )]
             .into(),

@@ -2,7 +2,7 @@
 //! key would go unnoticed.
 
 use chain_plugin_sdk::descriptor::Operation;
-use chain_plugin_sdk::{backup, change, metrics, quorum, repair, status, transactions};
+use chain_plugin_sdk::{backup, metrics, quorum, repair, status, transactions};
 use chain_render::operate::{
     BACKUP, BEFORE_APPLY, BEFORE_RESTART, CHOOSE_OPTIONS, METRICS, OBSERVE, QUORUM, REPAIR, STATUS,
     TEST,
@@ -29,7 +29,7 @@ pub fn check(operation: &Operation, table: &str, subjects: &[Subject]) -> Result
         BEFORE_APPLY => parse::<chain_plugin_sdk::before_apply::Answer>(table).map(drop),
         BACKUP => parse::<backup::Rules>(table).map(drop),
         BEFORE_RESTART => parse::<BeforeRestart>(table).map(drop),
-        CHOOSE_OPTIONS => parse::<change::Chosen>(table).map(drop),
+        CHOOSE_OPTIONS => parse::<chain_render::operate::ChosenOptions>(table).map(drop),
         METRICS => parse::<metrics::Answer>(table).map(drop),
         chain_plugin_sdk::rotate::HOOK => parse::<chain_plugin_sdk::rotate::Plan>(table).map(drop),
         REPAIR => parse::<repair::Plan>(table).map(drop),

@@ -10,7 +10,7 @@ pub struct Generator {
 }
 
 impl Generator {
-    pub fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+    pub(crate) fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
         self.state = Sha256::digest(self.state).into();
         choices[usize::from(self.state[0]) % choices.len()].clone()
     }
