@@ -305,3 +305,17 @@ fn a_chain_from_a_take_over_gets_its_network_policy_with_its_peer_list() {
         assert_eq!(objects.contains("kind: NetworkPolicy"), has_policy);
     }
 }
+
+#[test]
+fn a_validator_that_runs_out_of_heap_can_warn_every_proxy() {
+    let home = tempdir().unwrap();
+    let proxies = |flags: &str| {
+        applied(&home, flags);
+        std::fs::read_to_string(home.path().join("out/evm/demo/proxies")).unwrap()
+    };
+    assert_eq!(
+        proxies("--stack evm --nodes 2"),
+        "demo-node0.default 8555\ndemo-node1.default 8555\n"
+    );
+    assert_eq!(proxies("--rpc-nodes 1"), "");
+}

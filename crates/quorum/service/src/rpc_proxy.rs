@@ -113,11 +113,8 @@ pub fn add_files(
 pub fn guards(nodes: &Nodes) -> String {
     let is_guarded = is_enabled(&nodes.extra) && !nodes.has_rpc_nodes;
     let lines = nodes.own().filter(|_| is_guarded).filter_map(|node| {
-        let proxy = node.endpoints.iter().find(|end| end.port == NAME)?;
-        Some(format!(
-            "{}.{} {}\n",
-            proxy.service, node.namespace, proxy.number
-        ))
+        let service = &node.endpoints.first()?.service;
+        Some(format!("{service}.{} {}\n", node.namespace, port().number))
     });
     lines.collect()
 }

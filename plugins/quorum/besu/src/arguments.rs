@@ -107,7 +107,7 @@ fn websocket_apis(policy: &Policy) -> Vec<String> {
     apis.map(|api| api.to_ascii_uppercase()).collect()
 }
 
-/// Moves WebSocket and GraphQL behind the proxy, if `arguments` serve them on all addresses. Returns each port, and its replacement.
+/// Moves WebSocket and GraphQL behind the proxy, if `arguments` serve them to other pods. Returns each port, and its replacement.
 pub fn move_behind_proxy(arguments: &mut Vec<String>) -> Vec<(u16, u16)> {
     let mut moved = Vec::new();
     for (name, port, inner) in [("rpc-ws", 8546, 8536), ("graphql-http", GRAPHQL_PORT, 8537)] {
@@ -115,7 +115,12 @@ pub fn move_behind_proxy(arguments: &mut Vec<String>) -> Vec<(u16, u16)> {
             ["enabled", "host", "port"].map(|end| format!("{name}-{end}"));
         let all = Settings::new(arguments, &[]);
         let has = |flag: &str, value: &str| all.get(flag).is_some_and(|setting| setting.is(value));
-        if has(&enabled, "true") && has(&host, "0.0.0.0") {
+        if has(&enabled, "true")
+            && all.has(&host)
+            && !["127.0.0.1", "localhost", "::1"]
+                .iter()
+                .any(|local| has(&host, local))
+        {
             replace(
                 arguments,
                 &[format!("--{host}=127.0.0.1"), format!("--{number}={inner}")],
