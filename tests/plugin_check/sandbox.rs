@@ -268,6 +268,7 @@ fn a_refused_file_is_never_quoted() {
     for rule in [
         "{type: string, format: file, maxLength: 1}",
         "{type: string, format: file, pattern: '^$'}",
+        "{type: string, format: file, x-chain-fixed: true}",
         "{type: array, items: {type: string, pattern: '^[a-z]+$'}, x-chain-list-file: a word, maxItems: 1}",
     ] {
         let user = User::new();
@@ -277,7 +278,7 @@ fn a_refused_file_is_never_quoted() {
         publish(&user, 3, &format!("options: {{note: {rule}}}"));
         user.fails("plugin update v -y", 0);
         let refusal = user.fails("apply -f chain.yaml --accept-plugin v --output-dir out", 1);
-        refusal.assert_contains("option `note`");
+        refusal.assert_contains("`note`");
         refusal.assert_lacks("private");
     }
 }

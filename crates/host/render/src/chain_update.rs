@@ -173,10 +173,14 @@ pub async fn prepare_from<S: Store>(
         is_from_git: (stored.as_ref()).is_some_and(|stored| stored.version.is_from_git()),
         budget: Budget::default(),
     };
+    // This check comes first, because later errors can quote an option's value, and plugins receive it.
+    let input_notes =
+        crate::local_inputs::check(resolved, (&head, last.as_ref()), settings.granted)?;
     let (resolved, mut notes) = run.complete_spec(resolved, &head, &public)?;
+    notes.extend(input_notes);
     let (resolved, answer) = run.close_old_defaults(resolved, &head, &mut notes)?;
     let resolved = &*resolved;
-    let replacements = run.check_spec(resolved, &head, &public, &mut notes)?;
+    let replacements = run.check_spec(resolved, &head, &public)?;
     let members =
         Box::pin(run.update_members(resolved, &mut head, &mut public, &mut notes)).await?;
     let calling = run.call_plugins(resolved, &head, public, &members, notes);

@@ -122,7 +122,6 @@ impl<S: Store> Run<'_, S> {
         resolved: &'r Resolved,
         head: &Head,
         public: &PublicData,
-        notes: &mut Notes,
     ) -> Result<Vec<Replacement<'r>>, ChainUpdateError> {
         let (settings, last) = (self.settings, self.last);
         check_verb(self.verb, resolved, self.before, last)?;
@@ -149,11 +148,6 @@ impl<S: Store> Run<'_, S> {
             check_record(resolved, last)?;
             check_fixed(resolved, last)?;
         }
-        notes.extend(crate::local_inputs::check(
-            resolved,
-            (head, last),
-            settings.granted,
-        )?);
         Ok(replacements)
     }
 
