@@ -36,7 +36,7 @@ fn assignment(text: &str) -> Result<(String, String), &'static str> {
   kubectl chain rotate node1 --dry-run
 
   # Switch to a key that you have created in a secret store
-  kubectl chain rotate node1 --option publicKey=PUBLIC_KEY --option keyFileName=node1-2027
+  kubectl chain rotate node1 --option publicKey=KEY --option keyFileName=next
 
   # Replace the CA of a Fabric organization
   kubectl chain rotate org1 --key ca --chain test-chain")]

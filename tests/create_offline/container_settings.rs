@@ -367,3 +367,15 @@ fn load_balancer_settings_are_explained() {
     let messages = place.messages(CREATE);
     messages.assert_contains("opens node0 to all addresses");
 }
+
+#[test]
+fn a_node_cannot_claim_the_volume_of_another() {
+    let place = Place::new();
+    place.write(
+        "chain.yaml",
+        "spec: {stack: evm, nodeClaims: {node0: x-node1-data}}",
+    );
+    place
+        .refused("create x -f chain.yaml --dry-run=client", 1)
+        .assert_contains("gives PVC x-node1-data to node0 and node1");
+}

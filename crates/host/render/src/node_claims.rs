@@ -48,12 +48,37 @@ pub(crate) fn check(
     let spec = &resolved.spec;
     let mut unused = spec.node_claims.clone();
     let mut users = BTreeMap::new();
+    // The other pods get PVCs that are named after their workloads and volumes.
+    for node in subjects
+        .iter()
+        .filter(|node| !unused.is_empty() && of(spec, node).is_none())
+    {
+        if let Some((_, workload)) = node
+            .workload
+            .as_deref()
+            .and_then(|text| text.split_once('/'))
+        {
+            for volume in resolved
+                .all()
+                .flat_map(|service| &service.plugin.descriptor.volumes)
+            {
+                users.insert(
+                    (
+                        &node.cluster,
+                        &node.namespace,
+                        format!("{workload}-{}", volume.name),
+                    ),
+                    &node.name,
+                );
+            }
+        }
+    }
     for (node, claim) in subjects
         .iter()
         .filter_map(|node| Some((node, of(spec, node)?)))
     {
         unused.remove(&node.name);
-        let other = users.insert((&node.cluster, &node.namespace, claim), &node.name);
+        let other = users.insert((&node.cluster, &node.namespace, claim.clone()), &node.name);
         let message = match other {
             Some(other) => format!(
                 "`nodeClaims` gives PVC {claim} to {} and {other}",
