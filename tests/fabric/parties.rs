@@ -253,7 +253,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     let secrets = secrets(&alpha, "pair").await;
     assert!(secrets.len() > 20, "{}", secrets.len());
     sent.extend([from_alpha.into_bytes(), from_beta.into_bytes()]);
-    assert_eq!(sent.len(), 7);
+    assert_eq!(sent.len(), 6);
     for bytes in sent {
         assert!(!secrets.iter().any(|secret| tells(&bytes, secret)));
     }

@@ -155,7 +155,7 @@ fn both_clients_get_the_flags_that_keep_transactions_flowing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revoked_key_does_not_return_with_a_deleted_chain() {
+async fn a_revoked_key_does_not_return_with_a_rebuilt_state() {
     let one = Operator::new(plane(), "revoked").await;
     let create = "create k --stack evm --nodes 1 --rpc-clients a,b";
     let keys = || ["a", "b"].map(|name| one.run(&format!("connect k --user {name} -o env")));
@@ -170,7 +170,7 @@ async fn a_revoked_key_does_not_return_with_a_deleted_chain() {
     one.run("apply k --rpc-clients a");
     one.write_file("passphrase", "correct horse battery staple");
     one.run("backup k -o k.age --passphrase-file passphrase --volumes none");
-    one.run("delete k -y");
+    one.kubectl(&["delete", "configmap"], "chain-k");
     one.run(&format!("{create} -y"));
     let after = keys().map(|text| key(&text));
     assert_eq!(after[0], before[0]);

@@ -33,7 +33,8 @@ fn signed_only(parties: &Parties, party: usize, endorsed: &[Blob]) -> Vec<Blob> 
 }
 
 fn last_transaction(parties: &Parties) -> Vec<u8> {
-    let block = parties.ledger.chains["mychannel"].blocks.last().unwrap();
+    let channel = parties.ledger.chains.values().next().unwrap();
+    let block = channel.blocks.last().unwrap();
     block.data.as_ref().unwrap().data[0].clone()
 }
 
@@ -42,7 +43,9 @@ fn the_gateway_replaces_the_files_if_it_reaches_the_other_party() {
     let mut parties = both().parties();
     parties.all_join();
     let reports = run_steps(&mut parties, &BY_ONE[..2], &mut Vec::new());
-    format!("{:?}", reports[1].notes).assert_contains("chaincode-commit basic gateway=true");
+    assert_eq!(reports[1].files[0].name, "basic-commit-1.pb");
+    let hook = parties.run_operation(TWO, "bring-up", "chain", &json!({}), &[]);
+    format!("{:?}", hook.unwrap().notes).assert_contains("chaincode-commit basic gateway=true");
     for is_isolated in [true, false] {
         parties.ledger.gateways_are_isolated = is_isolated;
         let report = parties.run_operation(

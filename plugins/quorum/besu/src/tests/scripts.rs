@@ -5,11 +5,14 @@ use std::process::Output;
 
 use serde_json::{Value, json};
 
+/// Records the warnings to the proxies, and leaves the other work to the real script.
+const PEERS: &str = r#"[ "$1" = report_exhaustion ] || exec sh "$CHAIN_DATA/real-peers.sh" "$@"
+echo "$1" >>"$CHAIN_DATA/warned""#;
+
 /// Runs `start.sh` in `home`, with the shell script `besu` in place of Besu. The script can write to the file `$gc`.
 fn start(home: &Path, besu: &str) -> Output {
     let program = |name: &str, body: &str| pod_shell::stub(home.join(name), body);
     program("getent", "[ \"$2\" = one ] && echo '10.0.0.1 STREAM one'");
-    program("timeout", "echo \"$6 $7 $8\" >>\"$CHAIN_DATA/warned\"");
     program(
         "besu",
         &format!("gc=${{BESU_OPTS#*file=}}\ngc=${{gc%%:*}}\n{besu}"),
@@ -17,10 +20,10 @@ fn start(home: &Path, besu: &str) -> Output {
     let list = json!(["one", "gone"].map(url)).to_string();
     for (name, text) in [
         ("nodes.json", list.as_str()),
-        ("proxies", "one 8555\n"),
         ("start.sh", include_str!("../start.sh")),
         ("heap.sh", include_str!("../heap.sh")),
-        ("peers.sh", quorum_service::static_peers::SCRIPT),
+        ("peers.sh", PEERS),
+        ("real-peers.sh", quorum_service::static_peers::SCRIPT),
     ] {
         std::fs::write(home.join(name), text).unwrap();
     }
@@ -45,10 +48,7 @@ fn outcome(besu: &str) -> (Option<i32>, usize) {
     let home = tempfile::tempdir().unwrap();
     let status = start(home.path(), besu).status.code();
     let warned = std::fs::read_to_string(home.path().join("warned")).unwrap_or_default();
-    (
-        status,
-        warned.matches("one 8555 /rpc-proxy/exhausted").count(),
-    )
+    (status, warned.lines().count())
 }
 
 #[test]
