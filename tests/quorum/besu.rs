@@ -158,21 +158,11 @@ fn both_clients_get_the_flags_that_keep_transactions_flowing() {
 async fn a_revoked_key_does_not_return_with_a_rebuilt_state() {
     let one = Operator::new(plane(), "revoked").await;
     let create = "create k --stack evm --nodes 1 --rpc-clients a,b";
-    let keys = || ["a", "b"].map(|name| one.run(&format!("connect k --user {name} -o env")));
-    let key = |text: &str| {
-        text.lines()
-            .find(|line| line.contains("RPC_API_KEY"))
-            .unwrap()
-            .to_owned()
-    };
     one.run(create);
-    let before = keys().map(|text| key(&text));
     one.run("apply k --rpc-clients a");
     one.write_file("passphrase", "correct horse battery staple");
     one.run("backup k -o k.age --passphrase-file passphrase --volumes none");
     one.kubectl(&["delete", "configmap"], "chain-k");
-    one.run(&format!("{create} -y"));
-    let after = keys().map(|text| key(&text));
-    assert_eq!(after[0], before[0]);
-    assert_ne!(after[1], before[1]);
+    let refusal = one.fails(&format!("{create} -y"));
+    assert!(refusal.contains("the keys of rpc-client/b-1 are missing"));
 }

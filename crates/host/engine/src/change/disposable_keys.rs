@@ -1,6 +1,6 @@
 //! Deletes the keys of removed subjects that must never get them back, such as revoked API keys.
 //!
-//! A chain that is created again finds its keys in the Secrets, which do not record that their subject was removed.
+//! A chain that has lost its state finds its keys in the Secrets, which do not record that their subject was removed.
 
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::Preconditions;
