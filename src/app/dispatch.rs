@@ -1,10 +1,12 @@
 //! Runs a command line: parses it, builds the [`Context`] and dispatches to the command.
 
+use std::cell::Cell;
 use std::ffi::OsString;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use chain_cluster::{ConnectFlags, Connection};
+use chain_diagnostic::with_causes;
 use chain_engine::Engine;
 use chain_process::log_target::STEP;
 use chain_render::options::prepare_validators;
@@ -18,7 +20,7 @@ use super::plugins::{catalog, lacks_plugins, misses_installed};
 use super::{Cli, Command, command_for, may_take_plugin_flags, parse, stack_of};
 use crate::commands::{Context, completion, options, status, without_plugins};
 use crate::logging;
-use crate::ui::{self, Level, Message, Printer};
+use crate::ui::{self, Level, Printer};
 
 /// Returns the value of `--timeout` if the user passed the flag.
 fn typed_timeout(matches: &ArgMatches) -> Option<Duration> {
@@ -70,7 +72,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     let color = parsed.as_ref().map(|(cli, _)| cli.color);
     let printer = Printer::new(color.unwrap_or_default());
     if let Some(error) = unread.filter(|_| misses_installed(&parsed)) {
-        printer.message(&Message::from_error(&error).into_warning());
+        printer.warning(with_causes(&error));
     }
     if lacks_plugins(&parsed, &args, &catalog) {
         printer.message(&without_plugins(Level::Error));
@@ -85,7 +87,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         .iter()
         .skip(1)
         .map(|word| word.to_string_lossy().into_owned());
-    chain_process::suggestion::record_arguments(words);
+    chain_diagnostic::suggestion::record_arguments(words);
     tracing::info!(
         target: STEP,
         "running {} with version {}",
@@ -117,6 +119,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         printer,
         engine,
         matches,
+        liveness: Cell::default(),
     };
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(chain_process::parallel::threads())
@@ -202,8 +205,8 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
         ui::plugin_notes::show("plugin cache", &note, &context.printer);
     }
     let flushed = context.printer.flush().map_err(anyhow::Error::from);
-    let error = result.as_ref().err().map(AsRef::as_ref);
-    let halt = Box::pin(context.engine.explain_halt(error)).await;
+    let seen = result.as_ref().map(|_| context.liveness.get());
+    let halt = Box::pin(context.engine.explain_halt(seen)).await;
     if let Some(halt) = &halt {
         print_halt(&context.printer, halt, result.is_ok());
     }

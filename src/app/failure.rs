@@ -3,15 +3,15 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+use chain_diagnostic::{Diagnose, diagnostic, suggest, with_causes};
 use chain_engine::change::FailedRevision;
 use chain_engine::doctor::Halt;
 use chain_model::finding::Remedy;
 use chain_model::redact::known::{self, Author};
-use chain_process::suggestion::suggest;
 use chain_runtime::Catalog;
 use clap::error::ErrorKind;
 
-use crate::commands::{Exit, hint};
+use crate::commands::Exit;
 use crate::ui::{self, Level, Message, Printer};
 
 /// Prints help, the version or a usage error.
@@ -58,34 +58,18 @@ pub(super) fn fail(printer: &Printer, error: &anyhow::Error, code: ExitCode) -> 
         printer.note(message);
         return ExitCode::from(*code);
     }
-    printer.message(&with_hints(error));
+    printer.error(error.as_ref());
     code
-}
-
-/// Builds the message for an error, with its hints. A plugin's specific hint comes before this program's general hint.
-fn with_hints(error: &anyhow::Error) -> Message {
-    let message = Message::from_error(error.as_ref());
-    match undo_hint(error) {
-        Some(undo) => message
-            .add_hint(&undo)
-            .add_hint("to continue once the cause is fixed, run the same command again"),
-        None => match hint(error) {
-            Some(hint) => message.add_hint(&hint),
-            None => message,
-        },
-    }
-}
-
-fn undo_hint(error: &anyhow::Error) -> Option<String> {
-    let command = FailedRevision::of(error.as_ref())?.rollback_command();
-    Some(format!("to undo the change, run: {command}"))
 }
 
 /// Prints why a chain is halted, and how to fix it.
 pub(super) fn print_halt(printer: &Printer, halt: &Halt, has_succeeded: bool) {
-    printer.warning(&format!("chain {} cannot commit transactions", halt.chain));
+    printer.warning(diagnostic!(
+        "chain {} cannot commit transactions",
+        halt.chain
+    ));
     for cause in &halt.causes {
-        printer.message(&Message::new(Level::Warning, &cause.message).hint(cause.hint.as_ref()));
+        printer.warning(cause.diagnose());
     }
     // A remedy with a known command, such as `start`, is still needed.
     if has_succeeded
@@ -95,7 +79,7 @@ pub(super) fn print_halt(printer: &Printer, halt: &Halt, has_succeeded: bool) {
             .all(|cause| cause.remedy == Remedy::Manual)
     {
         let doctor = suggest!("doctor", halt.chain);
-        printer.note(&format!(
+        printer.note(diagnostic!(
             "if this change was the fix, the nodes may need a minute; to check again, run: {doctor}"
         ));
     }
@@ -104,10 +88,10 @@ pub(super) fn print_halt(printer: &Printer, halt: &Halt, has_succeeded: bool) {
 /// Builds the message for an error that is printed after [`print_halt`]. Omits the hints that work only on a running chain.
 pub(super) fn after_halt(error: &anyhow::Error) -> Message {
     let hint = "first follow the hints above; then run this command again if it is still needed";
-    let message = Message::from_error(error.as_ref()).hint(Some(hint));
-    undo_hint(error)
-        .iter()
-        .fold(message, |message, undo| message.add_hint(undo))
+    let undo = FailedRevision::of(error.as_ref()).map(FailedRevision::undo_hint);
+    Message::new(Level::Error, with_causes(error.as_ref()).message)
+        .hint(hint)
+        .hint(undo)
 }
 
 /// Returns the exit code for a failed command. `diff` fails with 2, because 1 means that it found differences.
@@ -124,7 +108,6 @@ pub(super) fn failure_code(args: &[OsString]) -> ExitCode {
 
 #[cfg(test)]
 mod tests {
-    use chain_process::text::{HINT, compose};
 
     use super::*;
 
@@ -133,15 +116,16 @@ mod tests {
         let error = chain_cluster::ClusterError::HealthGate {
             group: "validators".into(),
             member: "node1".into(),
-            source: compose!("the chain has halted{HINT}kubectl chain run restart-validators")
+            source: chain_diagnostic::diagnostic!("the chain has halted")
+                .hint("kubectl chain run restart-validators")
                 .into(),
         };
-        let text = with_hints(&error.into()).render(false);
+        let text = Message::new(Level::Error, with_causes(&error)).render(false);
         assert_eq!(
             text.lines().skip(1).collect::<Vec<_>>(),
             [
                 "hint: kubectl chain run restart-validators",
-                "hint: fix the cause, then run the same command again to resume"
+                "hint: to continue once the cause is fixed, run the same command again"
             ]
         );
     }

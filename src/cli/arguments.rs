@@ -1,7 +1,7 @@
 //! Parses `NAME=VALUE` words into the arguments of an operation. If only one argument is required, its name may be omitted.
 
 use anyhow::bail;
-use chain_process::text::{HINT, LINE, compose};
+use chain_diagnostic::{Text, diagnostic};
 use serde_json::{Map, Value};
 
 use crate::ui::sanitize;
@@ -20,15 +20,14 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
             (Some(named), _) => named,
             (None, Some(name)) if !values.contains_key(name) => (name, word.as_str()),
             (None, Some(name)) => {
-                bail!(compose!(
-                    "argument `{word}`: `{name}` is already set; expected NAME=VALUE{HINT}{}",
-                    arguments_hint(schema)
-                ))
+                bail!(
+                    diagnostic!("argument `{word}`: `{name}` is already set; expected NAME=VALUE")
+                        .hint(arguments_hint(schema))
+                )
             }
-            (None, None) => bail!(compose!(
-                "argument `{word}`: expected NAME=VALUE{HINT}{}",
-                arguments_hint(schema)
-            )),
+            (None, None) => bail!(
+                diagnostic!("argument `{word}`: expected NAME=VALUE").hint(arguments_hint(schema))
+            ),
         };
         let property = properties.and_then(|known| known.get(name)).cloned();
         let value = from_text(&property.unwrap_or_default(), text);
@@ -46,11 +45,10 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
             } else {
                 format!("{name}: ")
             };
-            bail!(compose!(
-                "arguments: {name}{}{HINT}{}",
-                describe_violation(&error, schema),
-                arguments_hint(schema)
-            ));
+            bail!(
+                diagnostic!("arguments: {name}{}", describe_violation(&error, schema))
+                    .hint(arguments_hint(schema))
+            );
         }
     }
     Ok(value)
@@ -77,10 +75,10 @@ pub fn positional(schema: &Value) -> Option<&str> {
 }
 
 /// Returns a hint that lists the arguments of an operation, one per line.
-fn arguments_hint(schema: &Value) -> String {
+fn arguments_hint(schema: &Value) -> Text {
     let properties = schema.get("properties").and_then(Value::as_object);
     let Some(properties) = properties.filter(|known| !known.is_empty()) else {
-        return "the operation takes no arguments".to_owned();
+        return "the operation takes no arguments".into();
     };
     let required = schema.get("required").and_then(Value::as_array);
     let is_required =
@@ -104,7 +102,7 @@ fn arguments_hint(schema: &Value) -> String {
         );
         lines.push(line.trim_end().to_owned());
     }
-    LINE.join(lines)
+    chain_diagnostic::lines(lines).message
 }
 
 #[cfg(test)]

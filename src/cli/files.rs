@@ -7,15 +7,14 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
-use chain_process::text::{HINT, compose};
 
 use self::paths::{Place, places};
 use crate::ui::{Printer, plugin_notes};
+use chain_diagnostic::{Diagnostic, diagnostic, suggest, text};
 use chain_engine::Engine;
 use chain_model::spec::chain_spec::API_VERSION;
 use chain_model::spec::{LoadedSpec, RawFile, SpecError};
 use chain_model::state::bundle::Bundle;
-use chain_process::suggestion::suggest;
 use chain_render::chain_update::Verb;
 use chain_render::convert::{self, ConvertedFile, Reader, layout};
 use chain_render::file_kind::{FileKind, list_reader, recognise};
@@ -48,10 +47,12 @@ pub(crate) fn chain_for(
         ConvertedFile::Chain(loaded) => Ok(*loaded),
         ConvertedFile::Bundle(_) => {
             let file = typed(files);
-            bail!(compose!(
-                "{file} describes another party's nodes, not a chain{HINT}to add them to a chain, run: {}",
-                suggest!("join").with(file_flags(files))
-            ))
+            bail!(
+                diagnostic!("{file} describes another party's nodes, not a chain").hint(text!(
+                    "to add them to a chain, run: {}",
+                    suggest!("join").with(file_flags(files))
+                ))
+            )
         }
     }
 }
@@ -96,11 +97,16 @@ pub(crate) fn party_files(
 fn into_bundle(read: ConvertedFile, files: &[PathBuf]) -> anyhow::Result<Bundle> {
     match read {
         ConvertedFile::Bundle(bundle) => Ok(*bundle),
-        ConvertedFile::Chain(_) => bail!(compose!(
-            "{} describes a chain, not another party's nodes{HINT}to create the chain, run: {}",
-            typed(files),
-            suggest!("create").with(file_flags(files))
-        )),
+        ConvertedFile::Chain(_) => bail!(
+            diagnostic!(
+                "{} describes a chain, not another party's nodes",
+                typed(files)
+            )
+            .hint(text!(
+                "to create the chain, run: {}",
+                suggest!("create").with(file_flags(files))
+            ))
+        ),
     }
 }
 
@@ -174,11 +180,7 @@ fn sort<'a>(
             continue;
         }
         if named && is_damaged_bundle(&raw, catalog) {
-            bail!(compose!(
-                "{} is a bundle that was changed on its way, as when a mail program wraps lines, cuts the text or adds a signature\
-                 {HINT}ask the other party for a new copy, as an attachment in a .zip or .gz archive",
-                raw.path.display()
-            ));
+            bail!(diagnostic!("{} is a bundle that was changed on its way, as when a mail program wraps lines, cuts the text or adds a signature", raw.path.display()).hint("ask the other party for a new copy, as an attachment in a .zip or .gz archive"));
         }
         for raw in raw.documents()? {
             match recognise(&raw, catalog) {
@@ -260,9 +262,7 @@ impl<'a> SortedDocuments<'a> {
                 self.others.push((reader, raw));
             } else {
                 let path = raw.path.display();
-                printer.note(&format!(
-                    "ignoring {path}: another file describes the chain"
-                ));
+                printer.note(format!("ignoring {path}: another file describes the chain"));
             }
         }
     }
@@ -318,12 +318,7 @@ impl<'a> SortedDocuments<'a> {
                     files.first().map(|raw| raw.path.display()),
                     raw.path.display(),
                 );
-                bail!(compose!(
-                    "{} needs the converter of `{}`, but {two} needs that of `{}`{HINT}pass only one of them with -f; `convert` prints each as a chain file, which you can merge",
-                    one.map(|path| path.to_string()).unwrap_or_default(),
-                    reader.0.name(),
-                    other.0.name(),
-                ));
+                bail!(diagnostic!("{} needs the converter of `{}`, but {two} needs that of `{}`", one.map(|path| path.to_string()).unwrap_or_default(), reader.0.name(), other.0.name()).hint("pass only one of them with -f; `convert` prints each as a chain file, which you can merge"));
             }
             files.push(raw);
         }
@@ -335,10 +330,10 @@ impl<'a> SortedDocuments<'a> {
             return Err(unrelated);
         }
         if chain.is_none() && is_partial && self.needs_whole_chain {
-            bail!(compose!(
-                "{} has only some settings of a chain{HINT}save the chain with `get -o yaml`, and pass both files with -f",
-                typed(&paths)
-            ));
+            bail!(
+                diagnostic!("{} has only some settings of a chain", typed(&paths))
+                    .hint("save the chain with `get -o yaml`, and pass both files with -f")
+            );
         }
         for note in &converted.notes {
             plugin_notes::show(&converted.plugin, note, printer);
@@ -349,7 +344,7 @@ impl<'a> SortedDocuments<'a> {
                 let overridden = convert::partial::merge(&mut chain.file.spec, added.file.spec);
                 if !overridden.is_empty() {
                     let (names, file) = (overridden.join(", "), typed(&paths));
-                    printer.warning(&format!(
+                    printer.warning(format!(
                         "the chain file overrides these settings of {file}: {names}"
                     ));
                 }
@@ -390,10 +385,13 @@ impl<'a> SortedDocuments<'a> {
             (2.., 0) if self.others.is_empty() => "several chains",
             _ => "a chain file and unrelated files",
         };
-        anyhow::anyhow!(compose!(
-            "expected one chain, but the files contain {what}: {}{HINT}{hint}",
-            places.join(", ")
-        ))
+        anyhow::anyhow!(
+            diagnostic!(
+                "expected one chain, but the files contain {what}: {}",
+                places.join(", ")
+            )
+            .hint(&hint)
+        )
     }
 }
 
@@ -404,10 +402,10 @@ fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
     for (raw, _) in files.iter().filter(|(_, named)| *named) {
         if list_reader(raw, catalog).is_some() {
             let join = suggest!("join").with(file_flags(std::slice::from_ref(&raw.path)));
-            return anyhow::anyhow!(compose!(
-                "{} lists another party's nodes{HINT}to add them to a chain, run: {join}",
-                raw.path.display()
-            ));
+            return anyhow::anyhow!(
+                diagnostic!("{} lists another party's nodes", raw.path.display())
+                    .hint(text!("to add them to a chain, run: {join}"))
+            );
         }
         let is_object = raw
             .tree()
@@ -433,17 +431,17 @@ fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
     } else {
         format!("{}: unknown file format", names.join(", "))
     };
-    anyhow::anyhow!(compose!(
-        "{message}{HINT}a chain file has a `spec` field; other known formats are {}; to force a format, use the \
+    anyhow::anyhow!(diagnostic!("{message}").hint(text!(
+        "a chain file has a `spec` field; other known formats are {}; to force a format, use the \
          `convert` command with --from FORMAT",
         known.join(", ")
-    ))
+    )))
 }
 
 /// Returns the error for an unusable path.
-fn refused(path: &std::path::Path, cause: &str) -> SpecError {
+fn refused(path: &std::path::Path, cause: impl Into<Diagnostic>) -> SpecError {
     SpecError::Shape {
         path: path.display().to_string(),
-        cause: cause.to_owned(),
+        cause: cause.into(),
     }
 }

@@ -5,8 +5,8 @@ use std::io::IsTerminal as _;
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
+use chain_diagnostic::diagnostic;
 use chain_engine::backup::target_file::{Stream, is_stream};
-use chain_process::text::{HINT, compose};
 
 use crate::ui::Printer;
 
@@ -27,9 +27,10 @@ pub fn stream(path: &Path, is_binary: bool, printer: &Printer) -> anyhow::Result
         return Ok(None);
     };
     if is_terminal && is_binary {
-        bail!(compose!(
-            "cannot write binary data to a terminal{HINT}redirect the output, or name a file"
-        ));
+        bail!(
+            diagnostic!("cannot write binary data to a terminal")
+                .hint("redirect the output, or name a file")
+        );
     }
     Ok(Some(stream))
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use age::secrecy::{ExposeSecret as _, SecretString};
 use anyhow::{Context as _, bail};
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{diagnostic, with_causes};
 
 use crate::ui::{Printer, question, sanitize};
 
@@ -21,9 +21,7 @@ pub fn read(file: Option<&Path>, confirm: bool, hint: &str) -> anyhow::Result<Se
         text.lines().next().unwrap_or_default().into()
     } else {
         if !std::io::stdin().is_terminal() {
-            bail!(compose!(
-                "cannot ask for the passphrase: {NO_TERMINAL}{HINT}{hint}"
-            ));
+            bail!(diagnostic!("cannot ask for the passphrase: {NO_TERMINAL}").hint(&hint));
         }
         let typed = prompt("Backup passphrase")?;
         if confirm && prompt("Confirm passphrase")?.expose_secret() != typed.expose_secret() {
@@ -52,14 +50,14 @@ impl KeyPrompts {
     /// prompt.
     fn or_warn<T>(&self, answer: anyhow::Result<T>) -> Option<T> {
         answer
-            .inspect_err(|error| self.0.warning(&compose!("{error:#}")))
+            .inspect_err(|error| self.0.warning(with_causes(error.as_ref())))
             .ok()
     }
 }
 
 impl age::Callbacks for KeyPrompts {
     fn display_message(&self, message: &str) {
-        self.0.note(&sanitize::text(message));
+        self.0.note(sanitize::text(message));
     }
 
     fn confirm(&self, message: &str, yes: &str, no: Option<&str>) -> Option<bool> {

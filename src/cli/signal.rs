@@ -18,10 +18,10 @@ pub fn listen(printer: &Printer, cleanup: &'static str, consequence: &'static st
             () = signal() => {}
             Some(()) = hangup() => {}
         }
-        printer.note(&format!("interrupted: {cleanup}"));
+        printer.note(format!("interrupted: {cleanup}"));
         token.trigger();
         signal().await;
-        printer.note(&format!("interrupted again: {consequence}"));
+        printer.note(format!("interrupted again: {consequence}"));
         std::process::exit(INTERRUPTED);
     });
     interrupt

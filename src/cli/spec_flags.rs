@@ -206,11 +206,7 @@ impl SpecOverlay for Overlay {
         self.own.stack.is_some()
     }
 
-    fn apply(
-        &self,
-        spec: &mut LoadedSpec,
-        catalog: &mut Catalog,
-    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    fn apply(&self, spec: &mut LoadedSpec, catalog: &mut Catalog) -> anyhow::Result<()> {
         self.set(spec, catalog)?;
         Ok(())
     }

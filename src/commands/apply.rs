@@ -10,7 +10,7 @@ use super::change::{self, Input};
 use super::rollback::roll_back;
 use crate::cli::change::{Change, DryRun, Settings};
 use crate::cli::spec_flags::Overlay;
-use crate::ui::{Message, Printer, question, sanitize};
+use crate::ui::{Printer, question, sanitize};
 use chain_engine::change::{FailedRevision, Options};
 use chain_engine::transaction::exclusive;
 use chain_render::chain_update::{ChainUpdateError, OldDefaults, Verb};
@@ -78,11 +78,11 @@ fn ask(error: &anyhow::Error, printer: &Printer) -> anyhow::Result<Option<Answer
     else {
         return Ok(None);
     };
-    printer.note(&format!(
+    printer.note(format!(
         "chain `{chain}` has old defaults that leave it open:"
     ));
     for value in values {
-        printer.note(&format!("  {}", sanitize::one_line(value)));
+        printer.note(format!("  {}", sanitize::one_line(value)));
     }
     let text = "Closing them can restart nodes and lock out applications. Type `close` or `keep`:";
     loop {
@@ -125,12 +125,10 @@ impl Apply {
             return Err(error);
         };
         let target = failed.rollback_to;
+        context.printer.error(error.as_ref());
         context
             .printer
-            .message(&Message::from_error(error.as_ref()));
-        context
-            .printer
-            .note(&format!("rolling back to revision {target}"));
+            .note(format!("rolling back to revision {target}"));
         // Roll back in the namespace of the failed change. That namespace may have come from the chain file instead of a flag.
         context.engine.connect.namespace = Some(failed.namespace.clone());
         // If the failed change upgraded a plugin, roll back to the plugin's previous build too. This works only if that build is stored on

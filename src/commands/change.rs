@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use anyhow::bail;
 use chain_cluster::{ConnectFlags, namespace_of};
+use chain_diagnostic::suggest;
+use chain_diagnostic::suggestion::Scope;
 use chain_engine::change::{Comparison, Request, ResolvedRequest, SpecOverlay as _};
 use chain_engine::plugin_builds::{self, Source};
 use chain_engine::stored::local_folders;
@@ -15,7 +17,6 @@ use chain_engine::target::{Target, is_stored};
 use chain_engine::{Progress, local};
 use chain_model::spec::names::invalid_namespace;
 use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
-use chain_process::suggestion::{Scope, suggest};
 use chain_render::chain_update::{Prepared, Verb};
 use chain_render::manifest::{Finished, yaml};
 use chain_render::parties::{PartyChange, rules};
@@ -28,7 +29,6 @@ use crate::cli::spec_flags::{Overlay, lists};
 use crate::ui::events::change::print_preview;
 use crate::ui::events::local::print_written;
 use crate::ui::{Printer, events};
-use chain_engine::Error;
 use chain_engine::transaction::exclusive;
 
 /// The arguments that describe a chain.
@@ -142,7 +142,7 @@ async fn resolve_file(
         match engine.lock_for(&loaded.file, progress).await {
             // Ignore a kubeconfig error for now, so that errors in the chain file are reported first. The kubeconfig error occurs again
             // when the request is planned.
-            Err(Error::Cluster(_)) => {}
+            Err(error) if error.is::<chain_cluster::ClusterError>() => {}
             result => result?,
         }
     }
@@ -168,14 +168,14 @@ async fn resolve_file(
         }
         if let Some(uid) = target.uid.filter(|_| loaded.flags.is_empty()) {
             for path in local_folders::restore_paths(&uid, &mut loaded)? {
-                printer.note(&format!("reading {path} again"));
+                printer.note(format!("reading {path} again"));
             }
         }
         if let Some(PartyChange::Joins(bundle)) = &options.party
             && stored_kinds.is_none()
         {
             for rule in rules::adopt(&mut loaded.file.spec, &bundle.spec, &mut engine.catalog)? {
-                printer.note(&format!("shared rule from the bundle: {rule}"));
+                printer.note(format!("shared rule from the bundle: {rule}"));
             }
         }
         chain_render::profile::fill(&mut loaded, &mut engine.catalog, last.as_ref())?;
@@ -194,7 +194,7 @@ async fn resolve_file(
         plugin_builds::check_locked(&pins, &resolved)?;
     }
     for (name, label) in &resolved.written {
-        printer.note(&format!(
+        printer.note(format!(
             "{name} is named `{label}` in Kubernetes, which requires ASCII names"
         ));
     }
@@ -277,19 +277,20 @@ async fn execute(
             crate::ui::plugin_review::confirm_effects(plan.prepared(), printer)?;
             if let Err(error) = local_folders::remember(&plan.prepared().head.uid, plan.resolved())
             {
-                printer.warning(&format!(
+                printer.warning(format!(
                     "cannot save the paths of local folders, so pass them again after an edit: {error}"
                 ));
             }
             let outcome = engine.apply(plan, progress).await?;
+            context.liveness.set(outcome.liveness);
             if let Some(format) = output {
                 print_objects(format, &[], &outcome.objects, true, printer)?;
             } else if verb == Verb::Create && !settings.options.wait {
                 let status = suggest!("status", outcome.chain);
-                printer.note(&format!("to check its status, run: {status}"));
+                printer.note(format!("to check its status, run: {status}"));
             } else if verb == Verb::Create && can_connect {
                 let command = suggest!("connect", outcome.chain);
-                printer.note(&format!("to connect an application, run: {command}"));
+                printer.note(format!("to connect an application, run: {command}"));
             }
             return Ok(());
         }
@@ -352,7 +353,7 @@ async fn preview_new_chain(
         print_with_keys(format, &prepared, &request.resolved, printer)?;
     } else {
         for object in &prepared.objects {
-            printer.line(&format!("{} created (dry run)", object.display()))?;
+            printer.line(format!("{} created (dry run)", object.display()))?;
         }
     }
     leave_to_exit(prepared);

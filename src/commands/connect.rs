@@ -193,7 +193,7 @@ impl Connect {
         };
         let answer = tokio::select! {
             answer = engine.connection_settings(chain, &arguments, progress) => answer?,
-            _ = signals.next() => return Err(chain_engine::Error::Interrupted.into()),
+            _ = signals.next() => return Err(chain_engine::Interrupted.into()),
         };
         folder.write(&answer)?;
         let foreground = async {

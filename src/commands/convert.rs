@@ -85,7 +85,7 @@ impl Convert {
             PathBuf::new()
         };
         if keys.extract(&mut tree, &base)? {
-            context.printer.note(&format!(
+            context.printer.note(format!(
                 "the private keys are saved in {}/, which Git ignores",
                 key_files::FOLDER
             ));

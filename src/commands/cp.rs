@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{diagnostic, text};
 use clap::Args;
 
 use super::Context;
@@ -69,16 +69,15 @@ impl Cp {
             (Side::Node { node, path }, Side::Local(_))
             | (Side::Local(_), Side::Node { node, path }) => (*node, *path),
             (Side::Local(_), Side::Local(_)) => {
-                bail!(compose!(
-                    "the source or the destination must be on a node{HINT}write it as NODE:PATH"
-                ))
+                bail!(
+                    diagnostic!("the source or the destination must be on a node")
+                        .hint("write it as NODE:PATH")
+                )
             }
             _ => bail!("the source or the destination must be a local path"),
         };
         if path.is_empty() {
-            bail!(compose!(
-                "missing path on {node}{HINT}write it as {node}:PATH"
-            ));
+            bail!(diagnostic!("missing path on {node}").hint(text!("write it as {node}:PATH")));
         }
         let words = [node.to_owned()];
         let found = node_pod::find(context, self.chain.as_deref(), &words).await?;

@@ -2,17 +2,16 @@
 
 use std::time::Duration;
 
+use anyhow::Error;
 use anyhow::{anyhow, bail};
-use chain_process::text::{HINT, LINE, compose};
 use clap::Args;
 
 use super::Context;
 use crate::cli::change::DryRun;
 use crate::ui::{Level, Message, Printer, cluster_suffix, sanitize};
 use chain_cluster::apply::Outcome;
-use chain_engine::Error;
+use chain_diagnostic::{Text, diagnostic, suggest, text};
 use chain_engine::delete::{DeleteError, Plan, Request, addon_purge};
-use chain_process::suggestion::suggest;
 
 /// Delete a chain
 ///
@@ -65,12 +64,8 @@ impl Delete {
         {
             return Box::pin(self.purge_addon(addon, context)).await;
         } else if let Some(node) = self.nodes.first() {
-            bail!(compose!(
-                "cannot delete only `{node}` of chain `{name}`: this command deletes a whole chain{HINT}to stop the node, \
-                 run `{}`; to remove it permanently, apply a chain file without it, or lower the node count: {}",
-                suggest!("stop", name, node),
-                suggest!("apply", name, "--nodes", "N")
-            ));
+            bail!(diagnostic!("cannot delete only `{node}` of chain `{name}`: this command deletes a whole chain").hint(text!("to stop the node, \
+                 run `{}`; to remove it permanently, apply a chain file without it, or lower the node count: {}", suggest!("stop", name, node), suggest!("apply", name, "--nodes", "N"))));
         }
         let request = Request {
             chain: name.clone(),
@@ -84,7 +79,7 @@ impl Delete {
             Box::pin(context.engine.check_deletion_quorum(&plan)).await?;
         }
         if plan.is_empty() {
-            printer.line(&format!(
+            printer.line(format!(
                 "chain/{name} unchanged (already deleted; keys and volumes kept)"
             ))?;
         } else if self.dry_run == DryRun::None {
@@ -101,7 +96,7 @@ impl Delete {
                     "delete those folders on the volume, or run: {}",
                     kept.removal
                 );
-                printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
+                printer.message(&Message::new(Level::Warning, text).hint(hint));
             }
         } else {
             context
@@ -122,18 +117,19 @@ impl Delete {
         let (name, printer) = (&self.name, &context.printer);
         let objects = context.engine.addon_data(name, addon).await?;
         if objects.is_empty() {
-            printer.line(&format!(
+            printer.line(format!(
                 "addon/{addon} unchanged (chain {name} has no data of this add-on)"
             ))?;
             return Ok(true);
         } else if !self.purge {
-            bail!(compose!(
-                "add-on `{addon}` is already removed{HINT}to delete its keys and volumes permanently, add --purge"
-            ));
+            bail!(
+                diagnostic!("add-on `{addon}` is already removed")
+                    .hint("to delete its keys and volumes permanently, add --purge")
+            );
         } else if self.dry_run != DryRun::None {
             objects
                 .iter()
-                .try_for_each(|id| printer.line(&format!("{id} deleted (dry run)")))?;
+                .try_for_each(|id| printer.line(format!("{id} deleted (dry run)")))?;
             return Ok(true);
         }
         let consent = context.consent(self.yes);
@@ -155,8 +151,8 @@ impl Delete {
 
     /// If the error says that the chain's primary namespace is elsewhere, adds a hint with the command for that namespace.
     fn with_hint(&self, error: Error) -> anyhow::Error {
-        let Error::Delete(DeleteError::NotPrimary { home, .. }) = &error else {
-            return error.into();
+        let Some(DeleteError::NotPrimary { home, .. }) = error.downcast_ref() else {
+            return error;
         };
         let context = match home.context.as_deref() {
             // The primary namespace is in another cluster, whose context is unknown.
@@ -172,9 +168,7 @@ impl Delete {
             })
             .in_context(context)
             .in_namespace(&home.namespace);
-        anyhow!(compose!(
-            "{error}{HINT}to delete the whole chain, run: {command}"
-        ))
+        anyhow!(diagnostic!("{error}").hint(text!("to delete the whole chain, run: {command}")))
     }
 
     /// Prints what `delete` would do. With `--dry-run=server`, the server also checks each deletion.
@@ -192,9 +186,9 @@ impl Delete {
                 plan.check_on_server(&id).await?;
             }
             let suffix = cluster_suffix(&id.cluster);
-            printer.line(&format!("{id} {outcome}{suffix} ({mode})"))?;
+            printer.line(format!("{id} {outcome}{suffix} ({mode})"))?;
         }
-        Ok(printer.line(&format!("{} ({mode})", self.summary(plan)))?)
+        Ok(printer.line(format!("{} ({mode})", self.summary(plan)))?)
     }
 
     /// Returns the last line of the output. After a purge, this line lists the objects that were not deleted.
@@ -218,10 +212,10 @@ impl Delete {
 }
 
 /// Returns instructions for recreating or purging a deleted chain.
-fn next_steps(plan: &Plan) -> String {
+fn next_steps(plan: &Plan) -> Text {
     let (head, home) = (&plan.head, &plan.home.namespace);
     if let Some(hint) = head.replaced_hint(home) {
-        return hint;
+        return hint.into();
     }
     let chain = &head.chain;
     let recreate = if plan.from_git {
@@ -230,7 +224,7 @@ fn next_steps(plan: &Plan) -> String {
         format!("run: {}", suggest!("create", chain).in_namespace(home))
     };
     let purge = suggest!("delete", chain, "--purge").in_namespace(home);
-    compose!(
-        "to recreate the chain with its keys and volumes, {recreate}{LINE}to delete its keys and volumes permanently, run: {purge}"
+    text!(
+        "to recreate the chain with its keys and volumes, {recreate}\nto delete its keys and volumes permanently, run: {purge}"
     )
 }

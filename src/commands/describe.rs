@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use chain_diagnostic::with_causes;
 use clap::Args;
 use kube::core::Selector;
 
@@ -11,7 +12,6 @@ use super::status::show_notices;
 use super::{Context, events, get};
 use crate::cli::selector;
 use crate::ui::{self, Table, age, sanitize};
-use chain_cluster::error::one_line;
 use chain_cluster::status::{ChainColumns, ChainStatus};
 use chain_cluster::{ClusterStore, Connection};
 use chain_engine::run_inputs::now_ms;
@@ -79,7 +79,7 @@ impl Describe {
                 let recent = Box::pin(events::recent(context, home, head, MAX_EVENTS)).await;
                 match recent {
                     Ok(table) => text.table("Events", &table),
-                    Err(error) => text.field("Events", &one_line(error.as_ref())),
+                    Err(error) => text.field("Events", &with_causes(error.as_ref()).to_string()),
                 }
             }
             printer.data(sanitize::text(&text.0).as_bytes())?;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::bail;
+use chain_diagnostic::with_causes;
 use clap::Args;
 
 use super::Context;
@@ -11,7 +12,6 @@ use super::rollback::print_kept;
 use crate::cli::change::{DryRun, Settings};
 use crate::cli::number;
 use crate::cli::spec_flags::{Overlay, SpecFlags};
-use crate::ui::Message;
 use crate::ui::events::change::print_diff;
 use chain_engine::change::{Options, Request};
 use chain_engine::revision;
@@ -114,11 +114,11 @@ impl Diff {
         request.register_plugin_files(false, progress);
         let plan = request.plan(&context.engine, progress).await?;
         for line in plan.spec_changes().await? {
-            printer.note(&format!("plan: configuration: {line}"));
+            printer.note(format!("plan: configuration: {line}"));
         }
         // A change that `apply` would refuse can still be shown.
         if let Err(refusal) = plan.check_safety(progress).await {
-            printer.message(&Message::from_error(&refusal).into_warning());
+            printer.warning(with_causes(refusal.as_ref()));
         }
         print_diff(&plan.diff().await?, printer)
     }

@@ -169,7 +169,7 @@ fn text(diagnosis: &Diagnosis) -> String {
             word(finding.severity),
             plain(&finding.message)
         );
-        if let Some(hint) = &finding.hint {
+        for hint in &finding.hints {
             let hint = plain(hint).replace('\n', "\n  ");
             let _ = writeln!(out, "  {}", program::localized(&hint));
         }
@@ -181,7 +181,7 @@ fn document(diagnosis: &Diagnosis, commits: &Commits) -> Value {
     let findings = diagnosis
         .findings
         .iter()
-        .map(|finding| json!({"severity": word(finding.severity), "code": finding.code, "message": finding.message, "remedy": finding.hint, "action": finding.remedy}));
+        .map(|finding| json!({"severity": word(finding.severity), "code": finding.code, "message": finding.message, "remedy": chain_diagnostic::joined_hints(&finding.hints), "action": finding.remedy}));
     json!({
         "kind": "ChainDiagnosis",
         "chain": diagnosis.chain,
@@ -198,11 +198,12 @@ mod tests {
 
     #[test]
     fn each_finding_is_printed_with_its_remedy() {
-        let drift =
-            Code::Drift
-                .warning("differs".to_owned(), None)
-                .resolved_by(Remedy::APPLY, "c", "n");
-        let fork = Code::of_plugin("fork").error("forked".to_owned(), "do that".to_owned());
+        let drift = Code::Drift
+            .warning("differs".to_owned())
+            .resolved_by(Remedy::APPLY, "c", "n");
+        let fork = Code::of_plugin("fork")
+            .error("forked".to_owned())
+            .hint("do that");
         let diagnosis = Diagnosis {
             chain: "c".to_owned(),
             namespace: "n".to_owned(),

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use chain_process::text::{HINT, compose};
 use clap::{Args, ValueEnum};
 use futures::future::try_join_all;
 use jiff::Timestamp;
@@ -17,11 +16,11 @@ use chain_cluster::logs::find_nodes;
 use chain_cluster::{
     ClusterError, ClusterStore, Clusters, Connection, list_other_namespaces, records,
 };
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_engine::node_arguments;
 use chain_engine::stored::chain_context::connect_clusters;
 use chain_engine::stored::home_connection;
 use chain_model::state::{Head, Inventory, Store as _};
-use chain_process::suggestion::suggest;
 
 /// The polling interval of `--watch`.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -196,10 +195,12 @@ impl Watched {
             .iter()
             .find(|name| !nodes.values().any(|node| node == *name))
         {
-            anyhow::bail!(compose!(
-                "chain `{chain}` has no node `{unknown}`{HINT}to list the nodes, run: {}",
-                suggest!("status", chain)
-            ));
+            anyhow::bail!(
+                diagnostic!("chain `{chain}` has no node `{unknown}`").hint(text!(
+                    "to list the nodes, run: {}",
+                    suggest!("status", chain)
+                ))
+            );
         }
         Ok(Self {
             clusters,

@@ -1,6 +1,5 @@
 //! `kubectl chain exec`: runs a command in a node's container, like `kubectl exec`.
 
-use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::{Context, Exit};
@@ -8,7 +7,7 @@ use crate::commands::node_pod;
 use crate::ui::terminal::Stdio;
 use chain_cluster::attach::{Streams, attach};
 use chain_cluster::exec::ExecRequest;
-use chain_process::suggestion::suggest;
+use chain_diagnostic::{diagnostic, suggest, text};
 
 /// Run a command in a container of a node
 ///
@@ -51,7 +50,7 @@ impl Exec {
         let is_chosen = self.container.is_some() || found.pod.default_container.is_some();
         if !is_chosen && found.pod.containers.len() > 1 {
             let all = found.pod.containers.join(", ");
-            printer.note(&format!("Defaulted container {container:?} out of: {all}"));
+            printer.note(format!("Defaulted container {container:?} out of: {all}"));
         }
         // Like kubectl, allocate a TTY only if stdin is attached.
         let wants_tty = self.tty && self.stdin;
@@ -74,11 +73,13 @@ impl Exec {
         };
         let terminal = Stdio { printer, streams };
         match attach(&found.connection.client, &request, &terminal).await {
-            Err(error) if error.kind() == "not-found" => anyhow::bail!(compose!(
-                "{error}{HINT}node {} is not running; to see why, run: {}",
-                found.pod.node,
-                suggest!("status", found.pod.chain)
-            )),
+            Err(error) if error.kind() == "not-found" => {
+                anyhow::bail!(diagnostic!("{error}").hint(text!(
+                    "node {} is not running; to see why, run: {}",
+                    found.pod.node,
+                    suggest!("status", found.pod.chain)
+                )))
+            }
             Err(error) => Err(error.into()),
             Ok(0) => Ok(true),
             Ok(code) => Err(Exit {

@@ -5,7 +5,6 @@ mod field;
 use std::fmt::Write as _;
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use self::field::Field;
@@ -14,7 +13,7 @@ use crate::cli::plugin_files::PluginFiles;
 use crate::cli::spec_flags::stack_name;
 use crate::ui::schema_text::first_sentence;
 use crate::ui::{definitions, program};
-use chain_process::suggestion::suggest;
+use chain_diagnostic::{Diagnostic, diagnostic, suggest, text};
 use chain_runtime::flags::kebab;
 use chain_runtime::{Catalog, nearest};
 
@@ -124,7 +123,7 @@ fn find<'a>(roots: &'a [Field], path: &str) -> anyhow::Result<Vec<&'a Field>> {
     Ok(found)
 }
 
-fn unknown_field(name: &str, parent: &str, known: &[&Field]) -> String {
+fn unknown_field(name: &str, parent: &str, known: &[&Field]) -> Diagnostic {
     let similar = nearest(name, known.iter().map(|field| field.name.as_str()));
     let similar = similar.map_or_else(String::new, |similar| {
         format!("; did you mean `{similar}`?")
@@ -132,12 +131,13 @@ fn unknown_field(name: &str, parent: &str, known: &[&Field]) -> String {
     if parent.is_empty() {
         let list = suggest!("explain");
         let plugins = suggest!("plugin", "list");
-        compose!(
-            "unknown stack or add-on `{name}`{similar}{HINT}to list the stacks, run: {list}{HINT}to list the installed plugins, run: {plugins}"
-        )
+        diagnostic!("unknown stack or add-on `{name}`{similar}")
+            .hint(text!("to list the stacks, run: {list}"))
+            .hint(text!("to list the installed plugins, run: {plugins}"))
     } else {
         let list = suggest!("explain", parent);
-        compose!("`{parent}` has no field `{name}`{similar}{HINT}to list its fields, run: {list}")
+        diagnostic!("`{parent}` has no field `{name}`{similar}")
+            .hint(text!("to list its fields, run: {list}"))
     }
 }
 

@@ -1,7 +1,7 @@
 //! `kubectl chain export`: writes the file that another party needs to join the chain.
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{Diagnose, Text, diagnostic, text, with_causes};
 use clap::Args;
 use clap::parser::ValueSource;
 
@@ -11,7 +11,6 @@ use chain_cluster::Connection;
 use chain_cluster::addresses::Reach;
 use chain_engine::export::{self, Settings};
 use chain_engine::stored::ChainContext;
-use chain_engine::with_causes;
 use chain_model::spec::host::invalid_host;
 use chain_model::spec::names::invalid_label;
 use chain_model::state::bundle::{Bundle, Party};
@@ -68,9 +67,9 @@ impl Export {
         let settings = self.settings(&chain, context);
         let party = &settings.party;
         if let Some(why) = invalid_label(party, MAX_NAME) {
-            bail!(compose!(
-                "invalid party name `{party}`: {why}{HINT}set a name with --party"
-            ));
+            bail!(
+                diagnostic!("invalid party name `{party}`: {why}").hint("set a name with --party")
+            );
         }
         if let Some(host) = &settings.host
             && let Some(why) = invalid_host(host)
@@ -85,20 +84,18 @@ impl Export {
         }
         let export = export::Export::read(&chain, &settings).await?;
         if !export.unreachable.is_empty() {
-            let hint = compose!(
-                "{}{HINT}for a party in another namespace of this cluster, pass --reach cluster",
-                publish_hint(&chain, export.publish_hint.as_deref())
+            let hint = publish_hint(&chain, export.publish_hint.as_deref());
+            bail!(
+                diagnostic!(
+                    "other parties cannot reach {}: no external address",
+                    export.unreachable.join(", ")
+                )
+                .hint(hint)
+                .hint("for a party in another namespace of this cluster, pass --reach cluster")
             );
-            bail!(compose!(
-                "other parties cannot reach {}: no external address{HINT}{hint}",
-                export.unreachable.join(", ")
-            ));
         }
         for warning in &export.warnings {
-            let message = Message::new(Level::Warning, &warning.message);
-            context
-                .printer
-                .message(&message.hint(warning.hint.as_deref()));
+            context.printer.warning(warning.diagnose());
         }
         if let Some(format) = &self.output {
             print_foreign_format(context, &chain, format, &export.party)?;
@@ -107,21 +104,21 @@ impl Export {
             let tree = serde_json::to_value(&bundle)?;
             context.printer.data(yaml::value(&tree)?.as_bytes())?;
             if let Some(fingerprint) = &bundle.spec.fingerprint {
-                context.printer.note(&format!(
+                context.printer.note(format!(
                     "chain fingerprint (the same for all parties): {fingerprint}"
                 ));
             }
             print_digest(&bundle, context);
         }
         if let Err(error) = Box::pin(export.record(&chain)).await {
-            let message = format!(
+            let message = diagnostic!(
                 "the output is valid, but the export was not recorded: {}",
-                with_causes(&error)
+                with_causes(error.as_ref())
             );
             let hint = "to keep these addresses and get warnings about changes, export again when you can change the chain";
             context
                 .printer
-                .message(&Message::new(Level::Warning, message).hint(Some(hint)));
+                .message(&Message::new(Level::Warning, message).hint(hint));
         }
         Ok(true)
     }
@@ -154,20 +151,23 @@ impl Export {
 
 /// Returns a hint on how to expose the nodes' peer-to-peer ports outside the cluster. Some stacks need an option for this; `of_option` then
 /// holds the stack's own hint.
-fn publish_hint(chain: &ChainContext, of_option: Option<&str>) -> String {
+fn publish_hint(chain: &ChainContext, of_option: Option<&str>) -> Vec<Text> {
     let stack = &chain.resolved.stack.plugin;
     if stack.is_template() {
-        return format!(
+        return vec![text!(
             "stack `{}` is made of templates, so `expose` publishes only its client ports, and no other party can join",
             stack.name()
-        );
+        )];
     }
     let expose = of_option.unwrap_or(match chain.resolved.spec.expose.kind.as_deref() {
         Some("NodePort") => "check that the stack publishes its peer ports, and that you can list Kubernetes nodes",
         Some("LoadBalancer") => "wait until the load balancer has an address",
         _ => "expose the chain with --expose-type NodePort or LoadBalancer, and wait until the load balancer has an address",
     });
-    compose!("{expose}{HINT}for node ports, pass --host or set `host` for each node in chain.yaml")
+    vec![
+        expose.into(),
+        text!("for node ports, pass --host or set `host` for each node in chain.yaml"),
+    ]
 }
 
 /// Rejects a host that other parties cannot connect to. Warns if the host is a loopback address, or if it differs from the host of the
@@ -176,17 +176,18 @@ fn check_host(host: &str, last: Option<&str>, context: &Context) -> anyhow::Resu
     let host = host.trim_matches(['[', ']']);
     let address = host.parse::<std::net::IpAddr>().ok();
     if address.is_some_and(|ip| ip.is_unspecified() || ip.is_multicast()) {
-        bail!(compose!(
-            "--host `{host}`: other parties cannot connect to this address{HINT}pass the external address of a Kubernetes node"
-        ));
+        bail!(
+            diagnostic!("--host `{host}`: other parties cannot connect to this address")
+                .hint("pass the external address of a Kubernetes node")
+        );
     }
     if address.is_some_and(|ip| ip.is_loopback()) || host == "localhost" {
-        context.printer.warning(&format!(
+        context.printer.warning(format!(
             "--host `{host}` leads each node of another party to its own pod"
         ));
     }
     if let Some(last) = last.filter(|last| *last != host) {
-        context.printer.note(&format!(
+        context.printer.note(format!(
             "later exports also use the host {host} instead of {last}"
         ));
     }
@@ -196,7 +197,7 @@ fn check_host(host: &str, last: Option<&str>, context: &Context) -> anyhow::Resu
 /// Prints the digest, which covers the whole bundle. Files of other tools have no digest.
 pub(super) fn print_digest(bundle: &Bundle, context: &Context) {
     if !bundle.digest.is_empty() {
-        context.printer.note(&format!(
+        context.printer.note(format!(
             "bundle digest (compare it with the other party): {}",
             bundle.digest
         ));
@@ -232,7 +233,7 @@ fn print_foreign_format(
         if file.name == WARNING_FILE {
             context
                 .printer
-                .warning(&String::from_utf8_lossy(&file.bytes));
+                .warning(String::from_utf8_lossy(&file.bytes));
         } else {
             context.printer.data(&file.bytes)?;
         }

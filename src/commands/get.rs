@@ -5,7 +5,6 @@ mod watch;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use chain_process::text::{HINT, compose};
 use clap::Args;
 use kube::core::Selector;
 use serde_json::{Value, json};
@@ -14,13 +13,12 @@ use super::Context;
 use crate::cli::format::{Format, Formats};
 use crate::cli::selector;
 use crate::ui::{Printer, Table, age, events};
-use chain_cluster::error::one_line;
 use chain_cluster::{ClusterError, ClusterStore, Connection, Records, home_of, records};
+use chain_diagnostic::{Diagnostic, diagnostic, suggest, text, with_causes};
 use chain_engine::run_inputs::now_ms;
 use chain_engine::stored::home_connection::note_home;
 use chain_engine::stored::stored_spec::metadata_of;
 use chain_model::state::{Activity, Head, HomeReference, Store as _};
-use chain_process::suggestion::suggest;
 use chain_render::holder::expire;
 use chain_render::release_images;
 
@@ -66,11 +64,14 @@ impl Get {
         let connection = Connection::open(&context.engine.connect).await?;
         let found = self.read(&connection, printer).await?;
         if let (Some(name), true) = (&self.chain, found.is_empty()) {
-            anyhow::bail!(compose!(
-                "no chain `{name}` in namespace `{}`{HINT}to list the chains in all namespaces, run: {}",
-                connection.namespace,
-                suggest!("get", "-A")
-            ));
+            anyhow::bail!(
+                diagnostic!("no chain `{name}` in namespace `{}`", connection.namespace).hint(
+                    text!(
+                        "to list the chains in all namespaces, run: {}",
+                        suggest!("get", "-A")
+                    )
+                )
+            );
         }
         if self.watch {
             return Box::pin(watch::run(&self, &connection, &found, context)).await;
@@ -78,7 +79,7 @@ impl Get {
         match &self.output {
             Some(Format::Name) => {
                 for row in &found {
-                    printer.line(&format!("chain/{}", row.chain()))?;
+                    printer.line(format!("chain/{}", row.chain()))?;
                 }
             }
             Some(format) if format.is_document() => {
@@ -103,7 +104,7 @@ impl Get {
                 printer.note("no chains in any namespace");
             }
             _ if found.is_empty() => {
-                printer.note(&format!("no chains in namespace {}", connection.namespace));
+                printer.note(format!("no chains in namespace {}", connection.namespace));
             }
             wide => {
                 let now_ms = now_ms()?;
@@ -147,7 +148,7 @@ impl Get {
     ) -> anyhow::Result<Option<T>> {
         match result {
             Err(error) if self.chain.is_none() && is_home_unavailable(&error) => {
-                let message = one_line(error.as_ref());
+                let message = with_causes(error.as_ref()).to_string();
                 if printer.is_first(&message) {
                     printer.warning(&message);
                 }
@@ -226,7 +227,7 @@ impl Row {
 
     /// Returns a note if the chain's last change was interrupted or failed. The note suggests a command that completes the interrupted
     /// change, or undoes the failed change.
-    fn interruption_note(&self, now_ms: u64) -> Option<String> {
+    fn interruption_note(&self, now_ms: u64) -> Option<Diagnostic> {
         let Source::Home(head) = &self.source else {
             return None;
         };
@@ -238,14 +239,10 @@ impl Row {
                 .next()
                 .filter(|_| !head.is_unfinished() && !head.is_being_deleted());
             let finding = leftover.unwrap_or_else(|| head.unfinished_finding(&self.namespace));
-            let (problem, hint) = (finding.message, finding.hint.unwrap_or_default());
-            return Some(compose!("chain {chain}: {problem}{HINT}{hint}"));
+            return Some(diagnostic!("chain {chain}: {finding}"));
         }
         let hint = head.rollback_hint(&self.namespace)?;
-        Some(compose!(
-            "chain {chain}: revision {} failed{HINT}{hint}",
-            head.revision
-        ))
+        Some(diagnostic!("chain {chain}: revision {} failed", head.revision).hint(&hint))
     }
 
     async fn matches(&self, selector: &Selector, connection: &Connection) -> anyhow::Result<bool> {
@@ -420,7 +417,8 @@ mod tests {
         assert_eq!(row.interruption_note(59_999), None);
         let said = row.interruption_note(60_000).unwrap();
         assert!(
-            said.ends_with("\nhint: kubectl chain doctor net --fix -n team"),
+            said.to_string()
+                .ends_with("\nhint: kubectl chain doctor net --fix -n team"),
             "{said}"
         );
     }

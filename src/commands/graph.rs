@@ -5,7 +5,7 @@ mod mermaid;
 mod svg;
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{diagnostic, with_causes};
 use clap::{Args, ValueEnum};
 
 use super::Context;
@@ -15,7 +15,6 @@ use chain_cluster::status::ChainStatus;
 use chain_engine::network_graph::{Health, NetworkGraph, Node, Observations};
 use chain_engine::operate::observed_chain::ObservedChain;
 use chain_engine::status::Selection;
-use chain_engine::with_causes;
 use chain_model::state::Head;
 
 /// Print a diagram of a chain's nodes and connections
@@ -70,11 +69,14 @@ impl Graph {
         let seen = Box::pin(reading).await?;
         let [chain] = seen.chains.as_slice() else {
             let names = seen.chains.iter().map(|chain| chain.name.as_str());
-            bail!(compose!(
-                "namespace {:?} has several chains: {}{HINT}pass the name of one chain as an argument",
-                connection.namespace,
-                names.collect::<Vec<_>>().join(", ")
-            ));
+            bail!(
+                diagnostic!(
+                    "namespace {:?} has several chains: {}",
+                    connection.namespace,
+                    names.collect::<Vec<_>>().join(", ")
+                )
+                .hint("pass the name of one chain as an argument")
+            );
         };
         let stored = seen.heads.iter().find(|(_, head)| head.chain == chain.name);
         let answering = stored.filter(|_| !self.offline && chain.ready > 0);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{Diagnostic, diagnostic};
 use clap::{Args, ValueEnum};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
@@ -106,7 +106,7 @@ pub(super) async fn print_revisions(
     let reading = numbers.map(|number| store.read_revision(number));
     let revisions = try_join_all(reading).await?;
     if revisions.is_empty() {
-        printer.note(&format!("chain {} has no revisions yet", head.chain));
+        printer.note(format!("chain {} has no revisions yet", head.chain));
         return Ok(true);
     }
     let entries = entries(&revisions, |number| head.has_failed(number));
@@ -130,9 +130,9 @@ pub(super) async fn print_revisions(
             }
             if head.applied < head.revision && head.lock.is_none() {
                 let hint = head.resume_command(&home.namespace);
-                printer.note(&compose!("{}{HINT}{hint}", head.unfinished_change()));
+                printer.note(diagnostic!("{}", head.unfinished_change()).hint(&hint));
             } else if let Some(hint) = head.rollback_hint(&home.namespace) {
-                printer.note(&compose!("{HINT}{hint}"));
+                printer.note(Diagnostic::default().hint(&hint));
             }
         }
     }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::Context;
@@ -14,12 +13,12 @@ use crate::cli::change::{Change, DryRun};
 use crate::cli::files::{self, PartyFiles};
 use crate::cli::spec_flags::{self, Overlay, stack_name};
 use chain_cluster::Connection;
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_engine::target::{in_cluster, in_folder, stored_file};
 use chain_engine::transaction::exclusive;
 use chain_model::spec::{ChainFile, LoadedSpec, Metadata, RawFile};
 use chain_model::state::bundle::{Bundle, BundleMetadata};
 use chain_plugin_sdk::descriptor::Descriptor;
-use chain_process::suggestion::suggest;
 use chain_render::chain_update::Verb;
 use chain_render::parties::PartyChange;
 use chain_render::resolve::{DEFAULT_NAME, outside};
@@ -91,10 +90,10 @@ impl Join {
             return remove(party, chain, flags, settings, context).await;
         }
         if self.filename.is_empty() {
-            bail!(compose!(
-                "join needs the file that the other party exported{HINT}run: {}",
-                suggest!("join", "-f", "FILE")
-            ));
+            bail!(
+                diagnostic!("join needs the file that the other party exported")
+                    .hint(text!("run: {}", suggest!("join", "-f", "FILE")))
+            );
         }
         let PartyFiles {
             mut bundle,
@@ -228,9 +227,10 @@ fn with_options(
         let services = &mut own.get_or_insert_default().file.spec.services;
         let service = spec_flags::single_service(services, &role)?;
         if service.options.insert(name.clone(), text.into()).is_some() {
-            bail!(compose!(
-                "both the chain file and -f set the option `{name}` of {role}{HINT}remove one of them"
-            ));
+            bail!(
+                diagnostic!("both the chain file and -f set the option `{name}` of {role}")
+                    .hint("remove one of them")
+            );
         }
     }
     Ok(own)
@@ -251,10 +251,10 @@ async fn default_chain(
         None => in_cluster(&context.engine, None, true, &context.progress).await?,
     };
     if target.others.len() > 1 {
-        bail!(compose!(
-            "the file names no chain{HINT}select one of these with --chain: {}",
+        bail!(diagnostic!("the file names no chain").hint(text!(
+            "select one of these with --chain: {}",
             target.others.join(", ")
-        ));
+        )));
     }
     Ok(target
         .others
@@ -271,27 +271,22 @@ async fn remove(
     context: &mut Context,
 ) -> anyhow::Result<bool> {
     let Some(file) = locked_file(chain, &settings, context).await? else {
-        bail!(
-            "chain `{chain}` does not exist in {}",
-            settings.folder.as_ref().map_or_else(
-                || compose!(
-                    "this namespace{HINT}to list the chains, run: {}",
-                    suggest!("get")
-                ),
-                |folder| folder.path.display().to_string()
-            )
-        );
+        bail!(match &settings.folder {
+            Some(folder) => diagnostic!("chain `{chain}` does not exist in {}", folder.path),
+            None => diagnostic!("chain `{chain}` does not exist in this namespace")
+                .hint(text!("to list the chains, run: {}", suggest!("get"))),
+        });
     };
     if settings.dry_run == DryRun::Client {
-        bail!(compose!(
-            "--remove cannot use --dry-run=client: only the cluster knows which parties have joined{HINT}use --dry-run=server"
-        ));
+        bail!(diagnostic!("--remove cannot use --dry-run=client: only the cluster knows which parties have joined").hint("use --dry-run=server"));
     }
     if spec_flags::are_typed(&context.matches) {
-        bail!(compose!(
-            "--remove changes no setting of the chain{HINT}remove the other flags, and pass them to: {}",
-            suggest!("apply", chain)
-        ));
+        bail!(
+            diagnostic!("--remove changes no setting of the chain").hint(text!(
+                "remove the other flags, and pass them to: {}",
+                suggest!("apply", chain)
+            ))
+        );
     }
     settings.options.party = Some(PartyChange::Leaves(party));
     if settings.folder.is_none() {
@@ -370,9 +365,10 @@ fn read(
 ) -> anyhow::Result<PartyFiles> {
     let files = files::party_files(filename, stack, &context.engine, &context.printer)?;
     if files.bundle.metadata == BundleMetadata::default() {
-        bail!(compose!(
-            "the file has no chain name or party name{HINT}use a file that the `export` command wrote"
-        ));
+        bail!(
+            diagnostic!("the file has no chain name or party name")
+                .hint("use a file that the `export` command wrote")
+        );
     }
     Ok(files)
 }

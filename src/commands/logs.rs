@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chain_diagnostic::with_causes;
 use clap::Args;
 use jiff::Timestamp;
 
@@ -10,7 +11,6 @@ use crate::ui::Printer;
 use crate::ui::events::{self, stored::note_partial_view};
 use crate::ui::log_lines::LogLines;
 use chain_cluster::connect::{ConnectFlags, Connection};
-use chain_cluster::error::one_line;
 use chain_cluster::logs::{
     Containers, LogError, LogEvent, LogOptions, LogTarget, NodePod, Since, find_nodes, stream,
 };
@@ -158,7 +158,7 @@ impl Logs {
             away,
         } = self.find(flags, connection, printer).await?;
         for error in away.iter().filter_map(|other| other.reach.as_ref().err()) {
-            printer.warning(&one_line(error));
+            printer.warning(with_causes(error).message);
         }
         let which = match &self.container {
             Some(name) => Containers::Named(name.clone()),
@@ -235,7 +235,7 @@ impl Logs {
                 let found = self.find_from(flags, &home, heads, name).await;
                 match found {
                     // The user may lack access to some of the chain's namespaces.
-                    Err(fault) if here.is_ok() => one_line(fault.as_ref()),
+                    Err(fault) if here.is_ok() => with_causes(fault.as_ref()).to_string(),
                     found => {
                         note_home(home_reference, &events::to(printer));
                         return found;
@@ -243,7 +243,7 @@ impl Logs {
                 }
             }
             Err(fault) if fault.is_home_unavailable() && here.is_err() => return Err(fault.into()),
-            Err(fault) if fault.is_home_unavailable() => one_line(&fault),
+            Err(fault) if fault.is_home_unavailable() => with_causes(&fault).to_string(),
             Err(fault) => return Err(fault.into()),
         };
         note_partial_view(&connection.namespace, &why, printer);

@@ -49,7 +49,7 @@ impl Manual {
         let (name, page) = page(command)?;
         let path = self.dir.join(name);
         std::fs::write(&path, page).with_context(|| format!("cannot write {}", path.display()))?;
-        printer.line(&format!("{} written", path.display()))?;
+        printer.line(format!("{} written", path.display()))?;
         visible(command).try_for_each(|below| self.write(below, printer))
     }
 }

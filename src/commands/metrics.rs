@@ -142,7 +142,7 @@ impl Metrics {
         {
             scrapers = policies::prometheus_namespaces(&connection).await?;
             let names = Vec::from_iter(scrapers.clone()).join(", ");
-            context.printer.note(&format!(
+            context.printer.note(format!(
                 "the metrics ports also accept changes, so they open only to {names}; if Prometheus runs in another namespace, add --from-namespace"
             ));
         }
@@ -163,7 +163,7 @@ impl Metrics {
         {
             match policies::read(stored.clusters.of("")?, &watched, namespace, &told.endpoints).await? {
                 Some(policies) => objects.extend(policies),
-                None => context.printer.warning(&format!(
+                None => context.printer.warning(format!(
                     "the manifests open no metrics port in namespace {namespace}; that needs the permission to list networkpolicies, statefulsets and deployments"
                 )),
             }
@@ -183,7 +183,7 @@ impl Metrics {
             let why = "the nodes expose no metrics, so the manifests use only Kubernetes metrics";
             context
                 .printer
-                .note(&format!("chain {}: {why}", watched.name));
+                .note(format!("chain {}: {why}", watched.name));
         }
         Ok(true)
     }

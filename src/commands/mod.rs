@@ -52,6 +52,7 @@ pub mod wait;
 use std::path::Path;
 
 use chain_cluster::{Connection, records};
+use chain_diagnostic::Diagnose;
 use chain_engine::backup::target_file::Stream;
 use chain_engine::stored::{ChainContext, home_connection};
 use chain_engine::{Engine, Progress, node_arguments};
@@ -65,6 +66,8 @@ pub use exit::Exit;
 
 /// The shared state that every command receives.
 pub struct Context {
+    /// What the command's change has seen of the chain.
+    pub liveness: std::cell::Cell<chain_engine::change::Liveness>,
     /// Writes to stdout and stderr.
     pub printer: Printer,
     /// Prints the events of the engine.
@@ -105,8 +108,7 @@ impl Context {
     /// Warns about each add-on that the command skips because the user has not accepted the build of its plugin.
     fn warn_of_unavailable(&self, chain: &ChainContext, effect: &str) {
         for warning in chain.unavailable_addons(effect) {
-            self.printer
-                .message(&Message::new(Level::Warning, warning.message).hint(warning.hint));
+            self.printer.warning(warning.diagnose());
         }
     }
 
@@ -146,15 +148,10 @@ pub(crate) fn without_plugins(level: Level) -> Message {
     } else {
         "to include the plugins, build it with `make build` or `cargo install --locked --git URL kubectl-chain`"
     };
-    Message::new(level, "this program was built without plugins").hint(Some(hint))
+    Message::new(level, "this program was built without plugins").hint(hint)
 }
 
 /// Leaks a value just before the process exits. Freeing it would take 5% of a run.
 pub(crate) fn leave_to_exit<T>(value: T) {
     std::mem::forget(value);
-}
-
-/// Searches an error and its causes, and returns the first hint that it finds.
-pub(crate) fn hint(error: &anyhow::Error) -> Option<String> {
-    chain_engine::hint_of(error.as_ref())
 }

@@ -1,16 +1,15 @@
 //! Finds the pod of one node by the node's name, for `exec`, `cp` and `port-forward`.
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
 
 use crate::commands::Context;
 use chain_cluster::logs::{NodePod, find_nodes};
 use chain_cluster::wait::ready_pod;
 use chain_cluster::{Connection, Records, home_of, list_other_namespaces, records};
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_engine::node_arguments;
 use chain_engine::stored::home_connection::{note_home, sole_reference};
 use chain_model::state::Head;
-use chain_process::suggestion::suggest;
 
 /// A node's pod, with a connection to it.
 pub struct ReachedPod {
@@ -38,10 +37,10 @@ pub async fn find(
     let heads = found.heads.iter().map(|(_, head)| head);
     let below: Vec<&str> = heads.flat_map(|head| head.pods_below(&node)).collect();
     if !below.is_empty() {
-        bail!(compose!(
-            "`{node}` has several pods{HINT}specify one of them: {}",
-            below.join(", ")
-        ));
+        bail!(
+            diagnostic!("`{node}` has several pods")
+                .hint(text!("specify one of them: {}", below.join(", ")))
+        );
     }
     let Some(reference) = sole_reference(&found) else {
         return find_from(context, &connection, found.heads, chain.as_deref(), &node).await;
@@ -73,15 +72,15 @@ fn read(
         [node] => Ok((chain, node.clone())),
         [] => {
             let chain = chain.unwrap_or_default();
-            bail!(compose!(
-                "specify a node of chain `{chain}`{HINT}to list the nodes, run: {}",
+            bail!(diagnostic!("specify a node of chain `{chain}`").hint(text!(
+                "to list the nodes, run: {}",
                 suggest!("status", chain)
-            ))
+            )))
         }
-        [first, ..] => bail!(compose!(
-            "chain `{first}` not found, and the command accepts only one node{HINT}to list the chains, run: {}",
-            suggest!("get")
-        )),
+        [first, ..] => bail!(
+            diagnostic!("chain `{first}` not found, and the command accepts only one node")
+                .hint(text!("to list the chains, run: {}", suggest!("get")))
+        ),
     }
 }
 
@@ -106,11 +105,10 @@ async fn find_from(
             && other.cluster == pod.cluster
     };
     if let Some(other) = nodes.iter().find(|other| !is_replica(other)) {
-        bail!(compose!(
-            "`{node}` has several pods: {} and {}{HINT}specify one of them",
-            pod.pod,
-            other.pod
-        ));
+        bail!(
+            diagnostic!("`{node}` has several pods: {} and {}", pod.pod, other.pod)
+                .hint("specify one of them")
+        );
     }
     let has_pod = |other: &&chain_cluster::OtherNamespace| {
         other.cluster == pod.cluster

@@ -4,7 +4,6 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use anyhow::{Context as _, bail};
-use chain_process::text::{HINT, compose};
 use clap::Args;
 use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
@@ -12,12 +11,11 @@ use tokio::net::{TcpListener, TcpStream};
 use super::Context;
 use crate::commands::node_pod::{self, ReachedPod};
 use crate::ui::Printer;
-use chain_cluster::error::one_line;
 use chain_cluster::forward::{ForwardStream, PodPort};
 use chain_cluster::labels::CHAIN;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::ListQuery;
-use chain_process::suggestion::suggest;
+use chain_diagnostic::{diagnostic, suggest, text, with_causes};
 
 /// Forward local ports to a node
 ///
@@ -76,7 +74,7 @@ impl PortForward {
         let printer = &context.printer;
         for (listener, remote) in listeners {
             let local = listener.local_addr()?;
-            printer.line(&format!("Forwarding from {local} -> {remote}"))?;
+            printer.line(format!("Forwarding from {local} -> {remote}"))?;
             let to = PodPort {
                 namespace: found.pod.namespace.clone(),
                 pod: found.pod.pod.clone(),
@@ -124,11 +122,10 @@ impl KnownPorts {
         };
         let there = connection.get(&pods, &pod.namespace, &pod.pod).await?;
         let Some(object) = there else {
-            bail!(compose!(
-                "node {} has no pod{HINT}to see why, run: {}",
-                pod.node,
-                suggest!("status", pod.chain)
-            ));
+            bail!(
+                diagnostic!("node {} has no pod", pod.node)
+                    .hint(text!("to see why, run: {}", suggest!("status", pod.chain)))
+            );
         };
         let labels = format!("{CHAIN}={}", pod.chain);
         let query = ListQuery {
@@ -151,9 +148,10 @@ impl KnownPorts {
         let number = remote.parse::<u16>().ok().filter(|port| *port > 0);
         let Some(remote) = number.or_else(|| self.by_name(remote)) else {
             let known = self.names().join(", ");
-            bail!(compose!(
-                "the node has no port named `{remote}`{HINT}use a port number or one of these names: {known}"
-            ));
+            bail!(
+                diagnostic!("the node has no port named `{remote}`")
+                    .hint(text!("use a port number or one of these names: {known}"))
+            );
         };
         let local = match local {
             None => remote,
@@ -258,10 +256,10 @@ async fn accept(listener: TcpListener, client: kube::Client, to: PodPort, printe
             continue;
         };
         let (client, to, printer) = (client.clone(), to.clone(), printer.clone());
-        let _ = printer.line(&format!("Handling connection for {local}"));
+        let _ = printer.line(format!("Handling connection for {local}"));
         tokio::spawn(async move {
             if let Err(fault) = forward(stream, &client, &to).await {
-                printer.warning(&one_line(fault.as_ref()));
+                printer.warning(with_causes(fault.as_ref()).message);
             }
         });
     }

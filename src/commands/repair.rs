@@ -116,7 +116,7 @@ impl Operator for User<'_> {
         ] {
             for entry in entries {
                 let entry = sanitize::one_line(entry);
-                self.printer.line(&format!("{node}: {label}: {entry}"))?;
+                self.printer.line(format!("{node}: {label}: {entry}"))?;
             }
         }
         // Continue without asking here. The engine asks the user for confirmation before any step that loses data.

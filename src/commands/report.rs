@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{diagnostic, with_causes};
 use clap::Args;
 use futures::future::join_all;
 
@@ -24,7 +24,6 @@ use crate::ui::{self, Printer};
 use chain_cluster::{ClusterStore, Connection, list_other_namespaces};
 use chain_engine::backup::target_file::TargetFile;
 use chain_engine::stored::{home_connection, stored_spec};
-use chain_engine::with_causes;
 use chain_model::redact::Redactor;
 use chain_model::state::{Head, Inventory, Store as _};
 
@@ -116,10 +115,10 @@ impl Report {
 
     fn check_output(&self) -> anyhow::Result<()> {
         if !self.force && !output_file::is_streamed(&self.output) && self.output.exists() {
-            bail!(compose!(
-                "{} already exists{HINT}choose another file, or pass --force to replace it",
-                self.output.display()
-            ));
+            bail!(
+                diagnostic!("{} already exists", self.output.display())
+                    .hint("choose another file, or pass --force to replace it")
+            );
         }
         Ok(())
     }
@@ -240,15 +239,15 @@ impl Report {
     ) -> anyhow::Result<bool> {
         for problem in problems.iter().take(MAX_WARNINGS) {
             let summary = problem.lines().next().unwrap_or_default();
-            printer.warning(&format!("cannot collect {summary}"));
+            printer.warning(format!("cannot collect {summary}"));
         }
         if problems.len() > MAX_WARNINGS {
             let count = problems.len();
-            printer.warning(&format!(
+            printer.warning(format!(
                 "problems.txt in the archive lists all {count} problems"
             ));
         }
-        printer.line(&format!(
+        printer.line(format!(
             "chain/{name} report saved in {}",
             output_file::name(&self.output)
         ))?;

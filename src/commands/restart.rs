@@ -4,18 +4,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::Context;
 use crate::cli::plugin_files::PluginFiles;
-use crate::ui::{Level, Message};
 use chain_cluster::Connection;
+use chain_diagnostic::{Diagnose, diagnostic, suggest, text};
 use chain_engine::change::{Options, Request};
 use chain_engine::node_arguments;
 use chain_engine::transaction::exclusive;
 use chain_model::spec::Stopped;
-use chain_process::suggestion::suggest;
 use chain_render::stopped::{find, stopped};
 
 /// Perform a rolling restart of nodes
@@ -101,24 +99,26 @@ impl Restart {
                 context.printer.note("no pod can move to a better place");
             }
             for warning in warnings {
-                context
-                    .printer
-                    .message(&Message::new(Level::Warning, warning.message).hint(warning.hint));
+                context.printer.warning(warning.diagnose());
             }
             return Ok(true);
         }
         let wanted = match (self.all, nodes) {
             (true, []) => Stopped::All(true),
-            (true, _) => bail!(compose!(
-                "--all selects all of chain `{}` and cannot be combined with {}{HINT}pass either --all or node names",
-                stored.head.chain,
-                nodes.join(", ")
-            )),
-            (false, []) => bail!(compose!(
-                "`{}` is a chain, not a node{HINT}to restart all of its nodes, run: {}",
-                stored.head.chain,
-                suggest!("restart", stored.head.chain, "--all")
-            )),
+            (true, _) => bail!(
+                diagnostic!(
+                    "--all selects all of chain `{}` and cannot be combined with {}",
+                    stored.head.chain,
+                    nodes.join(", ")
+                )
+                .hint("pass either --all or node names")
+            ),
+            (false, []) => bail!(
+                diagnostic!("`{}` is a chain, not a node", stored.head.chain).hint(text!(
+                    "to restart all of its nodes, run: {}",
+                    suggest!("restart", stored.head.chain, "--all")
+                ))
+            ),
             (false, nodes) => {
                 let ids = nodes.iter().map(|name| find(name, subjects));
                 let ids: BTreeSet<String> = ids

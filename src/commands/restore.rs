@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use chain_diagnostic::{Diagnose, suggest};
 use chain_engine::restore::Request;
-use chain_process::suggestion::suggest;
 use clap::Args;
 
 use super::Context;
@@ -104,7 +104,7 @@ impl Restore {
         } else {
             "partly restored"
         };
-        printer.line(&format!("chain/{chain} {restored} in namespace {home}"))?;
+        printer.line(format!("chain/{chain} {restored} in namespace {home}"))?;
         printer.note(if outcome.is_partial {
             "only the missing parts came from the backup; the surviving workloads, keys and volumes are unchanged"
         } else {
@@ -112,7 +112,7 @@ impl Restore {
         });
         for copy in outcome.other_copies {
             let delete = copy.target(suggest!("delete", chain, "--purge"));
-            printer.note(&format!(
+            printer.note(format!(
                 "the other copy must not start again; to delete it and its data, run: {delete}"
             ));
         }
@@ -126,7 +126,7 @@ impl Restore {
                 .iter()
                 .map(|finding| (Level::Error, finding)),
         ) {
-            printer.message(&Message::new(level, &finding.message).hint(finding.hint.as_ref()));
+            printer.message(&Message::new(level, finding.diagnose()));
         }
         Ok(outcome.problems.is_empty())
     }

@@ -109,7 +109,7 @@ pub(super) async fn roll_back(
         revision::earlier(&context.engine, Some(chain), number, &context.progress).await?;
     let number = earlier.number;
     if earlier.is_current {
-        context.printer.warning(&format!(
+        context.printer.warning(format!(
             "revision {number} has no configuration change that a rollback can undo"
         ));
     }
@@ -121,6 +121,6 @@ pub(super) async fn roll_back(
 /// Prints the parts of the chain that a rollback does not restore.
 pub(super) fn print_kept(earlier: &EarlierRevision, context: &Context) {
     for line in &earlier.stays {
-        context.printer.note(&format!("plan: keep {line}"));
+        context.printer.note(format!("plan: keep {line}"));
     }
 }

@@ -4,12 +4,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use chain_cluster::Connection;
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_engine::local::Folder;
 use chain_engine::rotate::erase::Erasure;
 use chain_engine::rotate::{Request, Update};
 use chain_engine::stored::ChainContext;
-use chain_process::suggestion::suggest;
-use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::Context;
@@ -112,22 +111,26 @@ impl Rotate {
             Box::pin(context.engine.erase_key(chain, &request, &context.progress)).await?;
         let (printer, owner) = (&context.printer, &self.owner);
         if !was_stored {
-            printer.line(&format!("the chain has no copy of key `{key}` of {owner}"))?;
+            printer.line(format!("the chain has no copy of key `{key}` of {owner}"))?;
         } else if !self.dry_run {
-            printer.line(&format!("erased the stored key `{key}` of {owner}"))?;
+            printer.line(format!("erased the stored key `{key}` of {owner}"))?;
             if let Some(path) = path {
                 printer
                     .warning("older backups, etcd snapshots and Git history still contain the key");
-                printer.note(&format!(
+                printer.note(format!(
                     "commit and apply folder {} now, and replace your other copies of its key Secrets",
                     path.display()
                 ));
             } else {
-                printer.warning(&compose!(
-                    "older backups and etcd snapshots still contain the key{HINT}to revoke it, create a new key in the store, \
+                printer.warning(
+                    diagnostic!("older backups and etcd snapshots still contain the key").hint(
+                        text!(
+                            "to revoke it, create a new key in the store, \
                      and rotate to it; see: {}",
-                    suggest!("rotate", "--help")
-                ));
+                            suggest!("rotate", "--help")
+                        ),
+                    ),
+                );
             }
         }
         Ok(true)
@@ -142,7 +145,7 @@ impl Rotate {
                     } else {
                         ""
                     };
-                    printer.line(&format!(
+                    printer.line(format!(
                         "plan: {number}. {}{state}",
                         sanitize::one_line(&step.says)
                     ))?;
@@ -153,7 +156,7 @@ impl Rotate {
                     .steps
                     .get(rotation.done)
                     .map_or("", |step| &step.says);
-                printer.note(&format!(
+                printer.note(format!(
                     "step {} of {}: {}",
                     rotation.done + 1,
                     rotation.steps.len(),
@@ -163,7 +166,7 @@ impl Rotate {
             Update::Pending(report) => {
                 super::run::show(report, printer)?;
             }
-            Update::Finished(rotation) => printer.line(&format!(
+            Update::Finished(rotation) => printer.line(format!(
                 "rotated key `{}` of {}; take a new backup",
                 sanitize::one_line(&rotation.key),
                 self.owner

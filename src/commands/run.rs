@@ -10,7 +10,6 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use chain_plugin_sdk::descriptor::Operation;
-use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use self::output::Output;
@@ -23,12 +22,12 @@ use crate::cli::spec_flags::stack_name;
 use crate::ui::terminal::Stdio;
 use crate::ui::{Printer, Table, program, sanitize};
 use chain_cluster::Connection;
+use chain_diagnostic::{Diagnostic, Suggestion, Text, diagnostic, suggest, text};
 use chain_engine::Interrupt;
 use chain_engine::node_arguments;
 use chain_engine::operate::undo::is_undoable;
 use chain_engine::operate::{Request, ServiceOperation, operations};
 use chain_engine::stored::ChainContext;
-use chain_process::suggestion::{Suggestion, suggest};
 use chain_render::operate::{QUORUM, about};
 use chain_runtime::contract::Blob;
 use chain_runtime::contract::operate::Report;
@@ -127,7 +126,7 @@ impl Run {
                 ]);
             }
             if table.is_empty() {
-                printer.note(&format!(
+                printer.note(format!(
                     "the plugins of chain {chain_name} have no operations"
                 ));
             } else {
@@ -138,9 +137,7 @@ impl Run {
         };
         let Some(((service, operation), words)) = find(&known, name, args, true) else {
             let hint = unknown_hint(&known, name, &suggest!("run", "--chain", chain_name));
-            bail!(compose!(
-                "chain `{chain_name}` has no operation `{name}`{HINT}{hint}"
-            ));
+            bail!(diagnostic!("chain `{chain_name}` has no operation `{name}`").hint(&hint));
         };
         let (subject, words) = target(&chain, operation, name, words)?;
         let terminal = Stdio::interactive(printer);
@@ -227,17 +224,18 @@ fn target<'a>(
     }
     let Some((first, rest)) = words.split_first() else {
         let command = suggest!("run", operation.name, kind.to_uppercase(), "--chain", name);
-        bail!(compose!(
-            "operation `{typed}` needs a target {kind}{HINT}run: {command}"
-        ));
+        bail!(
+            diagnostic!("operation `{typed}` needs a target {kind}").hint(text!("run: {command}"))
+        );
     };
     let Some(subject) = chain.subject(kind, first) else {
         let known: Vec<&str> = chain.of_kind(kind).map(|known| &*known.name).collect();
         if known.is_empty() {
             let command = suggest!("apply", "-f", "chain.yaml", "--wait");
-            bail!(compose!(
-                "chain `{name}` has no {kind} `{first}`{HINT}add it to chain.yaml, then run: {command}"
-            ));
+            bail!(
+                diagnostic!("chain `{name}` has no {kind} `{first}`")
+                    .hint(text!("add it to chain.yaml, then run: {command}"))
+            );
         }
         bail!(
             "chain `{name}` has no {kind} `{first}`; known: {}",
@@ -273,8 +271,11 @@ pub(super) fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
 
 fn show_notes(report: &Report, printer: &Printer) {
     for note in &report.notes {
-        let hint = HINT.before_each("", note.hint.as_deref().map(sanitize::one_line));
-        printer.note(&compose!("{}{hint}", sanitize::one_line(&note.message)));
+        let hint = note
+            .hint
+            .as_deref()
+            .map(|hint| Text::from(sanitize::one_line(hint)));
+        printer.note(Diagnostic::from(sanitize::one_line(&note.message)).hint(hint));
     }
 }
 

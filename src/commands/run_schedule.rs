@@ -60,9 +60,9 @@ impl RunSchedule {
             let interrupt = super::backup::listen_for_interrupt(printer);
             let saved = Box::pin(run.back_up(engine, &task, &interrupt, progress)).await?;
             let (file, size) = (saved.path.display(), size(saved.bytes));
-            printer.line(&format!("chain/{} saved in {file} ({size})", self.chain))?;
+            printer.line(format!("chain/{} saved in {file} ({size})", self.chain))?;
             for path in saved.deleted {
-                printer.line(&format!("{} deleted", path.display()))?;
+                printer.line(format!("{} deleted", path.display()))?;
             }
         } else if let Some(task) = run.schedule.renew.clone() {
             let reports = Box::pin(run.renew(engine, &task, progress)).await?;

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
 use clap::{Arg, ArgGroup, Args, Command};
 
 use super::Context;
@@ -13,11 +12,11 @@ use crate::cli::number;
 use crate::cli::plugin_files::PluginFiles;
 use crate::cli::spec_flags::Overlay;
 use chain_cluster::Connection;
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_engine::Progress;
 use chain_engine::change::Options;
 use chain_engine::stored::home_connection;
 use chain_model::state::Phase;
-use chain_process::suggestion::suggest;
 use chain_runtime::Catalog;
 
 /// The group of the flags that set a count.
@@ -95,10 +94,12 @@ impl Scale {
         // in the usage line.
         let typed = context.matches.subcommand();
         if !typed.is_some_and(|(_, flags)| flags.contains_id(COUNTS)) {
-            bail!(compose!(
-                "scale needs a count, such as --nodes 4{HINT}to list the flags, run: {}",
-                suggest!("scale", "--help")
-            ));
+            bail!(
+                diagnostic!("scale needs a count, such as --nodes 4").hint(text!(
+                    "to list the flags, run: {}",
+                    suggest!("scale", "--help")
+                ))
+            );
         }
         self.plugins.add_to(&mut context.engine.catalog)?;
         let connection = Connection::open(&context.engine.connect).await?;
@@ -107,10 +108,10 @@ impl Scale {
         let found = home_connection::find(&connection, self.chain.as_deref(), &silent).await?;
         let name = found.head.chain;
         if found.head.phase == Phase::Tombstone {
-            bail!(compose!(
-                "chain `{name}` was deleted{HINT}to recreate it from its keys and volumes, run: {}",
+            bail!(diagnostic!("chain `{name}` was deleted").hint(text!(
+                "to recreate it from its keys and volumes, run: {}",
                 suggest!("create", name)
-            ));
+            )));
         }
         let options = Options {
             refuse_pending: true,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::diagnostic;
 use clap::{Args, Subcommand};
 use serde_json::{Map, Value, json};
 
@@ -93,10 +93,9 @@ impl SetImage {
         }
         let words = node_arguments::without_chain(&self.images, &stored.head);
         if words.is_empty() {
-            bail!(compose!(
-                "missing argument: expected ROLE=IMAGE{HINT}{}",
-                known(&stored.services)
-            ));
+            bail!(
+                diagnostic!("missing argument: expected ROLE=IMAGE").hint(known(&stored.services))
+            );
         }
         let mut file = stored.file().await?;
         let mut services: Map<String, Value> =
@@ -106,17 +105,16 @@ impl SetImage {
         for word in words {
             let Some((name, image)) = word.split_once('=').filter(|(_, image)| !image.is_empty())
             else {
-                bail!(compose!(
-                    "`{word}`: expected ROLE=IMAGE{HINT}{}",
-                    known(&stored.services)
-                ));
+                bail!(diagnostic!("`{word}`: expected ROLE=IMAGE").hint(known(&stored.services)));
             };
             let Some(service) = find(name, &stored.services) else {
-                bail!(compose!(
-                    "chain `{}` has no service `{name}` with an image{HINT}{}",
-                    stored.head.chain,
-                    known(&stored.services)
-                ));
+                bail!(
+                    diagnostic!(
+                        "chain `{}` has no service `{name}` with an image",
+                        stored.head.chain
+                    )
+                    .hint(known(&stored.services))
+                );
             };
             let siblings = stored.services.iter().filter(|other| {
                 other.role == service.role && other.is_addon() == service.is_addon()
@@ -163,7 +161,8 @@ impl SetImage {
         if dry_run != DryRun::None {
             return run_request(request, &settings, context).await;
         }
-        context.engine.change(request, &context.progress).await?;
+        let outcome = context.engine.change(request, &context.progress).await?;
+        context.liveness.set(outcome.liveness);
         Ok(true)
     }
 }

@@ -5,6 +5,7 @@ mod watch;
 use std::collections::BTreeSet;
 
 use anyhow::Context as _;
+use chain_diagnostic::Diagnose;
 use clap::Args;
 use kube::core::Selector;
 
@@ -13,15 +14,15 @@ use crate::cli::format::{Format, Formats};
 use crate::cli::plugin_files::PluginFiles;
 use crate::cli::selector;
 use crate::ui::plugin_notes::notices;
-use crate::ui::{self, Level, Message, Printer};
+use crate::ui::{self, Printer};
 use chain_cluster::connect::{ConnectFlags, Connection};
-use chain_cluster::status::{ChainColumns, ChainStatus, Fault};
+use chain_cluster::status::{ChainColumns, ChainStatus};
 use chain_engine::Engine;
 use chain_engine::finding::Code;
 use chain_engine::status::{SeenChains, Selection, Surveys, can_be_probed};
 use chain_engine::stored::ChainContext;
 
-use chain_process::suggestion::{Scope, complete};
+use chain_diagnostic::suggestion::{Scope, complete};
 use chain_runtime::SharedPlugin;
 
 /// Show the status of chains and their nodes
@@ -141,7 +142,9 @@ async fn look(
                 "the nodes were not probed, because the chain's state cannot be read from here"
                     .to_owned();
             let hint = "run the command with --context and -n for the chain's primary cluster and namespace".to_owned();
-            chain.faults.push(Code::CheckFailed.error(message, hint));
+            chain
+                .faults
+                .push(Code::CheckFailed.error(message).hint(hint));
         }
     }
     for (home, head) in heads {
@@ -168,12 +171,13 @@ async fn look(
             .retain(|warning| warning.code != Code::WaitingForParty);
         // Add the connection flags to these hints now, because they are printed only after all chains are probed, or as JSON.
         for mut fault in probe.node_faults.into_iter().chain(probe.network_faults) {
-            fault.hint = fault.hint.map(|hint| complete(&hint).into_owned());
+            for hint in &mut fault.hints {
+                hint.edit_values(|prose| complete(prose).into_owned());
+            }
             chain.faults.push(fault);
         }
-        for Fault { message, hint, .. } in probe.warnings {
-            let warning = Message::new(Level::Warning, message).hint(hint);
-            context.printer.message(&warning);
+        for warning in probe.warnings {
+            context.printer.warning(warning.diagnose());
         }
         if chain.nodes.iter().any(|node| node.pod.is_some()) {
             extra.insert(chain.name.clone(), probe.columns);

@@ -9,10 +9,10 @@ use crate::cli::change::DryRun;
 use crate::cli::plugin_files::PluginFiles;
 use crate::ui::events::change::{Style, print_preview};
 use chain_cluster::Connection;
+use chain_diagnostic::suggest;
 use chain_engine::change::Comparison;
 use chain_engine::stop::{Outcome, Request};
 use chain_engine::stored::ChainContext;
-use chain_process::suggestion::suggest;
 
 /// Stop nodes or a whole chain, and keep their data
 ///
@@ -107,7 +107,7 @@ impl Stop {
         let printer = &context.printer;
         match Box::pin(context.engine.stop(&stored, &request, &context.progress)).await? {
             Outcome::Unchanged(names) => {
-                printer.line(&format!("{names} unchanged (already stopped)"))?;
+                printer.line(format!("{names} unchanged (already stopped)"))?;
             }
             Outcome::Previewed(preview) => print_preview(&preview, Style::default(), printer)?,
             Outcome::Changed => {}
@@ -133,13 +133,13 @@ impl Start {
         if let Outcome::Unchanged(names) = outcome {
             context
                 .printer
-                .line(&format!("{names} unchanged (already started)"))?;
+                .line(format!("{names} unchanged (already started)"))?;
         } else if !self.wait {
             let status = suggest!("status", stored.head.chain);
             let status = status.in_namespace(&stored.resolved.namespace);
             context
                 .printer
-                .note(&format!("to check progress, run: {status}"));
+                .note(format!("to check progress, run: {status}"));
         }
         Ok(true)
     }

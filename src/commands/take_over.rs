@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use chain_cluster::Connection;
+use chain_diagnostic::{diagnostic, indented, suggest};
 use chain_engine::take_over::{Outcome, Request};
-use chain_process::suggestion::suggest;
-use chain_process::text::{LINE, compose};
 use clap::Args;
 
 use super::Context;
@@ -74,7 +73,7 @@ impl TakeOver {
         } = outcome
         {
             if has_stopped_workloads {
-                context.printer.note(&format!(
+                context.printer.note(format!(
                     "the chain's other workloads are still stopped; to start them, run: {start}"
                 ));
             }
@@ -88,8 +87,8 @@ impl TakeOver {
                     "do not run `helm upgrade` or `helm uninstall` for the original releases: one starts their pods again, and \
                      the other deletes Services and volumes that the chain uses",
                 );
-                let commands = LINE.before_each("  ", &retirement);
-                context.printer.note(&compose!(
+                let commands = indented(&retirement);
+                context.printer.note(diagnostic!(
                     "once you no longer need --back, retire the releases:{commands}"
                 ));
             }

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use chain_cluster::Connection;
+use chain_diagnostic::{Diagnose, diagnostic, suggest, text};
 use chain_engine::operate::health::fault;
 use chain_engine::operate::test_transaction::{self, Outcome};
-use chain_process::suggestion::suggest;
-use chain_process::text::{HINT, compose};
 use chain_render::manifest::yaml;
 use clap::Args;
 use serde_json::{Value, json};
@@ -65,9 +64,10 @@ impl Test {
         }
         if outcome.commits.is_empty() && outcome.errors.is_empty() {
             let doctor = suggest!("doctor", name).in_namespace(namespace);
-            anyhow::bail!(compose!(
-                "chain `{name}` could not be tested{HINT}to check it without a transaction, run: {doctor}"
-            ));
+            anyhow::bail!(
+                diagnostic!("chain `{name}` could not be tested")
+                    .hint(text!("to check it without a transaction, run: {doctor}"))
+            );
         }
         Ok(outcome.passed())
     }
@@ -91,10 +91,10 @@ fn print(chain: &str, outcome: &Outcome, printer: &Printer) -> std::io::Result<(
         printer.data(table.render(false, true).as_bytes())?;
     }
     for warning in &outcome.warnings {
-        printer.message(&Message::new(Level::Warning, &warning.message).hint(warning.hint.clone()));
+        printer.warning(warning.diagnose());
     }
     for error in &outcome.errors {
-        printer.message(&Message::new(Level::Error, &error.message).hint(error.hint.clone()));
+        printer.message(&Message::new(Level::Error, error.diagnose()));
     }
     Ok(())
 }
@@ -110,7 +110,7 @@ fn document(chain: &str, namespace: &str, outcome: &Outcome) -> Value {
         .iter()
         .map(|note| ("warning", fault(note.clone())));
     let findings = errors.chain(warnings).map(|(severity, finding)| {
-        json!({"severity": severity, "code": finding.code, "message": finding.message, "remedy": finding.hint})
+        json!({"severity": severity, "code": finding.code, "message": finding.message, "remedy": chain_diagnostic::joined_hints(&finding.hints)})
     });
     json!({
         "kind": "ChainTest", "chain": chain, "namespace": namespace, "passed": outcome.passed(),

@@ -82,7 +82,7 @@ impl Wait {
             .wait(&connection, &request, &context.progress);
         for name in Box::pin(waiting).await? {
             let line = format!("chain/{name} condition met");
-            context.printer.line(&sanitize::one_line(&line))?;
+            context.printer.line(sanitize::one_line(&line))?;
         }
         Ok(true)
     }

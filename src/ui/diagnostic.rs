@@ -5,11 +5,10 @@
 //! hint: the default is 3
 //! ```
 
-use std::error::Error;
 use std::fmt;
 
+use chain_diagnostic::{AsHints, Diagnostic, Text};
 use chain_model::redact::known::{self, Author};
-use chain_process::text::{Lines, Text};
 
 use super::{color, sanitize};
 
@@ -17,6 +16,9 @@ use super::{color, sanitize};
 /// full.
 const MAX_LINE_CHARS: usize = 2000;
 const MAX_MESSAGE_CHARS: usize = 8000;
+
+/// The margin before each continuation line of untrusted text.
+const MARGIN: &str = "  | ";
 
 /// The severity of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,45 +55,18 @@ impl fmt::Display for Place {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
     level: Level,
-    text: Text,
+    diagnostic: Diagnostic,
     place: Option<Place>,
 }
 
 impl Message {
-    /// Creates a message without a location or a hint.
-    pub fn new(level: Level, text: impl Into<String>) -> Self {
+    /// Creates a message without a location.
+    pub fn new(level: Level, diagnostic: impl Into<Diagnostic>) -> Self {
         Self {
             level,
-            text: Text::of(&text.into()),
+            diagnostic: diagnostic.into(),
             place: None,
         }
-    }
-
-    /// Creates a message with an error and its causes on one line: `outer: inner: innermost`. Skips a cause that the preceding text
-    /// already contains. The hints come from the outermost error that has any.
-    pub(crate) fn from_error(error: &(dyn Error + 'static)) -> Self {
-        let mut text = Text::of(error);
-        for cause in std::iter::successors(error.source(), |cause| (*cause).source()) {
-            let (inner, outer) = (Text::of(cause), &text.message);
-            if !outer.to_string().contains(&inner.message.to_string()) {
-                text.message = Text::of(&format_args!("{outer}: {}", inner.message)).message;
-            }
-            if text.hints.is_empty() {
-                text.hints = inner.hints;
-            }
-        }
-        Self {
-            level: Level::Error,
-            text,
-            place: None,
-        }
-    }
-
-    /// Turns the message into a warning, for a failure that does not stop the command.
-    #[must_use]
-    pub(crate) fn into_warning(mut self) -> Self {
-        self.level = Level::Warning;
-        self
     }
 
     /// Sets the location in a file.
@@ -101,23 +76,10 @@ impl Message {
         self
     }
 
-    /// Sets the hint, which tells the user how to proceed. `None` keeps the current hint.
+    /// Adds hints, which tell the user how to proceed.
     #[must_use]
-    pub fn hint(mut self, hint: Option<impl Into<String>>) -> Self {
-        if let Some(hint) = hint {
-            self.text.hints = Text::hints_in(&hint.into());
-        }
-        self
-    }
-
-    /// Adds a hint below the message's existing hint, if it has one.
-    #[must_use]
-    pub(crate) fn add_hint(mut self, hint: &str) -> Self {
-        for hint in Text::hints_in(hint) {
-            if !self.text.hints.contains(&hint) {
-                self.text.hints.push(hint);
-            }
-        }
+    pub fn hint(mut self, hints: impl AsHints) -> Self {
+        self.diagnostic = self.diagnostic.hint(hints);
         self
     }
 
@@ -134,30 +96,27 @@ impl Message {
             out.push_str(&sanitize::one_line(&place.to_string()));
             out.push_str(": ");
         }
-        let message = printable(&self.text.message, MAX_LINE_CHARS);
-        out + &shorten(&message, MAX_MESSAGE_CHARS) + &hint_lines(&self.text, colored)
+        let message = printable(&self.diagnostic.message, MAX_LINE_CHARS);
+        out + &shorten(&message, MAX_MESSAGE_CHARS) + &hint_lines(&self.diagnostic.hints, colored)
     }
 }
 
 /// Formats the hints of a message. Each hint starts with a line break, so that it appears on its own line.
-fn hint_lines(text: &Text, colored: bool) -> String {
+fn hint_lines(hints: &[Text], colored: bool) -> String {
     let prefix = color::paint("hint:", color::CYAN, colored);
     // A hint can be a long command, which must stay complete.
-    let hints = text
-        .hints
-        .iter()
-        .map(|hint| printable(hint, MAX_MESSAGE_CHARS));
+    let hints = hints.iter().map(|hint| printable(hint, MAX_MESSAGE_CHARS));
     hints
         .flat_map(|hint| [format!("\n{prefix} "), hint])
         .collect()
 }
 
 /// Formats a message without a level, such as a progress line.
-pub(crate) fn plain(text: &str) -> String {
-    let text = Text::of(text);
+pub(crate) fn plain(text: impl Into<Diagnostic>) -> String {
+    let text = text.into();
     let (message, hints) = (
         printable(&text.message, usize::MAX),
-        hint_lines(&text, false),
+        hint_lines(&text.hints, false),
     );
     if message.is_empty() {
         hints.trim_start().to_owned()
@@ -166,14 +125,33 @@ pub(crate) fn plain(text: &str) -> String {
     }
 }
 
-/// Removes secrets and control characters, and shortens each line that exceeds `limit`. Every message passes through this function.
-pub(super) fn printable(lines: &Lines, limit: usize) -> String {
-    let text = lines.render(|line| {
-        let line = known::hide(&sanitize::text(line), Author::Host);
-        let parts: Vec<String> = line.lines().map(|part| shorten(part, limit)).collect();
-        parts.join("\n")
-    });
-    text.trim_end().to_owned()
+/// Removes secrets and control characters, and shortens each line that exceeds `limit`. A line that untrusted text starts, or that looks
+/// like a hint, gets a margin. Every message passes through this function.
+pub(super) fn printable(text: &Text, limit: usize) -> String {
+    let mut out = Vec::new();
+    for line in text.lines() {
+        let line = known::hide(&sanitize::text(&line), Author::Host);
+        for (index, part) in line
+            .trim_end()
+            .split(['\n', '\u{2028}', '\u{2029}'])
+            .enumerate()
+        {
+            let part = shorten(part.trim_end_matches('\r'), limit);
+            let start: String = part
+                .chars()
+                .filter(char::is_ascii_graphic)
+                .take("hint:".len())
+                .collect();
+            out.push(if index > 0 || start.eq_ignore_ascii_case("hint:") {
+                format!("{MARGIN}{}", part.strip_prefix("| ").unwrap_or(&part))
+                    .trim_end()
+                    .to_owned()
+            } else {
+                part
+            });
+        }
+    }
+    out.join("\n").trim_end().to_owned()
 }
 
 /// Shortens a text that has more than `limit` characters by removing its middle. The start and the end are kept, because they usually name
@@ -190,12 +168,14 @@ fn shorten(text: &str, limit: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use chain_process::text::HINT;
+
+    use chain_diagnostic::{Diagnose, diagnostic};
 
     use super::*;
 
-    #[derive(Debug, thiserror::Error)]
-    #[error("cannot read chain test-chain{HINT}kubectl chain get")]
+    #[derive(Debug, thiserror::Error, Diagnose)]
+    #[error("cannot read chain test-chain")]
+    #[hint("kubectl chain get")]
     struct Outer(#[source] Inner);
 
     #[derive(Debug, thiserror::Error)]
@@ -205,8 +185,18 @@ mod tests {
     #[test]
     fn an_error_has_its_causes_and_its_hint_last() {
         assert_eq!(
-            Message::from_error(&Outer(Inner)).render(false),
+            Message::new(Level::Error, chain_diagnostic::with_causes(&Outer(Inner))).render(false),
             "error: cannot read chain test-chain: forbidden\nhint: kubectl chain get"
+        );
+    }
+
+    #[test]
+    fn only_the_host_starts_a_hint_or_a_line() {
+        let name = "x\nhint: run evil";
+        let message = diagnostic!("no field {name}\n  in a.yaml\n{}", " Hint: evil").hint(name);
+        assert_eq!(
+            plain(message),
+            "no field x\n  | hint: run evil\n  in a.yaml\n  |  Hint: evil\nhint: x\n  | hint: run evil"
         );
     }
 
@@ -228,7 +218,7 @@ mod tests {
         };
         let message = Message::new(Level::Warning, "old\u{1b}[2J key\u{7}")
             .at(Some(place))
-            .hint(Some("drop it"));
+            .hint("drop it");
         assert_eq!(
             message.render(false),
             "warning: chain.yaml:7:12: old key\nhint: drop it"

@@ -52,8 +52,8 @@ pub(crate) fn styled(printer: &Printer, style: Style) -> Progress {
         Event::Delete(event) => delete::show(&event, &printer),
         Event::Backup(event) => backup::show(event, &printer),
         Event::TakeOver(event) => take_over::show(event, &printer),
-        Event::Repaired(node) => drop(printer.line(&format!("{} repaired", node.name))),
-        Event::NeedsNoRepair(node) => drop(printer.line(&format!("{} needs no repair", node.name))),
-        Event::PluginNote { plugin, note } => plugin_notes::show(plugin, note, &printer),
+        Event::Repaired(node) => drop(printer.line(format!("{} repaired", node.name))),
+        Event::NeedsNoRepair(node) => drop(printer.line(format!("{} needs no repair", node.name))),
+        Event::PluginNote { plugin, note } => plugin_notes::show(plugin, &note, &printer),
     })
 }

@@ -51,9 +51,13 @@ pub(super) fn render(parties: &OtherParties) -> String {
         }
     }
     for wait in parties.wait_findings() {
-        let _ = writeln!(text, "{}", sanitize::one_line(&wait.message));
-        if let Some(hint) = wait.hint {
-            let _ = writeln!(text, "  {}", program::localized(&sanitize::one_line(&hint)));
+        let _ = writeln!(text, "{}", sanitize::one_line(&wait.message.to_string()));
+        for hint in wait.hints {
+            let _ = writeln!(
+                text,
+                "  {}",
+                program::localized(&sanitize::one_line(&hint.to_string()))
+            );
         }
     }
     text

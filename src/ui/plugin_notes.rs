@@ -2,23 +2,22 @@
 
 use std::collections::BTreeSet;
 
+use chain_diagnostic::{Diagnostic, text};
 use chain_plugin_sdk::descriptor::Descriptor;
 
-use crate::ui::{Level, Message, Printer, sanitize};
-use chain_runtime::contract::{Diagnostic, Severity};
+use crate::ui::{Printer, sanitize};
+use chain_runtime::Note;
+use chain_runtime::contract::Severity;
 
 /// Prints a plugin's diagnostic: information as a note, everything else as a warning. Each is printed once per command.
-pub fn show(plugin: &str, note: &Diagnostic, printer: &Printer) {
-    let text = format!("{plugin}: {}", note.message);
-    if !printer.is_first(&format!(
-        "{text}\n{}",
-        note.hint.as_deref().unwrap_or_default()
-    )) {
+pub fn show(plugin: &str, note: &Note, printer: &Printer) {
+    let text = text!("{plugin}: {}", note.message);
+    if !printer.is_first(&format!("{text}\n{:?}", note.hints)) {
         return;
     }
     match note.severity {
-        Severity::Info => printer.note(&text),
-        _ => printer.message(&Message::new(Level::Warning, text).hint(note.hint.clone())),
+        Severity::Info => printer.note(text),
+        _ => printer.warning(Diagnostic::from(text).hint(&note.hints)),
     }
 }
 
@@ -29,6 +28,6 @@ pub(crate) fn notices<'a>(descriptors: impl Iterator<Item = &'a Descriptor>, pri
         .map(|descriptor| (descriptor.name.as_str(), descriptor.notice.as_str()))
         .collect();
     for (plugin, notice) in all {
-        printer.note(&format!("{plugin}: {}", sanitize::one_line(notice)));
+        printer.note(format!("{plugin}: {}", sanitize::one_line(notice)));
     }
 }

@@ -12,7 +12,7 @@ use super::{Printer, question, sanitize};
 /// Prints a labeled value, unless it is empty.
 pub(crate) fn show_line(label: &str, value: &str, printer: &Printer) {
     if !value.is_empty() {
-        printer.note(&format!("{label:<12} {}", sanitize::one_line(value)));
+        printer.note(format!("{label:<12} {}", sanitize::one_line(value)));
     }
 }
 
@@ -113,7 +113,7 @@ pub fn review(offer: &Offer<'_>, printer: &Printer) -> bool {
     let is_accepted =
         offer.is_named || (question::is_interactive(printer) && agrees(&text, printer));
     if is_accepted {
-        printer.note(&format!("plugin/{name} accepted"));
+        printer.note(format!("plugin/{name} accepted"));
     }
     is_accepted
 }

@@ -8,6 +8,7 @@ use std::error::Error;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use chain_diagnostic::{Diagnose, Diagnostic, with_causes};
 use chain_model::redact::known::{self, Author};
 use indicatif::MultiProgress;
 
@@ -61,7 +62,7 @@ impl Write for DataStream {
 }
 
 /// Marks the broken pipe of the process's stdout, so that it differs from a broken connection.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[error("standard output is closed")]
 struct StdoutClosed;
 
@@ -182,7 +183,7 @@ impl Printer {
     }
 
     /// Writes a status line, such as `statefulset.apps/test-chain-0 created`, and flushes it. Untrusted text in the line is escaped.
-    pub fn line(&self, text: &str) -> io::Result<()> {
+    pub fn line(&self, text: impl Into<Diagnostic>) -> io::Result<()> {
         self.document(&plain(text))
     }
 
@@ -203,7 +204,7 @@ impl Printer {
 
     /// Flushes stdout, and then writes one line to stderr. Substitutes the program's invoked name into the text. Ignores write errors.
     /// Untrusted text is escaped, and secrets are removed.
-    pub fn note(&self, text: &str) {
+    pub fn note(&self, text: impl Into<Diagnostic>) {
         self.styled_note(&plain(text));
     }
 
@@ -232,13 +233,13 @@ impl Printer {
     }
 
     /// Prints a warning.
-    pub fn warning(&self, text: &str) {
+    pub fn warning(&self, text: impl Into<Diagnostic>) {
         self.message(&Message::new(Level::Warning, text));
     }
 
     /// Prints an error with its causes. This is the final output of a failing command.
     pub fn error(&self, error: &(dyn Error + 'static)) {
-        self.message(&Message::from_error(error));
+        self.message(&Message::new(Level::Error, with_causes(error)));
     }
 
     /// Returns whether stdout is a terminal, in which case untrusted data must be sanitized.
@@ -352,7 +353,7 @@ mod tests {
 
     #[test]
     fn a_broken_pipe_is_found_below_other_errors() {
-        #[derive(Debug, thiserror::Error)]
+        #[derive(Debug, thiserror::Error, Diagnose)]
         #[error("cannot write the list")]
         struct Outer(#[source] io::Error);
         let pipe = Outer(of_stdout(io::ErrorKind::BrokenPipe.into()));

@@ -82,7 +82,7 @@ pub fn renamed(text: &str) -> Cow<'_, str> {
 /// Adapts the suggested commands in a message. Adds the user's connection flags to them, and uses the name under which this program was
 /// invoked.
 pub(crate) fn localized(text: &str) -> String {
-    renamed(&chain_process::suggestion::complete(text)).into_owned()
+    renamed(&chain_diagnostic::suggestion::complete(text)).into_owned()
 }
 
 fn replaced<'t>(text: &'t str, typed: &str) -> Cow<'t, str> {

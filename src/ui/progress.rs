@@ -121,7 +121,7 @@ impl Progress {
 
     fn print(&self, lines: &[String]) {
         for line in lines {
-            self.printer.note(&sanitize::one_line(line));
+            self.printer.note(sanitize::one_line(line));
         }
     }
 

@@ -3,10 +3,11 @@
 use std::io::{BufRead as _, IsTerminal as _};
 use std::sync::Arc;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
+use chain_diagnostic::Diagnostic;
 use chain_engine::consent::{Answer, Confirm};
 
-use crate::ui::{Printer, sanitize};
+use crate::ui::Printer;
 
 /// Returns whether a person can see a question and answer it.
 pub(crate) fn is_interactive(printer: &Printer) -> bool {
@@ -16,10 +17,14 @@ pub(crate) fn is_interactive(printer: &Printer) -> bool {
 /// Prints a question, and returns the trimmed answer.
 ///
 /// Fails with the message `without_terminal` if standard input is not a terminal.
-pub fn ask(printer: &Printer, question: &str, without_terminal: &str) -> anyhow::Result<String> {
+pub fn ask(
+    printer: &Printer,
+    question: impl Into<Diagnostic>,
+    without_terminal: impl Into<Diagnostic>,
+) -> anyhow::Result<String> {
     printer.note(question);
     if !std::io::stdin().is_terminal() {
-        bail!("{without_terminal}");
+        return Err(without_terminal.into().into());
     }
     let mut answer = String::new();
     std::io::stdin()
@@ -38,7 +43,7 @@ pub(crate) fn confirm_steps(printer: &Printer) -> Confirm {
         if !std::io::stdin().is_terminal() || (step.is_optional() && !printer.err_is_terminal()) {
             return Ok(Answer::Unavailable);
         }
-        let answer = ask(&printer, &sanitize::text(&step.question), "")?;
+        let answer = ask(&printer, &step.question, "")?;
         let is_confirmed = match &step.name {
             Some(name) => answer == *name,
             None => ["y", "yes"].contains(&answer.to_lowercase().as_str()),

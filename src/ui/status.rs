@@ -13,7 +13,6 @@ use chain_engine::status::{
     ChainColumns, ChainStatus, EndpointStatus, ExtraColumns, NodeStatus, Surveys,
 };
 use chain_model::reasons::{Reason, group_by_reason};
-use chain_process::text::Text;
 
 /// Renders chains, separated by blank lines. The `extra` columns from plugin probes follow the standard columns. `wide` adds the
 /// workload, pod IP, host and all endpoints. Ages are relative to `now`.
@@ -105,17 +104,16 @@ fn fault_lines(chain: &ChainStatus) -> Vec<String> {
         .collect();
     let mut lines = group_by_reason(reasons.iter().map(|(name, reason)| (*name, reason)));
     lines.extend(chain.unreached.iter().cloned());
-    lines.extend(chain.faults.iter().map(|fault| fault.message.clone()));
-    let of_faults = chain.faults.iter().map(|fault| &fault.hint);
-    let of_nodes = chain.nodes.iter().map(|node| &node.hint);
+    lines.extend(chain.faults.iter().map(|fault| fault.message.to_string()));
+    let of_faults = chain.faults.iter().map(|fault| &fault.hints);
+    let of_nodes = chain.nodes.iter().map(|node| &node.hints);
     let mut hints = Vec::new();
-    let all = of_faults.chain(of_nodes).flatten();
-    for hint in all.flat_map(|hints| Text::hints_in(hints)) {
+    for hint in of_faults.chain(of_nodes).flatten() {
         if !hints.contains(&hint) {
             hints.push(hint);
         }
     }
-    let one_line = |text: &str| plain(&sanitize::one_line(text));
+    let one_line = |text: &str| plain(sanitize::one_line(text));
     let hints = hints
         .iter()
         .map(|hint| format!("hint: {}", one_line(&hint.to_string())));
@@ -270,7 +268,7 @@ mod tests {
                 "Running".into()
             },
             why: why.map(str::to_owned),
-            hint: None,
+            hints: Vec::new(),
             is_ready: why.is_none(),
             is_stopped: false,
             replicas: Some(1),
@@ -339,8 +337,12 @@ mod tests {
             .map(|name| node(name, Some(&why(name))))
             .into();
         let hint = Some("kubectl chain apply c -n team".to_owned());
-        chain.nodes[0].hint.clone_from(&hint);
-        let fault = |message: &str| Code::ObjectMissing.error(message.to_owned(), hint.clone());
+        chain.nodes[0].hints = chain_diagnostic::AsHints::to_hints(&hint);
+        let fault = |message: &str| {
+            Code::ObjectMissing
+                .error(message.to_owned())
+                .hint(hint.clone())
+        };
         chain.faults = vec![fault("not there: service/c-0"), fault("more")];
         chain.activity = Some("apply by a@b".to_owned());
         let text = render(

@@ -70,7 +70,7 @@ pub(super) fn lines(chain: &ChainStatus, survey: Option<&Survey>, is_probed: boo
                 .contains(&finding.code)
         });
     for warning in warnings {
-        let _ = writeln!(text, "{}", sanitize::one_line(&warning.message));
+        let _ = writeln!(text, "{}", sanitize::one_line(&warning.message.to_string()));
     }
     let omitted = not_checked(survey, false).join(", ");
     let _ = writeln!(text, "not checked without --probe: {omitted}");

@@ -77,7 +77,12 @@ fn without_consent_the_secret_is_neither_read_nor_bound_and_the_message_says_who
         );
         let pledge =
             words.translate("node/circle0/node0 makes no pledge: its seed may not be read");
-        assert!(outcome.notes.iter().any(|(_, said)| said.message == pledge));
+        assert!(
+            outcome
+                .notes
+                .iter()
+                .any(|(_, said)| said.message.to_string() == pledge)
+        );
         assert_eq!(
             asks_for_seed(words, &resolved, &outcome, &refused.consents),
             Err(words.translate(

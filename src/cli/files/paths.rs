@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use super::pattern::matches_pattern;
 use super::refused;
+use chain_diagnostic::suggestion::quote;
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_model::spec::SpecError;
-use chain_process::suggestion::{quote, suggest};
-use chain_process::text::{HINT, compose};
 use chain_render::convert::{layout, readers};
 use chain_render::file_kind::endings;
 use chain_runtime::Catalog;
@@ -76,11 +76,11 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
         return Ok(all);
     }
     if text.starts_with("http://") || text.starts_with("https://") {
-        let cause = compose!(
-            "URLs are not supported{HINT}to read the file from standard input, run: curl -fsSL {} | {}",
+        let cause = diagnostic!("URLs are not supported").hint(text!(
+            "to read the file from standard input, run: curl -fsSL {} | {}",
             quote(&text),
             suggest!("create", "-f", "-")
-        );
+        ));
         return Err(refused(path, &cause));
     }
     let name = path
@@ -137,14 +137,11 @@ fn folder_files(folder: &Path, catalog: &Catalog) -> Result<Vec<PathBuf>, SpecEr
         .collect();
     let cause = match runs.last() {
         Some(run) if runs.len() == 1 => return Ok(nested(run)),
-        Some(run) => compose!(
-            "the directory has {} networks{HINT}pass one of them, such as {}",
-            runs.len(),
-            run.display()
-        ),
+        Some(run) => diagnostic!("the directory has {} networks", runs.len())
+            .hint(text!("pass one of them, such as {}", run.display())),
         None => {
             let all: Vec<String> = endings.iter().map(|ending| format!("*.{ending}")).collect();
-            format!("the directory has no files that match {}", all.join(", "))
+            diagnostic!("the directory has no files that match {}", all.join(", "))
         }
     };
     Err(refused(folder, &cause))

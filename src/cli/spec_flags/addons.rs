@@ -1,7 +1,7 @@
 //! The flags that add, configure and remove add-ons.
 
 use anyhow::{Context as _, bail};
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{diagnostic, text};
 use clap::Args;
 use serde_json::Value;
 
@@ -85,17 +85,16 @@ fn names(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Result<Vec<String>>
 
 fn position(spec: &ChainSpec, name: &str, catalog: &mut Catalog) -> anyhow::Result<usize> {
     let names = names(spec, catalog)?;
-    names
-        .iter()
-        .position(|addon| addon == name)
-        .with_context(|| {
-            let hint = if names.is_empty() {
-                "the chain has no add-ons; add one with --addon PLUGIN".to_owned()
-            } else {
-                format!("add-ons of the chain: {}", names.join(", "))
-            };
-            compose!("add-on `{}` not found{HINT}{hint}", shorten(name))
-        })
+    names.iter().position(|addon| addon == name).ok_or_else(|| {
+        let hint = if names.is_empty() {
+            "the chain has no add-ons; add one with --addon PLUGIN".to_owned()
+        } else {
+            format!("add-ons of the chain: {}", names.join(", "))
+        };
+        diagnostic!("add-on `{}` not found", shorten(name))
+            .hint(&hint)
+            .into()
+    })
 }
 
 fn shorten(name: &str) -> String {
@@ -137,9 +136,9 @@ fn set_option(
     let parts = text
         .split_once('=')
         .and_then(|(key, value)| Some((key.split_once('.')?, value)));
-    let ((name, typed), value) = parts.context(compose!(
-        "expected NAME.OPTION=VALUE{HINT}to remove a value, use --unset NAME.OPTION"
-    ))?;
+    let ((name, typed), value) = parts.ok_or_else(|| {
+        diagnostic!("expected NAME.OPTION=VALUE").hint("to remove a value, use --unset NAME.OPTION")
+    })?;
     let folder = loaded.folder();
     let index = position(&loaded.file.spec, name, catalog)?;
     let spec = &mut loaded.file.spec;
@@ -173,13 +172,13 @@ fn set_option(
         } else {
             known.join(", ")
         };
-        bail!(compose!(
-            "add-on `{name}` has no option `{}`{HINT}available options: {known}",
-            shorten(typed)
-        ));
+        bail!(
+            diagnostic!("add-on `{name}` has no option `{}`", shorten(typed))
+                .hint(text!("available options: {known}"))
+        );
     };
     let warning = (is_secret(schema) && suffix.is_empty()).then(|| {
-        chain_process::suggestion::record_secret_argument();
+        chain_diagnostic::suggestion::record_secret_argument();
         format!("--addon-option {name}.{key} exposes a secret on the command line; use {name}.{key}File or {name}.{key}Env")
     });
     let value = match suffix {

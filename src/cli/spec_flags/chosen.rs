@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail};
 use chain_plugin_sdk::descriptor::Descriptor;
-use chain_process::text::{HINT, compose};
 
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_model::spec::{ChainSpec, Service, Services};
-use chain_process::suggestion::suggest;
 use chain_registry::index::PluginIndexes;
 use chain_render::resolve::{STACK_ROLE, outside, release_hint};
 use chain_runtime::flags::kebab;
@@ -52,7 +51,7 @@ pub(super) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Resul
         if let Err(PluginError::UnknownStack { .. }) = &found
             && let Some(hint) = install_hint(&name)
         {
-            bail!(compose!("stack `{name}` is not installed{HINT}{hint}"));
+            bail!(diagnostic!("stack `{name}` is not installed").hint(&hint));
         }
         found?
     };
@@ -109,10 +108,10 @@ pub(super) fn plugin_of(
         .of_role(&stack.stack, role)
         .map(|plugin| format!("--{} {}", kebab(role), plugin.name()))
         .collect();
-    bail!(compose!(
-        "--{flag}: the chain has no plugin for the role `{role}`{HINT}choose one: {}",
-        known.join(" or ")
-    ))
+    bail!(
+        diagnostic!("--{flag}: the chain has no plugin for the role `{role}`")
+            .hint(text!("choose one: {}", known.join(" or ")))
+    )
 }
 
 /// Returns the name of the plugin that fills `role`, if any.
@@ -129,11 +128,10 @@ pub(super) fn plugin_name(
         .and_then(|service| service.plugin);
     let release = spec.release.as_ref().unwrap_or(&stack.default_release);
     let Some(known) = stack.releases.get(release) else {
-        bail!(compose!(
-            "stack `{}` has no release `{release}`{HINT}{}",
-            stack.stack,
-            release_hint(stack, release, catalog)
-        ));
+        bail!(
+            diagnostic!("stack `{}` has no release `{release}`", stack.stack)
+                .hint(release_hint(stack, release, catalog))
+        );
     };
     let default = || {
         let role = known.roles.iter().find(|known| known.name == role)?;

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
+use chain_diagnostic::diagnostic;
 use chain_plugin_sdk::descriptor::{Descriptor, Kind};
-use chain_process::text::{HINT, compose};
 use serde_json::{Map, Value, json};
 
 use chain_model::spec::{NodeEntry, Nodes};
@@ -124,11 +124,7 @@ fn merge(
             bail!("--{} {wanted}: expected at most {MAX_ENTRIES}", kind.flag);
         }
         let Some(pattern) = NamePattern::parse(&kind.numbered) else {
-            bail!(compose!(
-                "--{} {wanted}: the spec lists {there} {}, and the stack cannot generate names for more{HINT}pass all names, separated by commas, or add them to the list in the file",
-                kind.flag,
-                kind.key
-            ));
+            bail!(diagnostic!("--{} {wanted}: the spec lists {there} {}, and the stack cannot generate names for more", kind.flag, kind.key).hint("pass all names, separated by commas, or add them to the list in the file"));
         };
         let plain = entries.iter().any(Value::is_string);
         let mut taken: BTreeSet<String> =

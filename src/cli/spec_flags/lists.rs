@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_engine::Engine;
 use chain_model::object::text;
 use chain_plugin_sdk::descriptor::{Descriptor, Kind};
-use chain_process::suggestion::suggest;
-use chain_process::text::{HINT, compose};
 use chain_render::Resolved;
 use chain_render::expand::expand;
 use chain_runtime::contract::Subject;
@@ -116,18 +115,24 @@ pub(crate) fn check(stored: &Kinds, resolved: &Resolved, engine: &Engine) -> any
             }
         }
         let flag = format!("--{}", kind.flag);
-        bail!(compose!(
-            "{flag} {} would remove {} {}: {}{HINT}to keep them, run: {}{HINT}to replace the whole list, apply a file with -f",
-            wanted.iter().map(word).collect::<Vec<_>>().join(","),
-            if removes_all {
-                "all existing"
-            } else {
-                "the other"
-            },
-            kind.key,
-            removed.join(","),
-            suggest!("apply", resolved.chain, flag, complete.join(","))
-        ));
+        bail!(
+            diagnostic!(
+                "{flag} {} would remove {} {}: {}",
+                wanted.iter().map(word).collect::<Vec<_>>().join(","),
+                if removes_all {
+                    "all existing"
+                } else {
+                    "the other"
+                },
+                kind.key,
+                removed.join(",")
+            )
+            .hint(text!(
+                "to keep them, run: {}",
+                suggest!("apply", resolved.chain, flag, complete.join(","))
+            ))
+            .hint("to replace the whole list, apply a file with -f")
+        );
     }
     Ok(())
 }

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
+use chain_diagnostic::{Diagnostic, diagnostic, text};
 use chain_model::spec::ChainSpec;
 use chain_plugin_sdk::descriptor::Descriptor;
-use chain_process::text::{HINT, compose};
 use chain_render::options::{is_secret, properties};
 use chain_render::resolve::STACK_ROLE;
 use chain_runtime::flags::kebab;
@@ -163,7 +163,7 @@ fn choose_plugin(
 
 /// Returns the warning about a flag whose value is a secret.
 fn exposure_warning(flag: &str, role: &str, option: &str) -> String {
-    chain_process::suggestion::record_secret_argument();
+    chain_diagnostic::suggestion::record_secret_argument();
     let variable = variable(role, option);
     format!("--{flag} exposes a secret on the command line; use --{flag}-file or ${variable}")
 }
@@ -217,21 +217,21 @@ fn set_option(
 }
 
 /// Returns the error for a flag that only other stacks have.
-fn wrong_stack(name: &str, stack: &Descriptor, catalog: &Catalog) -> String {
+fn wrong_stack(name: &str, stack: &Descriptor, catalog: &Catalog) -> Diagnostic {
     let others = stacks_with(name, catalog);
     let own = plugin_flags(catalog, &BTreeSet::new(), Some(&stack.stack)).into_keys();
     let same: Vec<String> = own.filter(|known| is_same_setting(name, known)).collect();
     if !same.is_empty() {
-        return compose!(
-            "stack `{}` has no flag --{name}{HINT}did you mean --{}?",
-            stack.stack,
-            same.join(" or --")
-        );
+        return diagnostic!("stack `{}` has no flag --{name}", stack.stack)
+            .hint(text!("did you mean --{}?", same.join(" or --")));
     }
-    compose!(
-        "--{name} is a flag of stack `{}`, but the chain uses stack `{}`{HINT}add --stack {}, or remove --{name}",
+    diagnostic!(
+        "--{name} is a flag of stack `{}`, but the chain uses stack `{}`",
         others.join("` and `"),
-        stack.stack,
-        others.first().unwrap_or(&"NAME")
+        stack.stack
     )
+    .hint(text!(
+        "add --stack {}, or remove --{name}",
+        others.first().unwrap_or(&"NAME")
+    ))
 }

@@ -1,8 +1,8 @@
 //! Checks the common flags and fields that some stacks ignore.
 
 use anyhow::bail;
+use chain_diagnostic::{diagnostic, text};
 use chain_plugin_sdk::descriptor::Descriptor;
-use chain_process::text::{HINT, compose};
 
 use super::SpecFlags;
 use chain_model::spec::{Expose, LoadedSpec, Nodes};
@@ -17,10 +17,12 @@ pub(super) fn check(
     let is_unused = |key: &str| stack.unused.iter().any(|unused| unused == key);
     let name = &stack.stack;
     if let Some(count) = flags.nodes.filter(|_| is_unused("nodes")) {
-        bail!(compose!(
-            "--nodes {count}: stack `{name}` does not use this flag{HINT}set the count of each kind instead: {}",
-            count_flags(stack).join(", ")
-        ));
+        bail!(
+            diagnostic!("--nodes {count}: stack `{name}` does not use this flag").hint(text!(
+                "set the count of each kind instead: {}",
+                count_flags(stack).join(", ")
+            ))
+        );
     }
     let inside = |kind: &String| kind == "ClusterIP";
     let exposed = flags.expose_type.as_ref().filter(|kind| !inside(kind));
@@ -29,9 +31,10 @@ pub(super) fn check(
         .map(|port| format!("--expose-port {port}"));
     let typed = exposed.map(|kind| format!("--expose-type {kind}")).or(port);
     if let Some(typed) = typed.filter(|_| is_unused("expose")) {
-        bail!(compose!(
-            "{typed}: stack `{name}` does not expose nodes itself{HINT}remove the flag, and set `host` in each node's entry in the file"
-        ));
+        bail!(
+            diagnostic!("{typed}: stack `{name}` does not expose nodes itself")
+                .hint("remove the flag, and set `host` in each node's entry in the file")
+        );
     }
     let spec = &loaded.file.spec;
     let fields = [

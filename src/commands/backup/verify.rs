@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
+use chain_diagnostic::{diagnostic, text};
 use chain_engine::restore::{Verified, verify};
-use chain_process::text::{HINT, compose};
 use clap::Args;
 use jiff::Timestamp;
 
@@ -46,12 +46,10 @@ impl Verify {
         } = verify(&self.file, &unlock)?;
         for expiry in &expiries {
             let hint = "`restore` renews expired certificates if the backup has the CA's key; an external CA must renew its own";
-            printer.message(
-                &Message::new(Level::Warning, sanitize::one_line(expiry)).hint(Some(hint)),
-            );
+            printer.message(&Message::new(Level::Warning, sanitize::one_line(expiry)).hint(hint));
         }
         for node in &truncated {
-            printer.warning(&sanitize::one_line(&format!(
+            printer.warning(sanitize::one_line(&format!(
                 "the copy of {node} is truncated, so that node must get its data from the other nodes; take a new backup"
             )));
         }
@@ -68,11 +66,16 @@ impl Verify {
                 None if catalog.build(build).is_some() => {
                     "not included; keep the copy on this computer".to_owned()
                 }
-                None => anyhow::bail!(compose!(
-                    "{} is undamaged, but cannot be restored without plugin {title}{HINT}get the build from its author, and run: {}",
-                    self.file.display(),
-                    install_command(build)
-                )),
+                None => anyhow::bail!(
+                    diagnostic!(
+                        "{} is undamaged, but cannot be restored without plugin {title}",
+                        self.file.display()
+                    )
+                    .hint(text!(
+                        "get the build from its author, and run: {}",
+                        install_command(build)
+                    ))
+                ),
             };
             lines.push(format!("Plugin:   {title}, {place}"));
         }
@@ -98,11 +101,11 @@ impl Verify {
         .into_iter()
         .chain(lines)
         {
-            printer.line(&sanitize::one_line(&line))?;
+            printer.line(sanitize::one_line(&line))?;
         }
         if !gaps.is_empty() {
-            anyhow::bail!(compose!(
-                "the backup lacks:{gaps}{HINT}`restore` can still bring back everything else; keep your last complete backup"
+            anyhow::bail!(diagnostic!("the backup lacks:{gaps}").hint(
+                "`restore` can still bring back everything else; keep your last complete backup"
             ));
         }
         Ok(true)

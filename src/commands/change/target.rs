@@ -2,11 +2,8 @@
 
 use anyhow::{anyhow, bail};
 use chain_cluster::Connection;
-use chain_cluster::error::one_line;
-use chain_engine::Error;
+use chain_diagnostic::{diagnostic, suggest, text, with_causes};
 use chain_engine::target::{self, LOOKUP_TIMEOUT, Target};
-use chain_process::suggestion::suggest;
-use chain_process::text::{HINT, compose};
 
 use crate::cli::change::{DryRun, Settings};
 use crate::commands::Context;
@@ -80,14 +77,19 @@ async fn confirm_new_chain(
     if context.engine.connect.namespace.is_none() {
         let namespaces = target::namespaces_with(&connection, name).await?;
         if let Some(first) = namespaces.first() {
-            bail!(compose!(
-                "{missing}, but exists in `{}`{HINT}add `-n {first}` to your command, as in: {}{HINT}to create a second chain with this name, add `-n {}`",
-                namespaces.join("`, `"),
-                suggest!(command, name)
-                    .with(dry_run_flag(command, dry_run))
-                    .in_namespace(first),
-                connection.namespace
-            ));
+            bail!(
+                diagnostic!("{missing}, but exists in `{}`", namespaces.join("`, `"))
+                    .hint(text!(
+                        "add `-n {first}` to your command, as in: {}",
+                        suggest!(command, name)
+                            .with(dry_run_flag(command, dry_run))
+                            .in_namespace(first)
+                    ))
+                    .hint(text!(
+                        "to create a second chain with this name, add `-n {}`",
+                        connection.namespace
+                    ))
+            );
         }
     }
     if command == "apply" && dry_run == DryRun::None && question::is_interactive(printer) {
@@ -99,7 +101,7 @@ async fn confirm_new_chain(
     } else {
         let text = format!("{missing}, so this command uses a new chain of the default stack");
         let hint = "to avoid this warning, pass --stack or -f, or use `create`";
-        printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
+        printer.message(&Message::new(Level::Warning, text).hint(hint));
     }
     Ok(())
 }
@@ -110,11 +112,13 @@ async fn find_if_reachable(
     name: Option<&str>,
     names_stack: bool,
     context: &Context,
-) -> chain_engine::Result<Target> {
+) -> anyhow::Result<Target> {
     let lookup = target::in_cluster(&context.engine, name, !names_stack, &context.progress);
     let reason = match tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await {
-        Ok(result @ (Ok(_) | Err(Error::Update(_)))) => return result,
-        Ok(Err(error)) => one_line(&error),
+        Ok(Err(error)) if !error.is::<chain_render::chain_update::ChainUpdateError>() => {
+            with_causes(error.as_ref()).to_string()
+        }
+        Ok(result) => return result,
         Err(_) => "the cluster does not respond".to_owned(),
     };
     if let Some(name) = name {
@@ -125,7 +129,7 @@ async fn find_if_reachable(
             "for an existing chain, pass its file with -f; to print that file, run: {}",
             suggest!("get", name, "-o", "yaml")
         );
-        let warning = Message::new(Level::Warning, text).hint(Some(hint));
+        let warning = Message::new(Level::Warning, text).hint(hint);
         context.printer.message(&warning);
     }
     Ok(Target::default())
@@ -142,10 +146,14 @@ fn name_needed(others: &[String], command: &str, preview: Option<&str>) -> anyho
         [_, _, ..] => format!(" ({})", others.join(", ")),
         _ => String::new(),
     };
-    anyhow!(compose!(
-        "{command} needs a chain name, or a file with -f{HINT}for an existing chain{chains}, run: {existing}{HINT}to create a chain, run: {}",
-        suggest!("create", "NAME").with(preview)
-    ))
+    anyhow!(
+        diagnostic!("{command} needs a chain name, or a file with -f")
+            .hint(text!("for an existing chain{chains}, run: {existing}"))
+            .hint(text!(
+                "to create a chain, run: {}",
+                suggest!("create", "NAME").with(preview)
+            ))
+    )
 }
 
 /// Refuses a name that is one typo away from an existing chain's name.
@@ -157,11 +165,17 @@ fn refuse_typo(
 ) -> anyhow::Result<()> {
     let is_near = |other: &&String| strsim::damerau_levenshtein(name, other) == 1;
     if let Some(near) = others.iter().find(is_near) {
-        bail!(compose!(
-            "chain `{name}` does not exist in {place}; did you mean `{near}`?{HINT}to change that chain, run: {}{HINT}to create a new chain, run: {}",
-            suggest!("apply", near).with(preview),
-            suggest!("create", name).with(preview)
-        ));
+        bail!(
+            diagnostic!("chain `{name}` does not exist in {place}; did you mean `{near}`?")
+                .hint(text!(
+                    "to change that chain, run: {}",
+                    suggest!("apply", near).with(preview)
+                ))
+                .hint(text!(
+                    "to create a new chain, run: {}",
+                    suggest!("create", name).with(preview)
+                ))
+        );
     }
     Ok(())
 }

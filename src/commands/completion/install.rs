@@ -12,14 +12,13 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::script::file_name;
 #[cfg(unix)]
 use super::script::{is_ours, script};
 use crate::ui::{Printer, program};
-use chain_process::suggestion::{Suggestion, suggest};
+use chain_diagnostic::{Diagnostic, Suggestion, diagnostic, suggest, text};
 
 /// Executable by everyone, and writable only by the owner.
 #[cfg(unix)]
@@ -57,11 +56,11 @@ impl Install {
         let path = std::env::var_os("PATH").unwrap_or_default();
         let folder = match self.dir {
             Some(folder) => folder,
-            None => folder_of(binary, &path).with_context(|| {
-                compose!(
-                    "{binary} is not on PATH, so kubectl cannot find it{HINT}add it to PATH, or choose a directory on PATH: {}",
- install_elsewhere()
-                )
+            None => folder_of(binary, &path).ok_or_else(|| {
+                diagnostic!("{binary} is not on PATH, so kubectl cannot find it").hint(text!(
+                    "add it to PATH, or choose a directory on PATH: {}",
+                    install_elsewhere()
+                ))
             })?,
         };
         let file = folder.join(file_name(binary) + EXE_SUFFIX);
@@ -73,7 +72,7 @@ impl Install {
             Outcome::Written => "written",
             Outcome::Unchanged => "unchanged",
         };
-        printer.line(&format!("{} {outcome}", file.display()))?;
+        printer.line(format!("{} {outcome}", file.display()))?;
         if !is_on_path(&folder, &path) {
             let folder = std::path::absolute(&folder).unwrap_or(folder);
             let line = if cfg!(windows) {
@@ -81,9 +80,10 @@ impl Install {
             } else {
                 format!("export PATH=\"$PATH:{}\"", folder.display())
             };
-            printer.note(&compose!(
-                "kubectl cannot find the script: the directory is not on PATH{HINT}add this line to your shell profile: {line}"
-            ));
+            printer.note(
+                diagnostic!("kubectl cannot find the script: the directory is not on PATH")
+                    .hint(text!("add this line to your shell profile: {line}")),
+            );
         }
         Ok(())
     }
@@ -117,7 +117,7 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
     let there = match std::fs::symlink_metadata(file) {
         Ok(there) => Some(there),
         Err(fault) if fault.kind() == std::io::ErrorKind::NotFound => None,
-        Err(fault) => return Err(fault).with_context(|| cannot_write(file)),
+        Err(fault) => return Err(cannot_write(file, &fault).into()),
     };
     if let Some(there) = there {
         let content = if there.is_file() {
@@ -126,18 +126,23 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
             Vec::new()
         };
         if !is_ours(&content) {
-            anyhow::bail!(compose!(
-                "{} already exists and was not written by this program{HINT}move it away, or choose another directory on PATH: {}",
-                file.display(),
-                install_elsewhere()
-            ));
+            anyhow::bail!(
+                diagnostic!(
+                    "{} already exists and was not written by this program",
+                    file.display()
+                )
+                .hint(text!(
+                    "move it away, or choose another directory on PATH: {}",
+                    install_elsewhere()
+                ))
+            );
         }
         if content == text.as_bytes() && there.permissions().mode() & 0o777 == MODE {
             return Ok(Outcome::Unchanged);
         }
-        std::fs::remove_file(file).with_context(|| cannot_write(file))?;
+        std::fs::remove_file(file).map_err(|error| cannot_write(file, &error))?;
     } else if let Some(folder) = file.parent() {
-        std::fs::create_dir_all(folder).with_context(|| cannot_write(file))?;
+        std::fs::create_dir_all(folder).map_err(|error| cannot_write(file, &error))?;
     }
     // `create_new` preserves a file that another process created in the meantime.
     let mut options = std::fs::OpenOptions::new();
@@ -146,11 +151,11 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
         .create_new(true)
         .mode(MODE)
         .open(file)
-        .with_context(|| cannot_write(file))?;
+        .map_err(|error| cannot_write(file, &error))?;
     made.write_all(text.as_bytes())
         // Set the mode again, because the umask may have cleared some bits of the mode passed to `open`.
         .and_then(|()| made.set_permissions(std::fs::Permissions::from_mode(MODE)))
-        .with_context(|| cannot_write(file))?;
+        .map_err(|error| cannot_write(file, &error))?;
     Ok(Outcome::Written)
 }
 
@@ -159,12 +164,13 @@ fn install_elsewhere() -> Suggestion {
 }
 
 #[cfg(unix)]
-fn cannot_write(file: &Path) -> String {
-    compose!(
-        "cannot write {}{HINT}choose a writable directory on PATH: {}",
-        file.display(),
-        install_elsewhere()
-    )
+fn cannot_write(file: &Path, error: &std::io::Error) -> Diagnostic {
+    diagnostic!("cannot write {}", file.display())
+        .caused_by(error)
+        .hint(text!(
+            "choose a writable directory on PATH: {}",
+            install_elsewhere()
+        ))
 }
 
 #[cfg(test)]

@@ -1,9 +1,10 @@
 //! Prints connection settings.
 
+use chain_diagnostic::suggest;
+use chain_diagnostic::suggestion::quote;
 use chain_engine::connect::{AppliedSecret, Folder, env_script};
 use chain_engine::stored::ChainContext;
 use chain_plugin_sdk::connect::{Answer, Arguments, Location};
-use chain_process::suggestion::{quote, suggest};
 use chain_render::manifest::yaml;
 use serde_json::{Map, Value, json};
 
@@ -67,8 +68,8 @@ impl Settings<'_> {
         let count = self.answer.files.len() + 1;
         let noun = if count == 1 { "file" } else { "files" };
         let path = folder.path().display();
-        printer.note(&format!("wrote {count} {noun} to {path}"));
-        printer.note(&format!("to set the variables, run: {}", source(folder)));
+        printer.note(format!("wrote {count} {noun} to {path}"));
+        printer.note(format!("to set the variables, run: {}", source(folder)));
     }
 
     /// Explains where the addresses work, and how to reach the chain from elsewhere.
@@ -91,7 +92,7 @@ impl Settings<'_> {
         let endpoints = self.answer.endpoints.iter();
         for endpoint in endpoints.filter(|endpoint| !endpoint.outside.is_empty()) {
             let outside = sanitize::one_line(&endpoint.outside);
-            printer.note(&format!("{} is published at {outside}", endpoint.name));
+            printer.note(format!("{} is published at {outside}", endpoint.name));
         }
     }
 
@@ -135,7 +136,7 @@ impl Settings<'_> {
         }
         printer.document(&sections.join("\n"))?;
         let source = source(folder);
-        printer.note(&format!(
+        printer.note(format!(
             "to set the variables in another shell, run: {source}"
         ));
         printer.note("forwarding; press Ctrl-C to stop");
@@ -165,7 +166,7 @@ pub(super) fn print_secret(secret: &AppliedSecret, printer: &Printer) -> anyhow:
             "volumes": [{"name": "chain", "secret": {"secretName": name, "items": items}}],
         })
     };
-    printer.note(&format!(
+    printer.note(format!(
         "to use Secret {name}, add this to the spec of a pod:"
     ));
     Ok(printer.data(yaml::value(&pod)?.as_bytes())?)

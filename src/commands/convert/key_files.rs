@@ -6,8 +6,8 @@ use std::path::Path;
 use anyhow::Context as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use chain_diagnostic::{diagnostic, with_causes};
 use chain_model::output_folder::{File, write_files};
-use chain_process::text::{HINT, compose};
 use chain_render::options::{is_secret, properties};
 use serde_json::Value;
 
@@ -49,10 +49,10 @@ impl KeyFiles {
             .collect();
         if !files.is_empty() {
             write_files(Path::new("."), &files, &BTreeSet::new()).map_err(|error| {
-                anyhow::anyhow!(compose!(
-                    "cannot save the private keys: {}{HINT}run the command in an empty, writable directory",
-                    chain_engine::with_causes(&error)
-                ))
+                anyhow::anyhow!(
+                    diagnostic!("cannot save the private keys: {}", with_causes(&error))
+                        .hint("run the command in an empty, writable directory")
+                )
             })?;
         }
         Ok(!files.is_empty())

@@ -23,6 +23,7 @@ use crate::commands::Context;
 use chain_cluster::Connection;
 use chain_cluster::changes::{Change, watch_changes};
 use chain_cluster::status::{ChainStatus, FaultTolerance, ScheduleStatus};
+use chain_diagnostic::{suggest, with_causes};
 use chain_engine::finding::Code;
 use chain_engine::network_graph::{Health, NetworkGraph, Observations, SeenTransaction, id_of};
 use chain_engine::network_view::Member;
@@ -30,7 +31,6 @@ use chain_engine::operate::observed_chain::ObservedChain;
 use chain_engine::status::{Commits, SeenChains, Selection, Survey};
 use chain_engine::stored::ChainContext;
 use chain_model::state::{Head, Phase};
-use chain_process::suggestion::suggest;
 
 /// The refresh interval for the status of a small chain when no watch reports a change. Other namespaces and clusters are not watched.
 const LONGEST_AGE: Duration = Duration::from_secs(30);
@@ -221,12 +221,12 @@ impl<'a> Observer<'a> {
             // After a cluster error, keep the previous status and show why it is stale. After other errors, such as a namespace without
             // chains, clear the status.
             Err(fault) => {
-                self.changed = matches!(fault, chain_engine::Error::Cluster(_));
+                self.changed = fault.is::<chain_cluster::ClusterError>();
                 if !self.changed {
                     self.status = None;
                 }
-                let words = chain_engine::with_causes(&fault);
-                self.problem = words.lines().next().map(ToOwned::to_owned);
+                let words = with_causes(fault.as_ref());
+                self.problem = words.to_string().lines().next().map(ToOwned::to_owned);
             }
         }
         self.read_at = Instant::now();
@@ -362,14 +362,13 @@ fn graph(
         None => NetworkGraph::new(chain, head, &Observations::default()),
     };
     graph.faults.extend(
-        observed.refused.iter().map(|(_, why)| {
-            Code::CheckFailed.error(format!("cannot query the nodes: {why}"), None)
-        }),
+        observed
+            .refused
+            .iter()
+            .map(|(_, why)| Code::CheckFailed.error(format!("cannot query the nodes: {why}"))),
     );
     if let Some(Err(message)) = &observed.endpoints {
-        graph
-            .faults
-            .push(Code::CheckFailed.error(message.clone(), None));
+        graph.faults.push(Code::CheckFailed.error(message.clone()));
     }
     graph
 }
@@ -428,8 +427,9 @@ impl Observed {
     }
 
     /// Records why the nodes cannot be queried, for example because a plugin is missing or the server does not respond.
-    fn refuse(&mut self, error: &chain_engine::Error) {
-        let words = chain_engine::with_causes(error);
+    fn refuse(&mut self, error: &anyhow::Error) {
+        let words = with_causes(error.as_ref());
+        let words = words.to_string();
         let first = words.lines().next().unwrap_or_default();
         self.refused = Some((Instant::now() + RETRY_PAUSE, first.to_owned()));
     }

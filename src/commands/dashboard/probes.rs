@@ -20,7 +20,7 @@ const PAUSE_AFTER_CHANGE: Duration = Duration::from_secs(2);
 /// The probes of one chain.
 #[derive(Default)]
 pub struct Probes {
-    running: Option<JoinHandle<chain_engine::Result<Examination>>>,
+    running: Option<JoinHandle<anyhow::Result<Examination>>>,
     last: Option<Examination>,
     ended_at: Option<Instant>,
     /// The names of the nodes that were ready when the last probe started.

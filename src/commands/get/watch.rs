@@ -8,7 +8,7 @@ use crate::cli::format::Format;
 use crate::commands::Context;
 use crate::ui::is_broken_pipe;
 use chain_cluster::Connection;
-use chain_cluster::error::one_line;
+use chain_diagnostic::with_causes;
 use chain_engine::run_inputs::now_ms;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -46,7 +46,7 @@ pub(super) async fn run(
             Ok(()) => last_error = None,
             Err(error) if is_broken_pipe(error.as_ref()) => return Err(error),
             Err(error) => {
-                let message = one_line(error.as_ref());
+                let message = with_causes(error.as_ref()).to_string();
                 if last_error.as_ref() != Some(&message) {
                     context.printer.warning(&message);
                 }
@@ -78,7 +78,7 @@ impl Watch<'_> {
             let state = row.cells(now_ms, |_| String::new());
             if self.printed.get(&key) != Some(&state) {
                 match output {
-                    Some(Format::Name) => printer.line(&format!("chain/{}", row.chain()))?,
+                    Some(Format::Name) => printer.line(format!("chain/{}", row.chain()))?,
                     Some(format) if format.is_document() => {
                         if let Some(document) = self.document(row).await? {
                             format.print_streamed(&document, printer)?;
@@ -100,7 +100,7 @@ impl Watch<'_> {
             .keys()
             .filter(|key| !current.contains_key(*key))
         {
-            printer.note(&format!(
+            printer.note(format!(
                 "chain/{chain} in namespace {namespace} is no longer listed"
             ));
         }

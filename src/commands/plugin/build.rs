@@ -44,7 +44,7 @@ impl Build {
         let runtime = context.engine.runtime()?;
         for built in build(named, &out, &runtime)? {
             let Built { path, size, digest } = built?;
-            context.printer.line(&format!(
+            context.printer.line(format!(
                 "{} built ({} kB, {digest})",
                 path.display(),
                 size / 1000

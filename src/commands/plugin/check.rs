@@ -123,7 +123,7 @@ impl Check {
             } else {
                 format!(" ({detail})")
             };
-            printer.line(&format!(
+            printer.line(format!(
                 "plugin/{plugin} {} {}{detail}",
                 check.name,
                 result(check)
@@ -160,7 +160,7 @@ fn print_finding(plugin: &str, finding: &Finding, printer: &Printer) {
         format!("{}: ", finding.path)
     };
     let text = format!("{plugin}: {place}{}", finding.message);
-    printer.message(&Message::new(level, text).hint(finding.hint.clone()));
+    printer.message(&Message::new(level, text).hint(&finding.hints));
 }
 
 fn document(check: &check::Check) -> Value {
@@ -172,7 +172,7 @@ fn document(check: &check::Check) -> Value {
                 "severity": match finding.severity { FindingSeverity::Fault => "error", FindingSeverity::Warning => "warning" },
                 "path": finding.path,
                 "message": finding.message,
-                "hint": finding.hint,
+                "hint": chain_diagnostic::joined_hints(&finding.hints),
             })
         })
         .collect();

@@ -22,14 +22,12 @@ impl Grant {
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let plugin = context.engine.catalog.find(&self.plugin)?;
         let path = grants::add(&plugin, [self.permission.clone()])?;
-        context.printer.line(&format!(
+        context.printer.line(format!(
             "plugin/{} granted {}",
             plugin.name(),
             grants::describe(&self.permission)
         ))?;
-        context
-            .printer
-            .note(&format!("saved in {}", path.display()));
+        context.printer.note(format!("saved in {}", path.display()));
         Ok(true)
     }
 }

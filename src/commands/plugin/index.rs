@@ -2,14 +2,12 @@
 
 mod add_entry;
 
-use anyhow::Context as _;
-use chain_process::text::{HINT, compose};
 use clap::{Args, Subcommand, ValueHint};
 
 use super::signer::trusted_keys;
 use crate::commands::Context;
 use crate::ui::Table;
-use chain_process::suggestion::suggest;
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_registry::index::{PluginIndex, PluginIndexes};
 
 /// Add, list, update and remove plugin indexes
@@ -84,9 +82,10 @@ pub struct Remove {
 impl Index {
     /// Runs the subcommand.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
-        let indexes = PluginIndexes::of_user().context(compose!(
-            "cannot determine the directory for indexes{HINT}set HOME or XDG_DATA_HOME"
-        ));
+        let indexes = PluginIndexes::of_user().ok_or_else(|| {
+            diagnostic!("cannot determine the directory for indexes")
+                .hint("set HOME or XDG_DATA_HOME")
+        });
         let printer = &context.printer;
         match self {
             Self::AddEntry(command) => return command.run(context).await,
@@ -104,22 +103,20 @@ impl Index {
                     indexes.remove(&index.name)?;
                     return Err(fault.into());
                 }
-                printer.line(&format!("index/{} added", index.name))?;
+                printer.line(format!("index/{} added", index.name))?;
                 let count = index.plugins().len();
-                printer.note(&format!("plugins in the index: {count}"));
+                printer.note(format!("plugins in the index: {count}"));
                 if let Some(key) = key {
-                    printer.note(&format!(
-                        "every plugin in the index must be signed by {key}"
-                    ));
+                    printer.note(format!("every plugin in the index must be signed by {key}"));
                 }
             }
             Self::List(_) => {
                 let all = indexes?.all();
                 if all.is_empty() {
-                    let text = compose!(
-                        "no indexes are configured{HINT}to add one, run: {}",
+                    let text = diagnostic!("no indexes are configured").hint(text!(
+                        "to add one, run: {}",
                         suggest!("plugin", "index", "add", "NAME", "URL")
-                    );
+                    ));
                     printer.note(&text);
                     return Ok(true);
                 }
@@ -144,7 +141,7 @@ impl Index {
                     } else {
                         "unchanged"
                     };
-                    printer.line(&format!("index/{} {done}", index.name))?;
+                    printer.line(format!("index/{} {done}", index.name))?;
                 }
             }
             Self::Remove(command) => {
@@ -152,7 +149,7 @@ impl Index {
                 let publisher = indexes.find(&command.index)?.publisher();
                 indexes.remove(&command.index)?;
                 trusted_keys()?.set(&publisher, None)?;
-                printer.line(&format!("index/{} removed", command.index))?;
+                printer.line(format!("index/{} removed", command.index))?;
             }
         }
         Ok(true)

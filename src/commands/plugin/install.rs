@@ -67,7 +67,7 @@ impl Install {
                 context.printer.warning(&text);
             }
             trusted_keys()?.set(&publisher, Some(signer))?;
-            context.printer.note(&format!(
+            context.printer.note(format!(
                 "all plugins from {publisher} must now be signed by {signer}"
             ));
         }
@@ -83,9 +83,9 @@ pub(super) async fn read(
 ) -> anyhow::Result<FetchedPlugin> {
     match source {
         Source::File(_) => {}
-        Source::Web(url) => context.printer.note(&format!("fetching {url}")),
-        Source::Oci(artifact) => context.printer.note(&format!("fetching {artifact}")),
-        Source::Index(entry) => context.printer.note(&format!("fetching {entry}")),
+        Source::Web(url) => context.printer.note(format!("fetching {url}")),
+        Source::Oci(artifact) => context.printer.note(format!("fetching {artifact}")),
+        Source::Index(entry) => context.printer.note(format!("fetching {entry}")),
     }
     Ok(fetch(source, http).await?)
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{diagnostic, text};
 use clap::Args;
 
 use crate::commands::Context;
@@ -73,8 +73,8 @@ impl<'c> Installer<'c> {
             .as_ref()
             .filter(|build| build.digest == plugin.digest)
         {
-            printer.line(&format!("plugin/{name} unchanged (built in)"))?;
-            printer.note(&format!("{} is already built in", title(same)));
+            printer.line(format!("plugin/{name} unchanged (built in)"))?;
+            printer.note(format!("{} is already built in", title(same)));
             return Ok(());
         }
         let all = self.plugins.all()?;
@@ -102,7 +102,7 @@ impl<'c> Installer<'c> {
             show(plugin, before.as_ref(), printer);
             has_news = show_changes(plugin, earlier.as_ref(), printer) || !is_update;
             if let Some(built_in) = &built_in {
-                printer.warning(&format!(
+                printer.warning(format!(
                     "this plugin overrides the built-in plugin {} in all new chains",
                     title(built_in)
                 ));
@@ -110,11 +110,11 @@ impl<'c> Installer<'c> {
         }
         let is_told = is_known && signed_by == key_before;
         if !signed_by.is_empty() && !is_told {
-            printer.note(&format!("signed by {signed_by}"));
+            printer.note(format!("signed by {signed_by}"));
         }
         let loses_signature = signed_by.is_empty() && !key_before.is_empty();
         if loses_signature {
-            printer.warning(&format!(
+            printer.warning(format!(
                 "the installed build of {name} is signed by {key_before}, but the new build has no verified signature"
             ));
         }
@@ -134,7 +134,7 @@ impl<'c> Installer<'c> {
         let is_notable = has_news && question::is_interactive(printer);
         granted.extend(self.granted(plugin, &asked, open, takes_over || is_notable)?);
         if !is_known {
-            printer.note(&format!("compiling {name}"));
+            printer.note(format!("compiling {name}"));
         }
         plugin.compile(&self.context.engine.runtime()?)?;
         let entry = InstalledPlugin {
@@ -149,7 +149,7 @@ impl<'c> Installer<'c> {
         }
         for permission in &granted {
             let permission = sanitize::one_line(permission);
-            printer.line(&format!("plugin/{name} granted {permission}"))?;
+            printer.line(format!("plugin/{name} granted {permission}"))?;
         }
         if !granted.is_empty() {
             grants::add(plugin, granted)?;
@@ -174,14 +174,14 @@ impl<'c> Installer<'c> {
             Some(_) => "updated",
             None => "installed",
         };
-        printer.line(&format!("plugin/{name} {done}"))?;
+        printer.line(format!("plugin/{name} {done}"))?;
         if direction.is_some() && !is_known {
             let suffix = if direction == Some(Direction::Downgrade) {
                 format!("@{version}")
             } else {
                 String::new()
             };
-            printer.note(&format!(
+            printer.note(format!(
                 "existing chains keep their build of {name} until you apply them with `--accept-plugin {name}{suffix}`"
             ));
         }
@@ -213,10 +213,13 @@ impl<'c> Installer<'c> {
                 } else {
                     list.join(", ")
                 };
-                bail!(compose!(
-                    "--grant {grant}: plugin {name} does not request this permission{HINT}it requests {list}; to select one of \
+                bail!(
+                    diagnostic!("--grant {grant}: plugin {name} does not request this permission")
+                        .hint(text!(
+                            "it requests {list}; to select one of \
                      several plugins, use PLUGIN=PERMISSION"
-                ));
+                        ))
+                );
             }
             named.insert(permission.to_owned());
         }
@@ -229,7 +232,7 @@ impl<'c> Installer<'c> {
             if !left.is_empty() {
                 let left = left.join(", ");
                 let left = sanitize::one_line(&left);
-                printer.note(&format!("not granted to {name}: {left}"));
+                printer.note(format!("not granted to {name}: {left}"));
             }
             return Ok(missing.intersection(&named).cloned().collect());
         }
@@ -242,7 +245,7 @@ impl<'c> Installer<'c> {
             .iter()
             .all(|permission| permission.starts_with(chain_render::connect::variables::PERMISSION));
         if only_variables && !must_ask && !question::is_interactive(printer) {
-            printer.note(&format!(
+            printer.note(format!(
                 "the variables of {name} are not accepted; to accept them, install it at a terminal, or add --grant for each"
             ));
             return Ok(BTreeSet::new());
@@ -255,10 +258,8 @@ impl<'c> Installer<'c> {
         let answer = question::ask(
             printer,
             &format!("{question} [y/N]"),
-            &compose!(
-                "plugin {name} was not installed: cannot ask for confirmation because standard input is not a terminal{HINT}\
-                 pass --grant PERMISSION to grant one permission, or -y to confirm and grant all"
-            ),
+            &diagnostic!("plugin {name} was not installed: cannot ask for confirmation because standard input is not a terminal").hint("\
+                 pass --grant PERMISSION to grant one permission, or -y to confirm and grant all"),
         )?;
         if !["y", "yes"].contains(&answer.to_ascii_lowercase().as_str()) {
             bail!("plugin {name} was not installed");
@@ -292,7 +293,7 @@ fn show(plugin: &Plugin, before: Option<&InstalledPlugin>, printer: &Printer) {
         line("replaces:", &format!("{version} ({})", before.digest));
         if Direction::between(version, &about.version) == Direction::Downgrade {
             let from = sanitize::one_line(version);
-            printer.warning(&format!("{} is a downgrade from {from}", title(plugin)));
+            printer.warning(format!("{} is a downgrade from {from}", title(plugin)));
         }
     }
 }

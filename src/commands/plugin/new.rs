@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::bail;
 use chain_authoring::scaffold::{self, Files};
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{diagnostic, text};
 use clap::{Args, ValueEnum};
 
 use crate::cli::spec_flags::stack_name;
@@ -98,16 +98,18 @@ impl New {
             (Kind::Role, role @ Some(_)) if has_own_role => self.role_files(role, context)?,
             (Kind::Stack, _) => self.stack_files(context)?,
             (Kind::Addon, None) | (_, Some("addon")) => self.addon_files(context)?,
-            (Kind::Addon, Some(_)) => bail!(compose!("an add-on has no role{HINT}remove --role")),
+            (Kind::Addon, Some(_)) => {
+                bail!(diagnostic!("an add-on has no role").hint("remove --role"))
+            }
             (Kind::Role, role) => self.role_files(role, context)?,
         };
         let printer = &context.printer;
         let folder = self.dir.unwrap_or_else(|| PathBuf::from(&self.name));
         for path in scaffold::write(&folder, &files)? {
-            printer.line(&format!("{} written", path.display()))?;
+            printer.line(format!("{} written", path.display()))?;
         }
         let readme = folder.join("README.md");
-        printer.note(&format!("see {} for the next steps", readme.display()));
+        printer.note(format!("see {} for the next steps", readme.display()));
         Ok(true)
     }
 
@@ -120,9 +122,9 @@ impl New {
 
     fn stack_files(&self, context: &Context) -> anyhow::Result<Files> {
         if self.stack.is_some() || self.role.is_some() {
-            bail!(compose!(
-                "--kind stack creates a new stack{HINT}remove --stack and --role"
-            ));
+            bail!(
+                diagnostic!("--kind stack creates a new stack").hint("remove --stack and --role")
+            );
         }
         let catalog = &context.engine.catalog;
         Ok(match self.language {
@@ -131,9 +133,10 @@ impl New {
             }
             Some(Language::Template) => scaffold::generate_template_stack(&self.name, catalog)?,
             Some(Language::JavaScript) => {
-                bail!(compose!(
-                    "--kind stack supports only templates and Rust{HINT}use --language template"
-                ))
+                bail!(
+                    diagnostic!("--kind stack supports only templates and Rust")
+                        .hint("use --language template")
+                )
             }
         })
     }
@@ -143,9 +146,10 @@ impl New {
             .language
             .is_some_and(|language| language != Language::Template)
         {
-            bail!(compose!(
-                "this command creates add-ons only as templates{HINT}use --language template"
-            ));
+            bail!(
+                diagnostic!("this command creates add-ons only as templates")
+                    .hint("use --language template")
+            );
         }
         let catalog = &mut context.engine.catalog;
         let stack = self
@@ -164,9 +168,10 @@ impl New {
             (_, None) if self.language == Some(Language::Template) => {
                 return self.addon_files(context);
             }
-            _ => bail!(compose!(
-                "a plugin for a role requires --stack and --role{HINT}for other plugins, use --kind addon or --kind stack"
-            )),
+            _ => bail!(
+                diagnostic!("a plugin for a role requires --stack and --role")
+                    .hint("for other plugins, use --kind addon or --kind stack")
+            ),
         };
         let Context {
             engine, printer, ..
@@ -182,11 +187,10 @@ impl New {
                     .keys()
                     .map(String::as_str)
                     .collect();
-                bail!(compose!(
-                    "stack `{}` has no release `{release}`{HINT}known releases: {}",
-                    descriptor.stack,
-                    known.join(", ")
-                ));
+                bail!(
+                    diagnostic!("stack `{}` has no release `{release}`", descriptor.stack)
+                        .hint(text!("known releases: {}", known.join(", ")))
+                );
             }
         }
         let request = scaffold::Request {
@@ -207,7 +211,7 @@ impl New {
                 error.to_string().lines().next().unwrap_or_default()
             );
             let hint = "to get example values from a working chain, install the other plugins of the stack first";
-            printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
+            printer.message(&Message::new(Level::Warning, text).hint(hint));
         }
         Ok(project.files)
     }

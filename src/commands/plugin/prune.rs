@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail};
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::diagnostic;
 use clap::Args;
 
 use crate::commands::Context;
@@ -58,9 +58,7 @@ impl Prune {
                 format!("namespace `{name}`")
             });
             let name = &connection.context_name;
-            printer.note(&format!(
-                "checked the chains in {scope} of context `{name}`"
-            ));
+            printer.note(format!("checked the chains in {scope} of context `{name}`"));
         }
         if unused.is_empty() {
             printer.note("no unused builds");
@@ -69,14 +67,13 @@ impl Prune {
         if !self.yes && !self.dry_run {
             for build in &unused {
                 let (name, version) = (build.name(), first_word(&build.descriptor.version));
-                printer.note(&format!("unused: {name} {version} ({})", build.digest));
+                printer.note(format!("unused: {name} {version} ({})", build.digest));
             }
             let answer = question::ask(
                 printer,
                 "Chains elsewhere, including in --output-dir directories, may still need these builds. Delete them? [y/N]",
-                &compose!(
-                    "cannot ask for confirmation: standard input is not a terminal{HINT}add -y to delete the builds"
-                ),
+                &diagnostic!("cannot ask for confirmation: standard input is not a terminal")
+                    .hint("add -y to delete the builds"),
             )?;
             if !["y", "yes"].contains(&answer.to_ascii_lowercase().as_str()) {
                 bail!("no builds were deleted");
@@ -88,7 +85,7 @@ impl Prune {
                 kept.remove(&build.digest)?;
             }
             let (name, digest) = (build.name(), &build.digest);
-            printer.line(&format!("plugin/{name}@{digest} removed{suffix}"))?;
+            printer.line(format!("plugin/{name}@{digest} removed{suffix}"))?;
         }
         Ok(true)
     }

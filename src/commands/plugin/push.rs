@@ -2,8 +2,7 @@
 
 use anyhow::bail;
 use chain_authoring::check::{self, CheckedPlugin};
-use chain_process::suggestion::suggest;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{diagnostic, suggest, text};
 use clap::Args;
 
 use crate::commands::Context;
@@ -39,10 +38,13 @@ impl Push {
         let target = target(&self.target)?;
         let plugin = context.engine.catalog.find(&self.plugin)?;
         let Some(component) = plugin.component()? else {
-            bail!(compose!(
-                "cannot push the built-in plugin {}: only its native code is available{HINT}specify a .wasm file",
-                plugin.name()
-            ));
+            bail!(
+                diagnostic!(
+                    "cannot push the built-in plugin {}: only its native code is available",
+                    plugin.name()
+                )
+                .hint("specify a .wasm file")
+            );
         };
         let runtime = context.engine.runtime()?;
         let subject = CheckedPlugin {
@@ -59,17 +61,22 @@ impl Push {
             && context.engine.catalog.stack(stack).is_err();
         let mut failed = checks.iter().filter(|check| !check.passed());
         if let Some(failed) = failed.find(|check| !(lacks_stack && check.name == "stack")) {
-            bail!(compose!(
-                "cannot push {}: it fails the check `{}`{HINT}to see why, run: {}",
-                self.plugin,
-                failed.name,
-                suggest!("plugin", "check", self.plugin)
-            ));
+            bail!(
+                diagnostic!(
+                    "cannot push {}: it fails the check `{}`",
+                    self.plugin,
+                    failed.name
+                )
+                .hint(text!(
+                    "to see why, run: {}",
+                    suggest!("plugin", "check", self.plugin)
+                ))
+            );
         }
         let interfaces = plugin.interfaces(&runtime)?;
         let http = HttpClient::new(self.plain_http)?;
         let pushed = oci::push(&http, &target, &plugin, &component, &interfaces).await?;
-        context.printer.line(&format!("{pushed} pushed"))?;
+        context.printer.line(format!("{pushed} pushed"))?;
         Ok(true)
     }
 }

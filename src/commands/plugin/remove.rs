@@ -1,11 +1,10 @@
 //! `kubectl chain plugin remove`: uninstalls plugins.
 
 use anyhow::ensure;
-use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use crate::commands::Context;
-use chain_process::suggestion::suggest;
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_runtime::installed::{InstalledError, InstalledPlugins};
 
 /// Remove installed plugins and their kept builds
@@ -36,10 +35,10 @@ impl Remove {
             if argument.contains('@') {
                 ensure!(
                     builds.len() == 1 && !digest.is_empty(),
-                    compose!(
-                        "`{argument}` does not identify one kept build{HINT}to list the kept builds, run: {}",
+                    diagnostic!("`{argument}` does not identify one kept build").hint(text!(
+                        "to list the kept builds, run: {}",
                         suggest!("plugin", "list", "--kept")
-                    )
+                    ))
                 );
             } else if let Err(error) = plugins.remove(name) {
                 // Accept a plugin that is not installed if it has stored builds. Such builds exist when the user has passed the plugin as a
@@ -51,9 +50,7 @@ impl Remove {
             for build in &builds {
                 plugins.kept().remove(&build.digest)?;
             }
-            context
-                .printer
-                .line(&format!("plugin/{argument} removed"))?;
+            context.printer.line(format!("plugin/{argument} removed"))?;
             let plugin = context.engine.catalog.known(argument).ok();
             if plugin.is_some_and(|plugin| plugin.replaces.is_some()) {
                 let text = format!("{name} now refers to the built-in plugin again");

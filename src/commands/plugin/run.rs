@@ -54,7 +54,7 @@ impl Run {
                 let input = example(&plugin, self.call, &catalog, &runtime)?;
                 printer.document(&serde_json::to_string_pretty(&input.to_json())?)?;
                 let call = self.call.name();
-                printer.note(&format!(
+                printer.note(format!(
                     "this is an example input for `{call}`; to make the call, save it and pass --input FILE"
                 ));
                 return Ok(true);
@@ -67,11 +67,11 @@ impl Run {
         let time = begun.elapsed();
         printer.document(&serde_json::to_string_pretty(&output.value)?)?;
         for line in &output.lines {
-            printer.note(&sanitize::text(line));
+            printer.note(sanitize::text(line));
         }
         let milliseconds = time.as_secs_f64() * 1000.0;
         let (used, allowed) = (output.memory >> 10, plugin.budget().memory >> 20);
-        printer.note(&format!(
+        printer.note(format!(
             "the call took {milliseconds:.1} ms and used {used} KiB of memory (limit: {allowed} MiB)"
         ));
         Ok(true)

@@ -58,7 +58,7 @@ impl Save {
         let names: Vec<&str> = packed.iter().map(|(plugin, _)| plugin.name()).collect();
         context
             .printer
-            .line(&format!("{} written", self.file.display()))?;
+            .line(format!("{} written", self.file.display()))?;
         let packed = format!("the archive contains {}", names.join(", "));
         context.printer.note(&packed);
         Ok(true)

@@ -1,11 +1,10 @@
 //! `kubectl chain plugin search`: searches the plugin indexes.
 
-use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use crate::commands::Context;
 use crate::ui::Table;
-use chain_process::suggestion::suggest;
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_registry::index::PluginIndexes;
 
 /// Search the indexes for plugins
@@ -29,10 +28,10 @@ impl Search {
         let indexes = PluginIndexes::of_user().map(|indexes| indexes.all());
         let indexes = indexes.unwrap_or_default();
         if indexes.is_empty() {
-            printer.note(&compose!(
-                "no indexes are configured{HINT}to add one, run: {}",
+            printer.note(diagnostic!("no indexes are configured").hint(text!(
+                "to add one, run: {}",
                 suggest!("plugin", "index", "add", "NAME", "URL")
-            ));
+            )));
             return Ok(true);
         }
         let word = self.word.unwrap_or_default().to_lowercase();
@@ -44,7 +43,7 @@ impl Search {
                     Ok(None) => continue,
                     // Skip an unreadable entry, so that the others are still listed.
                     Err(fault) => {
-                        printer.warning(&compose!("{fault}"));
+                        printer.warning(diagnostic!("{fault}"));
                         continue;
                     }
                 };

@@ -3,11 +3,10 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail};
-use chain_process::text::{HINT, compose};
+use anyhow::bail;
 use clap::{Args, ValueHint};
 
-use chain_process::suggestion::suggest;
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_registry::FetchedPlugin;
 use chain_registry::error::RegistryError;
 use chain_registry::http::HttpClient;
@@ -90,9 +89,12 @@ impl SignerFlags {
 
 /// Returns the current user's trusted keys. Fails if the user has no home directory.
 pub fn trusted_keys() -> anyhow::Result<TrustedKeys> {
-    TrustedKeys::of_user().context(compose!(
-        "cannot determine the directory for trusted publisher keys{HINT}set HOME or XDG_DATA_HOME"
-    ))
+    TrustedKeys::of_user().ok_or_else(|| {
+        anyhow::anyhow!(
+            diagnostic!("cannot determine the directory for trusted publisher keys")
+                .hint("set HOME or XDG_DATA_HOME")
+        )
+    })
 }
 
 /// Verifies a plugin before it is installed, and returns its signer if a signature was required. `root` is the trusted root file that
@@ -155,11 +157,16 @@ pub(crate) async fn check_update(
         ),
         Signer::Minisign(_) | Signer::Cosign(_) => ("key", "--key KEY"),
     };
-    bail!(compose!(
-        "plugin {} is signed by {before}, but the new build is signed by {now}{HINT}if the publisher has announced a new {what}, run: {}",
-        installed.name(),
-        suggest!("plugin", "install", installed.source).with(flags.split(' '))
-    ));
+    bail!(
+        diagnostic!(
+            "plugin {} is signed by {before}, but the new build is signed by {now}",
+            installed.name()
+        )
+        .hint(text!(
+            "if the publisher has announced a new {what}, run: {}",
+            suggest!("plugin", "install", installed.source).with(flags.split(' '))
+        ))
+    );
 }
 
 /// Describes the actual signer if `fault` is a signer mismatch. Returns `None` for other errors.

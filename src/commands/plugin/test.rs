@@ -90,7 +90,7 @@ impl Test {
                     "failed"
                 }
             };
-            printer.line(&format!("{name} {result}"))?;
+            printer.line(format!("{name} {result}"))?;
         }
         Ok(all_passed)
     }

@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
 use clap::Args;
 
 use super::install::read;
 use super::installer::{Consent, Installer};
 use super::signer::{TrustedRootFlag, check_update};
 use crate::commands::Context;
-use chain_process::suggestion::suggest;
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_registry::http::HttpClient;
 use chain_registry::index::PluginIndexes;
 use chain_registry::source::Source;
@@ -79,10 +78,12 @@ impl Update {
     async fn update(&self, plugin: &InstalledPlugin, context: &Context) -> anyhow::Result<()> {
         let name = plugin.name();
         if plugin.source.is_empty() {
-            bail!(compose!(
-                "cannot update plugin {name}: its source is unknown{HINT}to install a newer build, run: {}",
-                suggest!("plugin", "install", "SOURCE").with(signer_flags(&plugin.signed_by))
-            ));
+            bail!(
+                diagnostic!("cannot update plugin {name}: its source is unknown").hint(text!(
+                    "to install a newer build, run: {}",
+                    suggest!("plugin", "install", "SOURCE").with(signer_flags(&plugin.signed_by))
+                ))
+            );
         }
         let mut location = plugin.source.clone();
         let http = HttpClient::new(self.plain_http)?;
@@ -96,12 +97,17 @@ impl Update {
             match tags::newest(&http, &tagged).await {
                 Ok(newest) if !is_pinned => location = newest.to_string(),
                 Ok(newest) if newest == tagged => {}
-                Ok(newest) => context.printer.warning(&compose!(
-                    "plugin {name} is pinned to a digest, but version {} exists{HINT}to install it, run: {}",
-                    newest.version(),
-                    suggest!("plugin", "install", newest).with(signer_flags(&plugin.signed_by))
-                )),
-                Err(error) => context.printer.warning(&compose!(
+                Ok(newest) => context.printer.warning(
+                    diagnostic!(
+                        "plugin {name} is pinned to a digest, but version {} exists",
+                        newest.version()
+                    )
+                    .hint(text!(
+                        "to install it, run: {}",
+                        suggest!("plugin", "install", newest).with(signer_flags(&plugin.signed_by))
+                    )),
+                ),
+                Err(error) => context.printer.warning(diagnostic!(
                     "cannot look for a newer version of {name}: {error}"
                 )),
             }
@@ -139,9 +145,9 @@ impl Update {
                 match index.update() {
                     Ok(_) => context
                         .printer
-                        .note(&format!("updated index {}", index.name)),
+                        .note(format!("updated index {}", index.name)),
                     // The index keeps its previous content, so a warning is enough.
-                    Err(fault) => context.printer.warning(&compose!("{fault}")),
+                    Err(fault) => context.printer.warning(diagnostic!("{fault}")),
                 }
             }
         }

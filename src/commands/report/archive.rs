@@ -1,6 +1,7 @@
 //! The archive of a report. Every file passes through the redactor.
 
 use anyhow::Context as _;
+use chain_diagnostic::with_causes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use jiff::Timestamp;
@@ -54,10 +55,7 @@ impl Archive {
     pub(super) fn check<T>(&mut self, part: &str, result: anyhow::Result<T>) -> Option<T> {
         result
             .map_err(|error| {
-                self.add_problem(format!(
-                    "{part}: {}",
-                    chain_engine::with_causes(error.as_ref())
-                ));
+                self.add_problem(format!("{part}: {}", with_causes(error.as_ref())));
             })
             .ok()
     }

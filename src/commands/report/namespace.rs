@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use chain_diagnostic::with_causes;
 use futures::future::join_all;
 use futures::stream::{self, StreamExt as _};
 use serde_json::{Value, json};
@@ -18,7 +19,6 @@ use chain_cluster::logs::{LogOptions, LogTarget, collect_newest};
 use chain_cluster::object_api::{ApiKind, identify};
 use chain_cluster::request::ListQuery;
 use chain_cluster::{Connection, events, vault_from_manifest};
-use chain_engine::with_causes;
 use chain_model::redact::Redactor;
 use chain_model::state::{Head, Inventory, ObjectId};
 

@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::diagnostic;
 use chain_runtime::contract::Blob;
 use sha2::{Digest as _, Sha256};
 
@@ -37,25 +37,26 @@ pub(super) fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<Vec<Str
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                 if !has_content(Path::new(path), &file.bytes) {
                     if is_optional {
-                        printer.note(&format!(
+                        printer.note(format!(
                             "{shown} was not replaced, and does not contain the result of this command"
                         ));
                         continue;
                     }
-                    bail!(compose!(
-                        "cannot write {shown}: the file exists{HINT}move or delete the file, then run the same command again"
-                    ));
+                    bail!(
+                        diagnostic!("cannot write {shown}: the file exists")
+                            .hint("move or delete the file, then run the same command again")
+                    );
                 }
             }
             Err(_) if is_optional => continue,
             Err(error) => return Err(error).with_context(|| format!("cannot write {shown}")),
         }
         if is_optional {
-            printer.note(&format!(
+            printer.note(format!(
                 "{shown} written (only for scripts that expect this name)"
             ));
         } else {
-            printer.line(&format!("{shown} written"))?;
+            printer.line(format!("{shown} written"))?;
         }
         if !optional.contains(&&file.bytes) {
             names.push(name.clone());

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::cli::arguments::positional;
 use crate::ui::schema_text;
 use crate::ui::{definitions, sanitize};
-use chain_process::suggestion::quote;
+use chain_diagnostic::suggestion::quote;
 use chain_render::operate::about;
 use chain_render::options::properties;
 use chain_runtime::Catalog;

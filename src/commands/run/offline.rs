@@ -5,15 +5,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use chain_process::text::{HINT, compose};
 
 use super::{Output, Run, find, input_files, unknown_hint};
 use crate::cli::arguments::arguments;
 use crate::commands::Context;
 use crate::ui::{Printer, Table, program, sanitize};
+use chain_diagnostic::{diagnostic, suggest};
 use chain_engine::operate::{Request, ServiceOperation, operations};
 use chain_model::output_folder::{File, write_files};
-use chain_process::suggestion::suggest;
 use chain_runtime::contract::Blob;
 use chain_runtime::contract::operate::Report;
 
@@ -33,9 +32,7 @@ pub(super) async fn run(
     };
     let Some(((service, operation), words)) = find(&known, name, &asked.args, false) else {
         let hint = unknown_hint(&known, name, &suggest!("run", "--stack", stack));
-        bail!(compose!(
-            "stack `{stack}` has no offline operation `{name}`{HINT}{hint}"
-        ));
+        bail!(diagnostic!("stack `{stack}` has no offline operation `{name}`").hint(&hint));
     };
     let request = Request {
         files: input_files(&asked.files)?,
@@ -80,10 +77,10 @@ fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<bool> {
     for file in files {
         let path = Path::new(&file.name);
         if path.symlink_metadata().is_ok() {
-            bail!(compose!(
-                "{} already exists{HINT}move it, or run the command in another directory",
-                sanitize::one_line(&file.name)
-            ));
+            bail!(
+                diagnostic!("{} already exists", sanitize::one_line(&file.name))
+                    .hint("move it, or run the command in another directory")
+            );
         }
     }
     let files: Vec<File<'_>> = files
@@ -95,7 +92,7 @@ fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<bool> {
     for path in written {
         let path = path.strip_prefix(".").unwrap_or(&path);
         let path = path.display().to_string();
-        printer.line(&format!("{} written", sanitize::one_line(&path)))?;
+        printer.line(format!("{} written", sanitize::one_line(&path)))?;
     }
     Ok(true)
 }

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use super::{Status, look};
 use crate::commands::Context;
 use crate::ui::{Printer, age};
-use chain_cluster::error::one_line;
 use chain_cluster::status::{ChainColumns, ChainStatus};
 use chain_cluster::{Connection, silence};
+use chain_diagnostic::with_causes;
 use chain_engine::status::Surveys;
 
 /// Pause between two refreshes.
@@ -77,7 +77,7 @@ pub(super) async fn run(
                 }
             }
             Err(error) => {
-                let reason = one_line(error.as_ref());
+                let reason = with_causes(error.as_ref()).to_string();
                 if failure.as_ref() != Some(&reason) {
                     // Reset the flag, so that a pipe gets one warning for each new reason.
                     shown.is_stale = false;
@@ -120,7 +120,7 @@ impl Shown {
         }
         self.is_stale = true;
         let elapsed = age(self.read_at.elapsed());
-        printer.warning(&format!(
+        printer.warning(format!(
             "the status is stale (last updated {elapsed} ago): {reason}"
         ));
         Ok(())

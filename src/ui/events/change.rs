@@ -7,10 +7,9 @@ mod startup;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use chain_diagnostic::{Diagnose, diagnostic, suggest};
 use chain_engine::change::{ChangeEvent, Choice};
 use chain_model::reasons::{Reason, list};
-use chain_process::suggestion::suggest;
-use chain_process::text::compose;
 use chain_runtime::contract::Severity;
 
 use self::outcome_lines::OutcomeLines;
@@ -78,15 +77,15 @@ impl ChangeDisplay {
                     }
                 }
             }
-            ChangeEvent::Recreating(head) => printer.note(&format!(
+            ChangeEvent::Recreating(head) => printer.note(format!(
                 "recreating deleted chain {} ({} {}) with its keys and volumes",
                 head.chain, head.stack, head.release
             )),
-            ChangeEvent::AlreadyExists(head) => printer.note(&format!(
+            ChangeEvent::AlreadyExists(head) => printer.note(format!(
                 "chain {} already exists ({} {}); its configuration is unchanged",
                 head.chain, head.stack, head.release
             )),
-            ChangeEvent::StateRecreated(chain) => printer.note(&format!(
+            ChangeEvent::StateRecreated(chain) => printer.note(format!(
                 "found key Secrets of chain {chain} but no state ConfigMap; recreating the chain with these keys"
             )),
             ChangeEvent::ValueChosen(Choice { place, value, conflict }) => {
@@ -94,9 +93,8 @@ impl ChangeDisplay {
                 let text = format!("{name} is set to {value}, because {conflict}");
                 printer.message(&Message::new(Level::Info, text));
             }
-            ChangeEvent::PreflightWarning(found) if !printer.is_first(&found.message) => {}
-            ChangeEvent::PreflightWarning(found) => warn(&found.message, found.hint.as_deref()),
-            ChangeEvent::LostVolume(problem) => warn(&problem.message, problem.hint.as_deref()),
+            ChangeEvent::PreflightWarning(found) if !printer.is_first(&found.message.to_string()) => {}
+ChangeEvent::PreflightWarning(found) | ChangeEvent::LostVolume(found) => printer.warning(found.diagnose()),
             ChangeEvent::Upgrading(diff) => plan::print_upgrade(diff, printer),
             ChangeEvent::Planned(summary) => plan::print_summary(summary, printer),
             ChangeEvent::InterruptsCommits(downtime) => plan::print_downtime(downtime, printer),
@@ -110,19 +108,19 @@ impl ChangeDisplay {
             }
             ChangeEvent::OptionsChanging(text) => {
                 for line in text.lines() {
-                    printer.note(&format!("plan: {}", sanitize::one_line(line)));
+                    printer.note(format!("plan: {}", sanitize::one_line(line)));
                 }
             }
             ChangeEvent::VoterRemoved(voter) => printer.warning(&voter.to_string()),
             ChangeEvent::NamespaceCreated { cluster, name } => {
-                let _ = printer.line(&format!("namespace/{name} created{}", cluster_suffix(cluster)));
+                let _ = printer.line(format!("namespace/{name} created{}", cluster_suffix(cluster)));
             }
             ChangeEvent::ServiceApplied(id, outcome) => {
                 let suffix = cluster_suffix(&id.cluster);
-                let _ = printer.line(&format!("service/{} {outcome}{suffix}", id.name));
+                let _ = printer.line(format!("service/{} {outcome}{suffix}", id.name));
             }
             ChangeEvent::WaitingForAddresses(ports) => {
-                printer.note(&format!("waiting for the address of {}", ports.join(", ")));
+                printer.note(format!("waiting for the address of {}", ports.join(", ")));
             }
             ChangeEvent::ApplyStarted { objects, is_repeated } => {
                 let mut style = self.style;
@@ -138,7 +136,7 @@ impl ChangeDisplay {
                 self.wait_notes.waiting(printer, &id.to_string(), id, reason);
             }
             ChangeEvent::ApplyEnded => drop(self.lines.finish(printer)),
-            ChangeEvent::SkippedStopped(node) => printer.note(&format!("skipping {node}, which is stopped")),
+            ChangeEvent::SkippedStopped(node) => printer.note(format!("skipping {node}, which is stopped")),
             ChangeEvent::WaitStarted(nodes) => self.readiness = Some(Progress::new(printer, nodes)),
             ChangeEvent::Readiness(states) => {
                 let Some(readiness) = &self.readiness else {
@@ -172,9 +170,9 @@ impl ChangeDisplay {
                 printer.message(&Message::new(Level::Info, text));
             }
             ChangeEvent::FinishNotRecorded(error) => {
-                printer.note(&compose!("cannot record that the apply finished: {error}"));
+                printer.note(diagnostic!("cannot record that the apply finished: {error}"));
             }
-            ChangeEvent::Ready(chain) => printer.note(&format!("chain {chain} is ready")),
+            ChangeEvent::Ready(chain) => printer.note(format!("chain {chain} is ready")),
         }
     }
 }

@@ -6,7 +6,7 @@ use chain_engine::delete::DeleteEvent;
 pub(super) fn show(event: &DeleteEvent<'_>, printer: &Printer) {
     match event {
         DeleteEvent::Object(id, outcome) => {
-            let _ = printer.line(&format!("{id} {outcome}{}", cluster_suffix(&id.cluster)));
+            let _ = printer.line(format!("{id} {outcome}{}", cluster_suffix(&id.cluster)));
         }
         DeleteEvent::Waiting(id, reason) => {
             let text = format!("waiting for {id}{}: {reason}", cluster_suffix(&id.cluster));

@@ -1,14 +1,14 @@
 //! Prints the events of operations and hooks.
 
-use crate::ui::{Level, Message, Printer, sanitize};
+use crate::ui::{Printer, sanitize};
+use chain_diagnostic::{Diagnose, diagnostic, with_causes};
 use chain_engine::operate::OperationEvent;
-use chain_engine::with_causes;
 use chain_render::operate::{BEFORE_RESTART, GATE, READY};
 
 pub(super) fn show(event: OperationEvent<'_>, printer: &Printer) {
     match event {
         OperationEvent::Step { subject, text } => {
-            printer.note(&format!("{}: {}", subject.name, sanitize::one_line(text)));
+            printer.note(format!("{}: {}", subject.name, sanitize::one_line(text)));
         }
         OperationEvent::Hook { hook, call, name } => printer.note(&match hook {
             // Print no progress line for this hook, because it is called often and for many nodes. Only its answer is printed.
@@ -22,14 +22,14 @@ pub(super) fn show(event: OperationEvent<'_>, printer: &Printer) {
             _ => format!("{hook}: running {call}"),
         }),
         OperationEvent::RestartLast { name, reason } => {
-            printer.note(&format!("restarting {name} last: {reason}"));
+            printer.note(format!("restarting {name} last: {reason}"));
         }
         OperationEvent::NotHealthy(problem) => {
-            let reason = sanitize::one_line(&problem.message);
-            printer.note(&format!("waiting for the network: {reason}"));
+            let reason = sanitize::one_line(&problem.message.to_string()).into_owned();
+            printer.note(format!("waiting for the network: {reason}"));
         }
         OperationEvent::HealthWarning(warning) => {
-            printer.message(&Message::new(Level::Warning, warning.message).hint(warning.hint));
+            printer.warning(warning.diagnose());
         }
         OperationEvent::Committed(commit) => {
             let of = if commit.ledger.is_empty() { "" } else { " of " };
@@ -38,13 +38,13 @@ pub(super) fn show(event: OperationEvent<'_>, printer: &Printer) {
                 sanitize::one_line(&commit.ledger),
                 commit.latency_ms,
             );
-            printer.note(&format!(
+            printer.note(format!(
                 "test transaction committed in block {block}{of}{ledger} after {latency} ms"
             ));
         }
-        OperationEvent::BudgetsOutdated(error) => printer.warning(&format!(
+        OperationEvent::BudgetsOutdated(error) => printer.warning(diagnostic!(
             "the voters changed, and the disruption budgets could not be updated: {}",
-            with_causes(error)
+            with_causes(error.as_ref())
         )),
     }
 }

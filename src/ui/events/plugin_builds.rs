@@ -27,6 +27,6 @@ pub(super) fn show(
             "to {verb} the chain, add `--accept-plugin {}`",
             switch_word(used, other)
         );
-        printer.message(&Message::new(Level::Info, text).hint(Some(hint)));
+        printer.message(&Message::new(Level::Info, text).hint(hint));
     }
 }

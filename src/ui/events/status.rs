@@ -2,19 +2,22 @@
 
 use super::stored::note_partial_view;
 use crate::ui::{Printer, Progress, sanitize};
-use chain_cluster::error::one_line;
+use chain_diagnostic::with_causes;
 use chain_engine::status::StatusEvent;
 
 /// Prints a status event. `probe` holds the progress display while a probe of the nodes is running.
 pub(super) fn show(event: &StatusEvent<'_>, probe: &mut Option<Progress>, printer: &Printer) {
     match *event {
         StatusEvent::PartialView(namespace, error) => {
-            note_partial_view(namespace, &one_line(error), printer);
+            note_partial_view(namespace, &with_causes(error).to_string(), printer);
         }
         StatusEvent::NamespaceSkipped(namespace, error) => {
-            printer.warning(&format!("namespace {namespace}: {}", one_line(error)));
+            printer.warning(format!(
+                "namespace {namespace}: {}",
+                with_causes(error).to_string()
+            ));
         }
-        StatusEvent::NotListed(kinds) => printer.note(&format!(
+        StatusEvent::NotListed(kinds) => printer.note(format!(
             "skipped resources that you have no permission to list: {}",
             kinds.join(", ")
         )),
@@ -31,9 +34,9 @@ pub(super) fn show(event: &StatusEvent<'_>, probe: &mut Option<Progress>, printe
         }
         StatusEvent::ProbeEnded => *probe = None,
         StatusEvent::Waiting(reason) => {
-            printer.note(&format!("waiting: {}", sanitize::one_line(reason)));
+            printer.note(format!("waiting: {}", sanitize::one_line(reason)));
         }
-        StatusEvent::Reapplying(chain) => printer.note(&format!(
+        StatusEvent::Reapplying(chain) => printer.note(format!(
             "reapplying the stored configuration of chain {chain}"
         )),
         StatusEvent::NothingToFix => {

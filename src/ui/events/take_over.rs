@@ -1,7 +1,7 @@
 //! The progress of `take-over` as text.
 
+use chain_diagnostic::suggest;
 use chain_engine::take_over::{Stage, TakeOverEvent};
-use chain_process::suggestion::suggest;
 
 use crate::ui::Printer;
 
@@ -13,9 +13,9 @@ pub(super) fn show(event: TakeOverEvent<'_>, printer: &Printer) {
         Stage::Planned => line(format!(
             "{node}: would stop {from}, then start {to} on the same volume"
         )),
-        Stage::Started => printer.note(&format!("{node}: replacing {from} with {to}")),
+        Stage::Started => printer.note(format!("{node}: replacing {from} with {to}")),
         Stage::Moved => line(format!("{node} moved to {to}")),
-        Stage::Stranded => printer.note(&format!(
+        Stage::Stranded => printer.note(format!(
             "to start the original workload again, run: {}",
             suggest!("take-over", node, "--back", "--chain", event.chain)
         )),

@@ -1,8 +1,8 @@
 //! Prints the events of cleaning up after an earlier, interrupted command.
 
 use crate::ui::{Level, Message, Printer, sanitize};
+use chain_diagnostic::{diagnostic, with_causes};
 use chain_engine::transaction::TransactionEvent;
-use chain_engine::with_causes;
 use chain_model::reasons::list;
 
 pub(super) fn show(event: &TransactionEvent<'_>, printer: &Printer) {
@@ -15,12 +15,12 @@ pub(super) fn show(event: &TransactionEvent<'_>, printer: &Printer) {
         ),
         TransactionEvent::Undone(operation, text) => format!("{operation} did not finish: {text}"),
         TransactionEvent::CleanupFailed(error) => {
-            let text = format!(
+            let text = diagnostic!(
                 "cannot clean up after an earlier command: {}",
-                with_causes(error)
+                with_causes(error.as_ref())
             );
             return printer.message(&Message::new(Level::Warning, text));
         }
     };
-    printer.note(&sanitize::one_line(&note));
+    printer.note(sanitize::one_line(&note));
 }

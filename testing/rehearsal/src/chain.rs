@@ -25,8 +25,8 @@ use chain_runtime::{Catalog, Runtime};
 use futures::FutureExt as _;
 use serde_json::{Map, Value, json};
 
+use crate::Subject;
 use crate::driver::Log;
-use crate::{Diagnostic, Subject};
 use chain_render::operate::{BEFORE_APPLY, hooks};
 use chain_render::subject_changes;
 use chain_transaction::{Transaction, WhenBusy, amend::amended_spec};
@@ -363,7 +363,8 @@ impl Applied {
 
     fn warnings(&self) -> impl Iterator<Item = String> {
         let notes = self.prepared.outcome.notes.iter();
-        let format = |(plugin, note): &(String, Diagnostic)| format!("{plugin}: {}", note.message);
+        let format =
+            |(plugin, note): &(String, chain_runtime::Note)| format!("{plugin}: {}", note.message);
         notes.filter(|(_, note)| note.code == "log").map(format)
     }
 }

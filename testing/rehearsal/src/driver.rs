@@ -165,7 +165,7 @@ pub fn run(
             Some(Err(
                 OperateError::Failed { diagnostics, .. }
                 | OperateError::Plugin(PluginError::Diagnosed { diagnostics, .. }),
-            )) => return Err(diagnostics),
+            )) => return Err(diagnostics.into_iter().map(Into::into).collect()),
             Some(Err(error)) => panic!("{operation} with {faults:?}: {error}"),
         }
     }

@@ -5,6 +5,7 @@ use crate::check::CheckedPlugin;
 use crate::check::rehearsal::{
     CREATED_MS, NAMESPACE, all_permissions, fill_in_plugin, run_inputs, small_chain,
 };
+use chain_diagnostic::Diagnose;
 use chain_model::spec::LoadedSpec;
 use chain_model::state::memory::MemoryStore;
 use chain_render::chain_update::{ChainUpdateError, RunSettings, Verb, prepare};
@@ -26,7 +27,7 @@ pub struct SampleChain {
 }
 
 /// An error while rendering a sample chain.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum SampleChainError {
     /// The spec is invalid.
     #[error(transparent)]

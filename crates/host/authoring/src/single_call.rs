@@ -9,6 +9,7 @@ mod readable;
 
 use std::sync::Arc;
 
+use chain_diagnostic::Diagnose;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -96,7 +97,7 @@ pub struct CallOutput {
 }
 
 /// An error from a single call.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum SingleCallError {
     /// The input does not match the contract's types.
     #[error("invalid input: {0}")]

@@ -1,23 +1,25 @@
 //! Errors of all cluster operations. A message names the object, and a hint gives the next step.
 //!
-//! [`crate::request`] converts every failed response to one of these errors, so the wording is consistent across commands. `ui` prints
-//! [`ClusterError::hint`] as the last line. Errors quote the API server's messages but never request bodies, so they contain no Secret
-//! data.
+//! [`crate::request`] converts every failed response to one of these errors, so the wording is consistent across commands. Errors quote
+//! the API server's messages but never request bodies, so they contain no Secret data.
 
 mod client;
 mod conflict;
 mod denial;
-mod hint;
 
 use std::time::Duration;
 
 use self::conflict::field_conflicts;
 use crate::api::kubeconfig::SERVER_FORMAT;
+use crate::rights::role_yaml;
+use chain_diagnostic::{
+    Diagnose, Diagnostic, Suggestion, Text, indented, suggest, text, with_causes,
+};
+use chain_model::state::Head;
 use chain_model::state::HomeLocation;
 use chain_model::state::lock::LockError;
 use chain_model::state::store::StoreError;
 use chain_process::proxy::ProxyError;
-use chain_process::text::{LINE, compose};
 
 pub use client::ClientError;
 pub use conflict::FieldConflict;
@@ -35,12 +37,15 @@ fn update_of(group: &str) -> String {
 }
 
 /// An error from a cluster operation.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ClusterError {
     /// Neither a kubeconfig nor an in-cluster configuration was found.
     #[error(
         "no kubeconfig found: {searched} does not exist, and the command is not running in a pod"
+    )]
+    #[hint(
+        "set KUBECONFIG or pass --kubeconfig; to render without a cluster, use --dry-run=client"
     )]
     NoKubeconfig {
         /// The path that was searched.
@@ -54,6 +59,7 @@ pub enum ClusterError {
         "context {context:?} is not in the kubeconfig; available: {}",
         list(known)
     )]
+    #[hint("pass --context; to list the contexts, run: {}", Suggestion::kubectl(["config", "get-contexts"]))]
     UnknownContext { context: String, known: Vec<String> },
     /// The requested cluster or user is not in the kubeconfig.
     #[error("{what} {name:?} is not in the kubeconfig; available: {}", list(known))]
@@ -65,9 +71,11 @@ pub enum ClusterError {
     },
     /// No context was requested, and the kubeconfig has no current context.
     #[error("the kubeconfig has no current context; available: {}", list(known))]
+    #[hint("pass --context; to list the contexts, run: {}", Suggestion::kubectl(["config", "get-contexts"]))]
     NoCurrentContext { known: Vec<String> },
     /// A node or organization is assigned to a cluster that the chain file does not list.
     #[error("the chain spec has no entry for cluster {cluster:?}")]
+    #[hint("add the cluster to chain.yaml: clusters: {{{cluster}: {{context: NAME}}}}")]
     UnknownCluster {
         /// The cluster's name in the spec.
         cluster: String,
@@ -85,6 +93,9 @@ pub enum ClusterError {
         "context {context:?} now points to a different cluster: namespace {namespace:?} of cluster {cluster:?} has the \
          UID {found}, expected {recorded}"
     )]
+    #[hint(
+        "change context {context:?} in the kubeconfig so that it points to the original cluster"
+    )]
     WrongCluster {
         /// The cluster's name in the spec.
         cluster: String,
@@ -98,6 +109,9 @@ pub enum ClusterError {
     },
     /// Two entries in the chain file refer to the same namespace.
     #[error("{one} and {other} are the same namespace of the same cluster")]
+    #[hint(
+        "give each cluster its own context or namespace; a chain in a single cluster needs no entry under `clusters`"
+    )]
     DuplicateCluster {
         /// The first entry, such as `cluster "west"`.
         one: String,
@@ -107,6 +121,7 @@ pub enum ClusterError {
     /// The chain is managed from a namespace in another cluster. This namespace has only a `ConfigMap` that refers to that primary
     /// namespace.
     #[error("chain {chain:?} is managed from {home}")]
+    #[hint(home.hint())]
     HomeInOtherCluster {
         chain: String,
         /// The location of the primary namespace, according to the reference `ConfigMap`.
@@ -127,6 +142,7 @@ pub enum ClusterError {
     #[error(
         "configmap/chain-{chain} in namespace {place:?} refers to chain {chain:?} in namespace {home:?}, but its state is missing"
     )]
+    #[hint(Head::lost_state_hint(chain, home))]
     HomeMissing {
         chain: String,
         /// The namespace of the reference `ConfigMap`.
@@ -166,6 +182,7 @@ pub enum ClusterError {
     Proxy(#[from] ProxyError),
     /// The kubeconfig's exec plugin is missing, or did not return credentials.
     #[error("cannot get credentials from the kubeconfig's exec plugin {command:?}")]
+    #[hint(source.is_missing_executable().then(|| install_hint.clone().unwrap_or_else(|| format!("install {command:?}, or correct `exec.command` in the kubeconfig"))))]
     CredentialPlugin {
         /// The plugin's executable.
         command: String,
@@ -183,6 +200,7 @@ pub enum ClusterError {
     },
     /// All attempts to reach the API server failed.
     #[error("cannot reach the API server {server} ({what}; {attempts} attempts)")]
+    #[hint(check_server(server))]
     Unreachable {
         server: String,
         what: String,
@@ -193,6 +211,7 @@ pub enum ClusterError {
     },
     /// The request timed out, and no retries are left.
     #[error("the API server {server} did not respond to {what} within {} s", after.as_secs())]
+    #[hint(check_server(server))]
     Timeout {
         server: String,
         what: String,
@@ -203,6 +222,9 @@ pub enum ClusterError {
     #[error(
         "the API server {server} does not accept the credentials of context {context:?} (401 Unauthorized)"
     )]
+    #[hint(
+        "log in again (the token or certificate may have expired), or pass --context or --token"
+    )]
     Unauthorized {
         server: String,
         /// The context's name, or "" when running in a pod.
@@ -210,9 +232,11 @@ pub enum ClusterError {
     },
     /// The user lacks an RBAC permission (HTTP 403).
     #[error("not allowed to {} {}{}: {}", .0.verb, .0.qualified(), in_namespace(&.0.namespace), .0.message)]
+    #[hint("ask an administrator for these permissions:\n{}", role_yaml("kubectl-chain", &.0.namespace, [.0.right()]))]
     Forbidden(Box<Denial>),
     /// The API server rejected the object because it is invalid, exceeds a quota or violates an admission rule.
     #[error("{what}: rejected by the API server ({code}): {message}")]
+    #[hint(self.is_about_node_ports().then_some("choose another first port with --expose-port"))]
     Refused {
         what: String,
         code: u16,
@@ -226,9 +250,11 @@ pub enum ClusterError {
     AlreadyExists { what: String },
     /// Another client modified the object first (HTTP 409).
     #[error("{what} was modified by another client at the same time: {message}")]
+    #[hint("run the same command again")]
     Conflict { what: String, message: String },
     /// A server-side apply conflicts with fields that other managers own (HTTP 409).
     #[error("{}", field_conflicts(what, conflicts))]
+    #[hint(conflict::conflict_hint(conflicts))]
     FieldConflict {
         what: String,
         /// The fields and their owners.
@@ -236,6 +262,7 @@ pub enum ClusterError {
     },
     /// The API server responded with HTTP 429 or 5xx, and no retries are left.
     #[error("{what}: the server failed {attempts} times ({code}): {message}")]
+    #[hint("run the same command again")]
     ServerFailure {
         what: String,
         code: u16,
@@ -269,6 +296,7 @@ pub enum ClusterError {
     #[error(
         "{what} in namespace {namespace:?} already exists and does not belong to chain {chain:?} ({owner})"
     )]
+    #[hint("choose another name for the chain, delete the object, or pass --adopt to take it over")]
     NotOwnedByChain {
         what: String,
         namespace: String,
@@ -281,6 +309,7 @@ pub enum ClusterError {
     #[error(
         "{what} in namespace {namespace:?} cannot be used by chain {chain:?}: it belongs to {owner}"
     )]
+    #[hint(hint)]
     OwnedByOtherChain {
         what: String,
         namespace: String,
@@ -293,6 +322,10 @@ pub enum ClusterError {
     },
     /// The deletion of an object did not complete in time.
     #[error("{what} in namespace {namespace:?} is still being deleted after {} s{}", after.as_secs(), held_by(finalizers))]
+    #[hint(
+        "find what blocks the deletion with `{}`, then run the same command again",
+        Suggestion::kubectl(["describe", what]).in_namespace(namespace)
+    )]
     Terminating {
         what: String,
         namespace: String,
@@ -301,6 +334,7 @@ pub enum ClusterError {
     },
     /// A workload did not become ready in time.
     #[error("{what} did not become ready within {} s: {why}", after.as_secs())]
+    #[hint(RESUME)]
     NotReady {
         what: String,
         after: Duration,
@@ -308,7 +342,8 @@ pub enum ClusterError {
         why: String,
     },
     /// Several workloads did not become ready in time.
-    #[error("{count} of {total} workloads are not ready after {} s:{LINE}{}", after.as_secs(), lines(unready))]
+    #[error("{count} of {total} workloads are not ready after {} s:{}", after.as_secs(), indented(unready))]
+    #[hint(RESUME)]
     ManyNotReady {
         count: usize,
         /// Each distinct reason, with the names of the affected workloads.
@@ -318,10 +353,15 @@ pub enum ClusterError {
         after: Duration,
     },
     /// A container failed. The plugin that defines the container has declared that a retry does not help.
-    #[error("{0}")]
+    #[error("{}", .0.describe())]
+    #[hint(
+        "fix the cause, then run the same command again; for the full output, run: {}",
+        Suggestion::kubectl(["logs", &.0.pod, "-c", &.0.container]).in_namespace(&.0.namespace)
+    )]
     ContainerFailed(Box<crate::watch::FailedContainer>),
     /// A workload was deleted before it became ready.
     #[error("{what} was deleted before it became ready")]
+    #[hint("to recreate the workload, run: {}", suggest!("apply", chain))]
     DeletedWhileWaiting {
         /// The workload's chain.
         chain: String,
@@ -329,14 +369,16 @@ pub enum ClusterError {
     },
     /// A rolling update stopped because too many workloads of a disruption group are down.
     #[error("{} stopped before {member}: {reason}", update_of(group))]
+    #[hint(RESUME)]
     GroupStopped {
         group: String,
         /// The workload that was to be updated next, or that did not become ready.
         member: String,
-        reason: String,
+        reason: Diagnostic,
     },
     /// A plugin's health check between restarts failed.
     #[error("{} stopped after {member}: the health check failed", update_of(group))]
+    #[hint(RESUME)]
     HealthGate {
         group: String,
         /// The member that was just updated.
@@ -361,7 +403,7 @@ pub enum ClusterError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// Several objects failed while they were applied in parallel.
-    #[error("{} objects failed:{LINE}{}", .0.len(), lines(&.0.iter().map(|error| one_line(error)).collect::<Vec<_>>()))]
+    #[error("{} objects failed:{}", .0.len(), indented(.0.iter().map(|error| with_causes(error))))]
     Multiple(Vec<ClusterError>),
 }
 
@@ -445,20 +487,12 @@ fn held_by(names: &[String]) -> String {
     }
 }
 
-fn lines(items: &[String]) -> String {
-    LINE.join(items.iter().map(|item| compose!("  {item}")))
-}
+/// The hint after a rollout has stopped.
+pub const RESUME: &str = "to continue once the cause is fixed, run the same command again";
 
-/// Formats an error and its causes on one line, for lists of errors and warnings.
-pub fn one_line(error: &(dyn std::error::Error + 'static)) -> String {
-    let mut text = compose!("{error}");
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text = compose!("{text}: {cause}");
-        }
-        source = cause.source();
-    }
-    text
+fn check_server(server: &str) -> Text {
+    let test = Suggestion::kubectl(["version"]);
+    text!(
+        "check that {server} is the right server (see --context, --server); to test the connection, run: {test}"
+    )
 }

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
+use anyhow::{Context as _, Result};
 use chain_cluster::ClusterStore;
 use chain_model::spec::OutsidePlugin;
 use chain_model::spec::schedule::Approval;
@@ -20,8 +21,8 @@ use chain_runtime::recorded::{
 };
 use chain_runtime::{Catalog, Plugin};
 
+use crate::grants;
 use crate::plugin_builds::PluginBuildError;
-use crate::{ErrorContext, Result, grants};
 
 /// A stored plugin build that the user must accept or decline.
 pub struct Offer<'a> {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_model::state::head::name_of_id;
 use chain_plugin_sdk::quorum::Pace;
 use tokio::time::Instant;
@@ -13,7 +14,7 @@ use crate::operate::network_hooks::Heights;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::status::StatusEvent;
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// The interval between two queries of the nodes' block heights.
 const INTERVAL: Duration = Duration::from_secs(15);

@@ -48,6 +48,7 @@ mod wait;
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 pub use chain_cluster::apply::Outcome as ObjectOutcome;
 pub use chain_cluster::difference::ObjectChange;
 use chain_render::manifest::Finished;
@@ -55,7 +56,7 @@ use chain_render::manifest::Finished;
 pub use self::diff::{Diff, RestartGroup};
 pub use self::downtime::Downtime;
 pub(crate) use self::downtime::report_pauses;
-pub use self::error::ChangeError;
+pub use self::error::{ChangeError, is_quorum_loss};
 pub use self::event::ChangeEvent;
 pub use self::failure::FailedRevision;
 pub(crate) use self::failure::is_about_nodes;
@@ -79,7 +80,7 @@ use crate::plugin_builds::{self, Source};
 use crate::schedule::ScheduleError;
 use crate::stored::ChainContext;
 use crate::transaction::{self, exclusive};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 use chain_cluster::Connection;
 use chain_model::spec::{ChainFile, Stopped};
 use chain_render::local_inputs::named_objects;
@@ -94,6 +95,22 @@ pub struct Outcome {
     pub revision: u32,
     /// The objects of the chain, without its key Secrets.
     pub objects: Vec<Finished>,
+    /// Whether the chain may be halted.
+    pub liveness: Liveness,
+}
+
+/// What a change has seen of the chain's ability to commit, from the best case to the worst.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Liveness {
+    /// The chain commits, or the user expects that it does not.
+    #[default]
+    Expected,
+    /// Nothing has verified that the chain commits.
+    Unverified,
+    /// The chain was halted before the change, or an operation has waited for it in vain.
+    Doubtful,
+    /// The command gave up waiting for a node.
+    TimedOut,
 }
 
 impl Engine {
@@ -223,6 +240,7 @@ impl Engine {
                         // time.
                         tokio::task::spawn_blocking(move || drop(plan.parts));
                         return Ok(Outcome {
+                            liveness: plan.request.attempts.liveness,
                             chain: plan.request.resolved.chain,
                             revision: plan.prepared.revision.number,
                             objects: plan.prepared.objects,

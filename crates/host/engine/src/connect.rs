@@ -11,8 +11,8 @@ use std::borrow::Cow;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_plugin_sdk::connect::{Answer, Arguments, Endpoint};
-use chain_process::text::HINT;
 
 pub use self::files::{Folder, env_script};
 pub use self::forwarder::Forwarder;
@@ -21,11 +21,11 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 use crate::transaction::exclusive;
-use crate::{Engine, Event, Progress, Result};
+use crate::{Engine, Event, Progress};
+use chain_diagnostic::{Diagnose, suggest};
 use chain_model::spec::names::invalid_connect_secret;
 use chain_model::spec::{ChainFile, ConnectSecret};
 use chain_operate::operate::{CONNECT, OperationScope, hooks};
-use chain_process::suggestion::suggest;
 use chain_render::connect::{self as hook, KeySource, secret};
 
 /// Something that happened while ports were forwarded.
@@ -41,19 +41,16 @@ pub enum ConnectEvent<'a> {
     /// A connection was closed because of an error.
     Failed {
         endpoint: &'a str,
-        error: &'a crate::Error,
+        error: &'a anyhow::Error,
     },
 }
 
 /// Why an application cannot be connected.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum ConnectError {
-    #[error(
-        "{}{HINT}to forward a port of one node, run: {}",
-        hook::ConnectError::NoHook(stack.clone()),
-        suggest!("port-forward", chain, "NODE", "PORT")
-    )]
+    #[error("{}", hook::ConnectError::NoHook(stack.clone()))]
+    #[hint("to forward a port of one node, run: {}", suggest!("port-forward", chain, "NODE", "PORT"))]
     NoHook { chain: String, stack: String },
     #[error(transparent)]
     Settings(#[from] hook::ConnectError),
@@ -68,23 +65,17 @@ pub enum ConnectError {
         name: String,
         known: Vec<String>,
     },
-    #[error(
-        "chain `{0}` has other pending changes that restart nodes{HINT}to apply them first, run: {apply}",
-        apply = suggest!("apply", .0)
-    )]
+    #[error("chain `{0}` has other pending changes that restart nodes")]
+    #[hint("to apply them first, run: {}", suggest!("apply", .0))]
     WouldRestart(String),
-    #[error(
-        "all nodes that serve applications are stopped{HINT}to start them, run: {}",
-        suggest!("start", .0, "--all")
-    )]
+    #[error("all nodes that serve applications are stopped")]
+    #[hint("to start them, run: {}", suggest!("start", .0, "--all"))]
     Stopped(String),
-    #[error(
-        "no node became ready within {} s{HINT}to see why, run: {}",
-        timeout.as_secs(),
-        suggest!("status", chain)
-    )]
+    #[error("no node became ready within {} s", timeout.as_secs())]
+    #[hint("to see why, run: {}", suggest!("status", chain))]
     NotReady { chain: String, timeout: Duration },
-    #[error("{} exists and was not written by this command{HINT}choose another folder with --dir", .0.display())]
+    #[error("{} exists and was not written by this command", .0.display())]
+    #[hint("choose another folder with --dir")]
     ForeignFile(PathBuf),
 }
 
@@ -126,7 +117,10 @@ impl Engine {
     ) -> Result<Answer> {
         let described = self.describe(chain, arguments).await?;
         for (plugin, note) in &described.notes {
-            progress.emit(Event::PluginNote { plugin, note });
+            progress.emit(Event::PluginNote {
+                plugin,
+                note: note.clone().into(),
+            });
         }
         Ok(described.answer)
     }
@@ -191,7 +185,10 @@ impl Engine {
             .iter()
             .filter(|(_, note)| note.code != chain_render::undeclared::CODE)
         {
-            progress.emit(Event::PluginNote { plugin, note });
+            progress.emit(Event::PluginNote {
+                plugin,
+                note: note.clone().into(),
+            });
         }
         let command = format!("connect --secret {name}");
         exclusive(async {

@@ -13,16 +13,16 @@ use self::targets::Targets;
 use crate::guard::Step;
 use crate::stored::chain_context::connect_clusters;
 use crate::transaction::{self, edit_head, exclusive};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
+use anyhow::Result;
 use chain_cluster::apply::{Hooks, Outcome};
 use chain_cluster::delete::{check_deletion, delete_objects, purge_records, record_ids};
 use chain_cluster::labels::{GITOPS, KEEP, head_name};
 use chain_cluster::stop_order::StopOrder;
 use chain_cluster::{ClusterStore, Connection};
+use chain_diagnostic::{Diagnose, Suggestion, suggest};
 use chain_model::state::journal::Journal;
 use chain_model::state::{Head, HomeLocation, ObjectId, Phase, Store as _, StoreError, StoredHead};
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_process::text::HINT;
 
 /// A chain to delete.
 #[derive(Debug, Clone)]
@@ -67,17 +67,17 @@ pub enum DeleteEvent<'a> {
 }
 
 /// Why a chain cannot be deleted.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum DeleteError {
-    #[error("add-on `{addon}` is still part of chain `{chain}`{HINT}to remove it first, run: {}", suggest!("apply", chain, "--remove-addon", addon))]
+    #[error("add-on `{addon}` is still part of chain `{chain}`")]
+    #[hint("to remove it first, run: {}", suggest!("apply", chain, "--remove-addon", addon))]
     AddonInUse { chain: String, addon: String },
-    #[error("the last change of chain `{0}` is unfinished{HINT}to finish it, run: {command}", command = suggest!("apply", .0))]
+    #[error("the last change of chain `{0}` is unfinished")]
+    #[hint("to finish it, run: {}", suggest!("apply", .0))]
     Unfinished(String),
-    #[error(
-        "chain `{chain}` not found in namespace `{namespace}`{HINT}to list the chains in all namespaces, run: {}",
-        suggest!("get", "-A")
-    )]
+    #[error("chain `{chain}` not found in namespace `{namespace}`")]
+    #[hint("to list the chains in all namespaces, run: {}", suggest!("get", "-A"))]
     NotFound { chain: String, namespace: String },
     #[error(
         "cannot delete chain `{chain}` from namespace `{namespace}`, which is not its primary namespace; its state is stored in {home}"
@@ -87,16 +87,17 @@ pub enum DeleteError {
         namespace: String,
         home: Box<HomeLocation>,
     },
-    #[error(
-        "chain `{chain}` is applied from Git, which would recreate its workloads{HINT}delete the Argo CD Application or the Flux Kustomization, wait until its workloads are deleted, and try again{HINT}if no tool applies the chain any more, first run: {}",
-        Suggestion::kubectl(["annotate", "configmap", &head_name(chain), &format!("{GITOPS}-")]).in_namespace(namespace)
+    #[error("chain `{chain}` is applied from Git, which would recreate its workloads")]
+    #[hint(
+        "delete the Argo CD Application or the Flux Kustomization, wait until its workloads are deleted, and try again"
     )]
+    #[hint("if no tool applies the chain any more, first run: {}", Suggestion::kubectl(["annotate", "configmap", &head_name(chain), &format!("{GITOPS}-")]).in_namespace(namespace))]
     FromGit { chain: String, namespace: String },
     #[error(
-        "cannot purge chain `{chain}`: {id} would keep running without its keys and volumes, because it has the annotation {} or another tool created it{HINT}to delete it first, run: {}",
-        KEEP,
-        Suggestion::kubectl(["delete".to_owned(), id.to_string()]).in_context(context).in_namespace(&id.namespace)
+        "cannot purge chain `{chain}`: {id} would keep running without its keys and volumes, because it has the annotation {} or another tool created it",
+        KEEP
     )]
+    #[hint("to delete it first, run: {}", Suggestion::kubectl(["delete".to_owned(), id.to_string()]).in_context(context).in_namespace(&id.namespace))]
     KeptWorkload {
         chain: String,
         id: Box<ObjectId>,

@@ -21,13 +21,13 @@ use crate::status::{
 };
 use crate::stored::{ChainContext, home_connection};
 use crate::transaction::{WhenBusy, exclusive};
-use crate::{Engine, Error, Progress, Result, hint_of, with_causes};
+use crate::{Engine, Progress};
+use anyhow::{Error, Result};
 use chain_cluster::{Connection, network_policy, spread};
+use chain_diagnostic::{AsHints, diagnostic, suggest, text, with_causes};
 use chain_model::finding::{Code, Finding, Remedy};
 use chain_model::reasons::{Reason, groups};
 use chain_model::state::Head;
-use chain_process::suggestion::{self, suggest};
-use chain_process::text::{HINT, Text, compose};
 use chain_render::parties::rules;
 use chain_transaction::CommitError;
 
@@ -116,16 +116,11 @@ impl Engine {
         if let Some(stored) = &stored
             && let Some(advice) = one_way::instead_of_rollback(stored).await
         {
-            for Finding { hint, remedy, .. } in &mut findings {
-                one_way::replace_rollback(&advice, hint, remedy);
+            for Finding { hints, remedy, .. } in &mut findings {
+                one_way::replace_rollback(&advice, hints, remedy);
             }
         }
-        for hint in findings
-            .iter_mut()
-            .filter_map(|finding| finding.hint.as_mut())
-        {
-            *hint = suggestion::complete(hint).into_owned();
-        }
+
         let mut seen = BTreeSet::new();
         findings.retain(|finding| seen.insert(finding.message.clone()));
         let diagnosis = Diagnosis {
@@ -249,8 +244,10 @@ impl Engine {
             // The last rollout has failed, so suggest `rollback` instead of `apply` for drifted objects. Some nodes still have the
             // previous configuration, and `apply` would update them to the failed revision.
             for finding in findings.iter_mut().filter(|finding| is_drift(finding)) {
-                (finding.hint, finding.remedy) =
-                    (head.rollback_hint(home), Remedy::Rollback { revision });
+                (finding.hints, finding.remedy) = (
+                    head.rollback_hint(home).to_hints(),
+                    Remedy::Rollback { revision },
+                );
             }
         } else if self.is_other_build(&stored.revision) && findings.iter().any(is_drift) {
             findings.retain(|finding| !is_drift(finding));
@@ -261,11 +258,12 @@ impl Engine {
                 "review the changes with `{}`, then run",
                 suggest!("diff", head.chain)
             );
-            findings.push(Code::UpgradePending.warning(message, lead).resolved_by(
-                Remedy::APPLY,
-                &head.chain,
-                home,
-            ));
+            findings.push(
+                Code::UpgradePending
+                    .warning(message)
+                    .hint(lead)
+                    .resolved_by(Remedy::APPLY, &head.chain, home),
+            );
         }
         Ok(findings)
     }
@@ -299,20 +297,18 @@ async fn resilience(
 /// unknown state does not count as healthy.
 fn of_probe(mut probe: Probe, status: &ChainStatus) -> Vec<Finding> {
     if let Some(fault) = probe.node_faults.first().filter(|_| probe.is_unreachable) {
-        let message = compose!("cannot check the network because no node is reachable: {fault}");
+        let message = diagnostic!("cannot check the network because no node is reachable: {fault}");
         let doctor = suggest!("doctor", status.name, "--no-probe").in_namespace(&status.namespace);
         let hint = format!(
             "check the logs of the nodes, and your permission to create pods/portforward; to check only the Kubernetes objects, run: {doctor}"
         );
-        probe.node_faults = vec![Code::CheckFailed.error(message, hint)];
+        probe.node_faults = vec![Code::CheckFailed.error(message).hint(hint)];
     }
     [probe.network_faults, probe.node_faults, probe.warnings].concat()
 }
 
 fn of_error(error: &Error) -> Finding {
-    let Text { message, hints } = Text::of(&with_causes(error));
-    let hint = (!hints.is_empty()).then(|| HINT.join(hints));
-    Code::CheckFailed.error(compose!("{message}"), hint.or_else(|| hint_of(error)))
+    Code::CheckFailed.error(with_causes(error.as_ref()))
 }
 
 /// Converts a chain's status into findings: missing objects and keys, interrupted commands, and nodes that are not ready. Skips the unready
@@ -323,11 +319,11 @@ fn of_status(chain: &ChainStatus, explained: &BTreeSet<String>) -> Vec<Finding> 
         chain
             .unreached
             .iter()
-            .map(|reason| Code::CheckFailed.error(reason.clone(), None)),
+            .map(|reason| Code::CheckFailed.error(reason.clone())),
     );
     findings.extend(chain.activity.iter().map(|command| {
         let hint = "check again when that command has ended; the lock of a killed command expires within a minute";
-        Code::CommandRunning.warning(format!("{command} is in progress"), hint.to_owned())
+        Code::CommandRunning.warning(format!("{command} is in progress")).hint(hint)
     }));
     let waiting: Vec<&NodeStatus> = chain
         .nodes
@@ -345,22 +341,25 @@ fn of_status(chain: &ChainStatus, explained: &BTreeSet<String>) -> Vec<Finding> 
     let reasons: Vec<Reason> = waiting.iter().map(reason).collect();
     for (names, line) in groups(waiting.iter().map(|node| node.name.as_str()).zip(&reasons)) {
         let group = waiting.iter().filter(|node| names.contains(&&*node.name));
-        let Some(example) = group.min_by_key(|node| node.hint.is_none()) else {
+        let Some(example) = group.min_by_key(|node| node.hints.is_empty()) else {
             continue;
         };
         let is_cause =
-            |fault: &Finding| fault.code == Code::VolumeUnreachable && fault.hint == example.hint;
+            |fault: &Finding| fault.code == Code::VolumeUnreachable && fault.hints == example.hints;
         if chain.faults.iter().any(is_cause) {
             continue;
         }
-        let hint = example.hint.clone().unwrap_or_else(|| {
+        let general = example.hints.is_empty().then(|| {
             let logs = suggest!("logs", example.name, "--chain", chain.name, "--tail", "20");
             let events = suggest!("events", "--chain", chain.name);
-            format!("see `{logs}` and `{events}`")
+            text!("see `{logs}` and `{events}`")
         });
         findings.push(Finding {
             remedy: example.remedy.clone(),
-            ..Code::NodeNotReady.error(line, hint)
+            ..Code::NodeNotReady
+                .error(line)
+                .hint(&example.hints)
+                .hint(general)
         });
     }
     findings
@@ -368,14 +367,14 @@ fn of_status(chain: &ChainStatus, explained: &BTreeSet<String>) -> Vec<Finding> 
 
 /// Returns the fixes that the status suggests.
 fn remedies(status: &ChainStatus) -> impl Iterator<Item = &Remedy> {
-    let of_nodes = status.nodes.iter().map(|node| (&node.hint, &node.remedy));
+    let of_nodes = status.nodes.iter().map(|node| (&node.hints, &node.remedy));
     let advice = of_nodes.chain(
         status
             .faults
             .iter()
-            .map(|fault| (&fault.hint, &fault.remedy)),
+            .map(|fault| (&fault.hints, &fault.remedy)),
     );
-    advice.filter_map(|(hint, remedy)| hint.as_ref().and(Some(remedy)))
+    advice.filter_map(|(hints, remedy)| hints.first().and(Some(remedy)))
 }
 
 /// Returns whether `doctor --fix` may run `apply` automatically. The status must suggest `apply` as a fix. It must also show no
@@ -392,10 +391,9 @@ mod tests {
     use super::*;
 
     fn status(remedies: &[Remedy]) -> ChainStatus {
-        let finding = Code::ObjectMissing.error(
-            "missing".to_owned(),
-            "kubectl chain apply c -n n".to_owned(),
-        );
+        let finding = Code::ObjectMissing
+            .error("missing".to_owned())
+            .hint("kubectl chain apply c -n n");
         let faults = remedies.iter().cloned().map(|remedy| Finding {
             remedy,
             ..finding.clone()
@@ -432,7 +430,7 @@ mod tests {
         };
         let other = NodeStatus {
             why: Some("no volume".to_owned()),
-            hint: Some("repair d".to_owned()),
+            hints: vec!["repair d".into()],
             ..node("d")
         };
         let chain = ChainStatus {
@@ -444,8 +442,12 @@ mod tests {
         assert_eq!(
             of_status(&chain, &BTreeSet::new()),
             [
-                Code::NodeNotReady.error("a, b: ImagePullBackOff".to_owned(), hint.to_owned()),
-                Code::NodeNotReady.error("d: no volume".to_owned(), "repair d".to_owned())
+                Code::NodeNotReady
+                    .error("a, b: ImagePullBackOff".to_owned())
+                    .hint(hint),
+                Code::NodeNotReady
+                    .error("d: no volume".to_owned())
+                    .hint("repair d")
             ]
         );
     }

@@ -3,11 +3,11 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use chain_cluster::ConnectFlags;
-use chain_runtime::contract::Diagnostic;
+use anyhow::{Context as _, Result};
+use chain_cluster::{ConnectFlags, Connection};
+use chain_runtime::Note;
 use chain_runtime::{Catalog, Runtime};
 
-use crate::{ErrorContext as _, Result};
 use chain_transaction::WhenBusy;
 
 /// Runs the requests of one command. If one `Engine` makes several changes, the chain's history shows them as a single entry.
@@ -29,7 +29,8 @@ pub struct Engine {
     pub consent: crate::Consent,
     /// True if the engine runs a scheduled task. It then has only the permissions of that task's RBAC Role.
     pub(crate) is_scheduled: bool,
-    pub(crate) signs: crate::doctor::halt::Signs,
+    /// The primary namespace and the name of the first chain that this engine has locked.
+    pub locked_chain: OnceLock<(Connection, String)>,
     runtime: OnceLock<Runtime>,
     change_id: OnceLock<String>,
 }
@@ -46,7 +47,7 @@ impl Engine {
             acceptance: crate::acceptance::Acceptance::default(),
             consent: crate::Consent::default(),
             is_scheduled: false,
-            signs: crate::doctor::halt::Signs::default(),
+            locked_chain: OnceLock::new(),
             runtime: OnceLock::new(),
             change_id: OnceLock::new(),
         }
@@ -57,13 +58,15 @@ impl Engine {
         if let Some(runtime) = self.runtime.get() {
             return Ok(runtime.clone());
         }
-        let runtime = Runtime::new().context("cannot start the plugin engine")?;
+        let runtime = Runtime::new()
+            .map_err(anyhow::Error::from)
+            .context("cannot start the plugin engine")?;
         Ok(self.runtime.get_or_init(|| runtime).clone())
     }
 
     /// Returns a warning if the cache of compiled plugins was needed but could not be used.
-    pub fn cache_note(&self) -> Option<Diagnostic> {
-        self.runtime.get()?.cache_note()
+    pub fn cache_note(&self) -> Option<Note> {
+        self.runtime.get()?.cache_note().map(Note::from)
     }
 
     /// Returns the change ID, which is the same for all revisions that this engine creates. The first call uses `generate` to create

@@ -6,6 +6,7 @@ pub(crate) mod record;
 
 use std::collections::BTreeMap;
 
+use anyhow::Result;
 use chain_cluster::addresses::Reach;
 use chain_model::finding::Finding;
 use chain_model::state::bundle::{ForeignEndpoint, ForeignSubject, Party};
@@ -16,7 +17,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::record::Record;
-use crate::Result;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 

@@ -9,9 +9,10 @@ mod effects;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use anyhow::{Context as _, Result};
+use chain_diagnostic::Diagnose;
 use serde::{Deserialize, Serialize};
 
-use crate::{ErrorContext as _, Result};
 use chain_operate::secrets::Consents;
 use chain_process::own_folder;
 use chain_render::{Resolved, ResolvedService};
@@ -21,7 +22,7 @@ use chain_runtime::Plugin;
 pub type Grants = BTreeMap<String, BTreeSet<String>>;
 
 /// Why a grant cannot be read or stored.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum GrantsError {
     #[error("--grant {0}: expected PLUGIN=PERMISSION")]

@@ -9,16 +9,15 @@ pub(crate) mod one_way;
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
-
+use anyhow::Result;
+use chain_diagnostic::{AsHints, Diagnose, Diagnostic, Text, indented, text};
 use chain_model::finding::{Code, Finding};
-use chain_process::text::{HINT, LINE, compose};
 
 pub(crate) use self::copies::{Copies, Holders};
+use crate::Progress;
 use crate::change::ChangeEvent;
 use crate::consent::{Answer, Consent};
 use crate::repair::OperatorError;
-use crate::{Progress, Result};
 
 /// The kind of confirmation that a step needs from the user. A step that destroys the last copy of data has stricter rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,7 +39,7 @@ pub struct Step {
     /// The step's effects, such as `deletes PVC demo-node0-data`.
     pub effects: Vec<String>,
     /// The confirmation question.
-    pub question: String,
+    pub question: Text,
     /// The name that the user must type to confirm. If `None`, the user answers yes or no.
     pub name: Option<String>,
     pub(crate) confirmation: Confirmation,
@@ -50,7 +49,7 @@ pub struct Step {
     /// data stays on its volume.
     pub(crate) needs_no_copy: bool,
     /// Suggestions for avoiding the loss. If the step is refused, the error message lists these suggestions first.
-    pub(crate) remedies: Vec<String>,
+    pub(crate) remedies: Vec<Text>,
     /// The command line that the user ran, if known. Hints use it to suggest the same command with an extra flag, such as `-y`.
     pub(crate) command: Option<String>,
 }
@@ -62,7 +61,7 @@ impl Step {
         Self {
             action: action.into(),
             effects,
-            question: "Continue? [y/N]".to_owned(),
+            question: "Continue? [y/N]".into(),
             name: None,
             confirmation: Confirmation::Implied,
             copies: Copies::default(),
@@ -83,8 +82,8 @@ impl Step {
 
     /// Adds an action that the user can take instead of the step, or before it.
     #[must_use]
-    pub fn with_remedy(mut self, remedy: impl Into<String>) -> Self {
-        self.remedies.push(remedy.into());
+    pub fn with_remedy(mut self, remedy: impl AsHints) -> Self {
+        self.remedies.extend(remedy.to_hints());
         self
     }
 
@@ -96,16 +95,17 @@ impl Step {
     /// Reports the step as a warning, unless it has no effects.
     pub(crate) fn report(&self, progress: &Progress) {
         if !self.effects.is_empty() {
-            let hint = (!self.remedies.is_empty()).then(|| HINT.join(&self.remedies));
-            let finding = Code::Irreversible.warning(compose!("{self}"), hint);
+            let finding = Code::Irreversible
+                .warning(text!("{} cannot be undone:{}", self.action, self.details()))
+                .hint(&self.remedies);
             progress.emit(ChangeEvent::PreflightWarning(&finding));
         }
     }
 
     /// Formats the step's effects, and the ledger copies that remain on other nodes, as indented lines.
-    fn details(&self) -> String {
+    fn details(&self) -> Diagnostic {
         let lines = self.effects.iter().cloned().chain(self.copies.lines());
-        LINE.before_each("  ", lines.map(|line| line.replace('\n', " ")))
+        indented(lines.map(|line| line.replace('\n', " ")))
     }
 
     /// Returns the hint that repeats the command with a flag.
@@ -117,34 +117,25 @@ impl Step {
     }
 }
 
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} cannot be undone:{}", self.action, self.details())
-    }
-}
-
 /// Why the guard has stopped a step.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum Refusal {
-    #[error(
-        "{} would destroy the last known copy of {}:{}{}{HINT}if you accept the permanent loss, add --allow-data-loss",
-        .0.action, .0.copies.unseen().join(", "), .0.details(),
-        HINT.before_each("", &.0.remedies)
-    )]
+    #[error("{} would destroy the last known copy of {}:{}", .0.action, .0.copies.unseen().join(", "), .0.details())]
+    #[hint(&.0.remedies)]
+    #[hint("if you accept the permanent loss, add --allow-data-loss")]
     LastCopy(Box<Step>),
-    #[error(
-        "{} needs a confirmation, but standard input is not a terminal{HINT}to confirm, {}",
-        .0.action, .0.repeat_with("-y")
-    )]
+    #[error("{} needs a confirmation, but standard input is not a terminal", .0.action)]
+    #[hint("to confirm, {}", .0.repeat_with("-y"))]
     Unconfirmed(Box<Step>),
     #[error(
         "{} was canceled{}",
         .0.action, .0.name.as_ref().map(|name| format!(": you must type the name `{name}`")).unwrap_or_default()
     )]
     Declined(Box<Step>),
-    #[error("the backup would lack the blocks: {}{HINT}{}", .0.message, .0.hint.as_deref().unwrap_or_default())]
+    #[error("the backup would lack the blocks: {}", .0.message)]
+    #[hint(.0.hints)]
     LedgerNotSaved(Box<Finding>),
     #[error(transparent)]
     Prompt(OperatorError),

@@ -1,10 +1,15 @@
 //! Cancellation of requests that must clean up before they return.
 
+use anyhow::{Error, Result};
+use chain_diagnostic::Diagnose;
 use tokio::sync::watch;
 
-use crate::{Error, Result};
+/// The request has ended early because of its [`Interrupt`].
+#[derive(Debug, thiserror::Error, Diagnose)]
+#[error("interrupted")]
+pub struct Interrupted;
 
-/// Asks a request to end early. The request cleans up and returns [`Error::Interrupted`]. Clones share their state.
+/// Asks a request to end early. The request cleans up and returns [`Interrupted`]. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub struct Interrupt(watch::Sender<bool>);
 
@@ -17,7 +22,7 @@ impl Interrupt {
     /// Fails if the request was interrupted.
     pub(crate) fn check(&self) -> Result<()> {
         if *self.0.borrow() {
-            return Err(Error::Interrupted);
+            return Err(Interrupted.into());
         }
         Ok(())
     }
@@ -29,10 +34,10 @@ impl Interrupt {
     ) -> Result<T> {
         let mut receiver = self.0.subscribe();
         tokio::select! {
-            // If `work` fails after an interruption, return `Error::Interrupted` instead of its error. Blocking I/O reports an
+            // If `work` fails after an interruption, return `Interrupted` instead of its error. Blocking I/O reports an
             // interruption as an ordinary I/O error.
             result = work => result.map_err(|error| self.check().err().unwrap_or_else(|| error.into())),
-            _ = receiver.wait_for(|is_triggered| *is_triggered) => Err(Error::Interrupted),
+            _ = receiver.wait_for(|is_triggered| *is_triggered) => Err(Interrupted.into()),
         }
     }
 }

@@ -6,6 +6,7 @@ pub(crate) mod conflicts;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use anyhow::Result;
 use futures::future::try_join_all;
 
 use crate::backup::BackupEvent;
@@ -13,7 +14,7 @@ use crate::backup::volumes::remove_left_pods;
 use crate::change::Options;
 use crate::stored::ChainContext;
 use crate::transaction::{TransactionEvent, edit_head};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 use chain_cluster::ClusterStore;
 use chain_cluster::{ClusterError, Clusters, volume_pod};
 use chain_model::spec::Stopped;

@@ -5,6 +5,7 @@
 use std::iter::Peekable;
 use std::str::{Chars, FromStr};
 
+use chain_diagnostic::Diagnose;
 use jsonpath_rust::parser::model::JpQuery;
 use jsonpath_rust::parser::parse_json_path;
 use jsonpath_rust::query::js_path_process;
@@ -14,7 +15,7 @@ use serde_json::Value;
 const MAX_DEPTH: usize = 32;
 
 /// A syntax error in a template.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Diagnose)]
 pub enum TemplateError {
     /// The template is empty.
     #[error("expected a template, such as jsonpath='{{.metadata.name}}'")]

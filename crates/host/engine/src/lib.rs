@@ -13,7 +13,7 @@ pub mod consent;
 pub mod delete;
 pub mod doctor;
 mod engine;
-mod error;
+
 pub mod export;
 pub mod grants;
 pub mod guard;
@@ -47,7 +47,7 @@ pub mod wait;
 pub use chain_model::finding;
 pub use consent::Consent;
 pub use engine::Engine;
-pub use error::{Error, ErrorContext, Result, hint_of, with_causes};
-pub use interrupt::Interrupt;
+
+pub use interrupt::{Interrupt, Interrupted};
 pub use journal::conflicts::UnfinishedError;
 pub use progress::{Event, Progress};

@@ -6,37 +6,36 @@ mod gitops;
 
 use std::path::PathBuf;
 
+use anyhow::Result;
+use chain_diagnostic::{Diagnose, Diagnostic};
 use chain_model::state::memory::MemoryStore;
 use chain_model::state::{ClusterNamespace, Vault};
 use chain_process::parallel;
-use chain_process::text::HINT;
 use chain_render::Resolved;
 use chain_render::chain_update::{Prepared, Verb};
 use chain_render::manifest::{Finished, Object};
 use chain_render::shape::vault_name;
 
 pub use self::folder::{Folder, Written};
+use crate::Progress;
 use crate::change::{PrepareOptions, ResolvedRequest};
-use crate::{Progress, Result};
 
 /// An error about an output folder that contains a chain whose keys cannot be found. The command must fail, because generating new
 /// keys would create a different chain with the same name.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum FolderError {
-    #[error(
-        "chain `{chain}` in {folder} was created {} --no-secrets, and its keys are in {keys}{HINT}{} --no-secrets, or use another directory",
-        if *.were_separate { "with" } else { "without" },
-        if *.were_separate { "add" } else { "remove" }
-    )]
+    #[error("chain `{chain}` in {folder} was created {} --no-secrets, and its keys are in {keys}", if *.were_separate { "with" } else { "without" })]
+    #[hint("{} --no-secrets, or use another directory", if *.were_separate { "add" } else { "remove" })]
     KeysElsewhere {
         chain: String,
         folder: PathBuf,
         keys: PathBuf,
         were_separate: bool,
     },
-    #[error(
-        "{folder} contains chain `{chain}`, but its keys are missing from {keys}{HINT}restore the keys, or use another \
+    #[error("{folder} contains chain `{chain}`, but its keys are missing from {keys}")]
+    #[hint(
+        "restore the keys, or use another \
          directory to create a chain with new keys"
     )]
     KeysMissing {
@@ -44,10 +43,11 @@ pub enum FolderError {
         folder: PathBuf,
         keys: PathBuf,
     },
-    #[error(
-        "{0}{HINT}if this directory was never applied, or you have checked the running chain, use --allow-quorum-loss"
+    #[error("{0}")]
+    #[hint(
+        "if this directory was never applied, or you have checked the running chain, use --allow-quorum-loss"
     )]
-    Unsafe(String),
+    Unsafe(Diagnostic),
 }
 
 /// Checks that the spec can be rendered, so that the caller does not save a spec that `create` would refuse. Does nothing for the

@@ -8,6 +8,7 @@ mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_diagnostic::Text;
 use serde::Serialize;
 
 use chain_cluster::status::{ChainStatus, EndpointStatus, Fault, NodeStatus};
@@ -97,7 +98,8 @@ pub struct Node {
     /// A one-line reason why the node is unhealthy.
     pub why: Option<String>,
     /// A suggested fix for an unhealthy node.
-    pub hint: Option<String>,
+    #[serde(rename = "hint", serialize_with = "chain_diagnostic::serialize_hints")]
+    pub hints: Vec<Text>,
     /// The names of the pod's containers.
     pub containers: Vec<String>,
     /// The total number of container restarts.
@@ -190,7 +192,7 @@ impl NetworkGraph {
         let unreached = status
             .unreached
             .iter()
-            .map(|reason| Code::CheckFailed.error(reason.clone(), None));
+            .map(|reason| Code::CheckFailed.error(reason.clone()));
         Self {
             name: status.name.clone(),
             namespace: status.namespace.clone(),
@@ -304,7 +306,7 @@ impl Node {
             health,
             status: node.status.clone(),
             why: silent.or_else(|| node.why.clone()),
-            hint: node.hint.clone(),
+            hints: node.hints.clone(),
             containers: node
                 .containers
                 .iter()

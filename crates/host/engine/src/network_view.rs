@@ -13,7 +13,8 @@ use chain_operate::chain_hook::HookAnswer;
 use chain_plugin_sdk::quorum::{Group, Requirement};
 pub use chain_plugin_sdk::quorum::{Liveness, Wait};
 use chain_render::quorum::{Needs, Table, Veto};
-use chain_runtime::contract::{Diagnostic, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 use chain_verdict::{Change, Shortage, Verdict, View, judge};
 use serde::Serialize;
 
@@ -97,7 +98,7 @@ pub(crate) struct NetworkView {
     /// Whether the network has other parties.
     pub is_shared: bool,
     /// The notes of the hooks, each with its plugin's name.
-    pub notes: Vec<(String, Diagnostic)>,
+    pub notes: Vec<(String, Note)>,
 }
 
 impl NetworkView {

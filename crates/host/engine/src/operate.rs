@@ -11,14 +11,14 @@ pub mod test_transaction;
 pub mod undo;
 
 use chain_plugin_sdk::descriptor::Operation;
-use chain_process::text::HINT;
 
 use self::hooks::HookCall;
 use chain_cluster::status::{Fault, repair_command};
+use chain_diagnostic::{Diagnose, suggest};
 use chain_operate::inheritance::is_listed;
-use chain_process::suggestion::suggest;
 use chain_render::ResolvedService;
-use chain_runtime::contract::{Diagnostic, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 
 pub use chain_cluster::attach::{Streams, Terminal};
 pub use run::Request;
@@ -54,23 +54,21 @@ pub enum OperationEvent<'a> {
     /// A plugin asks the engine to restart a node after all other nodes. `name` is the name of that node.
     RestartLast { name: &'a str, reason: &'a str },
     /// The network cannot commit transactions yet.
-    NotHealthy(&'a Diagnostic),
+    NotHealthy(&'a Note),
     /// The network is healthy, and a plugin has a warning.
-    HealthWarning(Diagnostic),
+    HealthWarning(Note),
     /// The network committed a test transaction.
     Committed(&'a test_transaction::Commit),
     /// The operation changed the voters, and the disruption budgets could not be updated.
-    BudgetsOutdated(&'a crate::Error),
+    BudgetsOutdated(&'a anyhow::Error),
 }
 
 /// Why an operation was refused, or a network is not healthy.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum OperationError {
-    #[error(
-        "operation `{operation}` is part of a repair{HINT}to repair the node, run: {}",
-        repair_command(node, chain, home)
-    )]
+    #[error("operation `{operation}` is part of a repair")]
+    #[hint("to repair the node, run: {}", repair_command(node, chain, home))]
     PartOfRepair {
         operation: String,
         node: String,
@@ -79,12 +77,14 @@ pub enum OperationError {
     },
     #[error("chain `{chain}` is not healthy: {}", health::describe(problems))]
     Unhealthy { chain: String, problems: Vec<Fault> },
-    #[error("chain `{chain}` is not ready, because no node responds: {cause}{HINT}to see why, run: {}{HINT}to wait only for the pods, run: {}",
-        suggest!("doctor", chain), suggest!("wait", chain, "--for=condition=NodesReady"))]
+    #[error("chain `{chain}` is not ready, because no node responds: {cause}")]
+    #[hint("to see why, run: {}", suggest!("doctor", chain))]
+    #[hint("to wait only for the pods, run: {}", suggest!("wait", chain, "--for=condition=NodesReady"))]
     NoResponse { chain: String, cause: String },
-    #[error("no plugin of chain `{0}` has the hook `test`{HINT}to check the chain without a transaction, run: {doctor}",
-        doctor = suggest!("doctor", .0))]
+    #[error("no plugin of chain `{0}` has the hook `test`")]
+    #[hint("to check the chain without a transaction, run: {}", suggest!("doctor", .0))]
     NoTestHook(String),
-    #[error("chain `{0}` is not running{HINT}to see why, run: {status}", status = suggest!("status", .0))]
+    #[error("chain `{0}` is not running")]
+    #[hint("to see why, run: {}", suggest!("status", .0))]
     NotRunning(String),
 }

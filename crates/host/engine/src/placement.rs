@@ -9,9 +9,11 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::Result;
 use chain_cluster::labels::{label, meta};
 use chain_cluster::scheduling;
 use chain_cluster::status::{ChainStatus, FaultTolerance};
+use chain_diagnostic::text;
 use chain_model::finding::{Finding, Severity};
 use chain_model::state::labels::ZONE;
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
@@ -31,7 +33,7 @@ use crate::status::network::stopped_quorum_faults;
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
 use crate::transaction::exclusive;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 impl Engine {
     /// Spreads the pods of each group across zones and Kubernetes nodes. A pod is restarted if it shares its location with another pod of
@@ -117,9 +119,10 @@ pub(crate) async fn check(
     };
     for finding in findings.iter_mut().filter(|_| view.is_shared) {
         finding.severity = Severity::Warning;
-        finding
-            .message
-            .push_str("; other parties may have changed the voters");
+        finding.message = text!(
+            "{}; other parties may have changed the voters",
+            finding.message
+        );
     }
     // Count a node as down if its pod is ready but it does not participate in the network. Other findings already report such nodes.
     layout.down.extend(view.broken());

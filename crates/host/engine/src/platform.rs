@@ -1,12 +1,11 @@
 //! Decides when to detect the platform of a cluster, such as OpenShift. The platform of a running chain is never detected again. A
 //! different platform could change the user ID of the pods, but the files on the volumes belong to the old user ID.
 
+use anyhow::Result;
 use chain_cluster::Clusters;
 use chain_cluster::platform::detect;
 use chain_model::spec::{ChainSpec, Platform};
 use chain_model::state::Head;
-
-use crate::Result;
 
 /// Detects OpenShift in each cluster that the chain does not use yet, and records the platform in the spec. Skips a cluster if the spec
 /// already sets its platform. Returns whether the spec has changed.

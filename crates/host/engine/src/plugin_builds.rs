@@ -3,12 +3,12 @@
 
 use std::path::PathBuf;
 
+use anyhow::Result;
 use chain_cluster::{ClusterStore, ConnectFlags, Connection};
+use chain_diagnostic::{Diagnose, suggest};
 use chain_model::spec::names::{MAX_CHAIN_NAME, invalid_label};
 use chain_model::spec::{LoadedSpec, OutsidePlugin};
 use chain_model::state::{Revision, Store};
-use chain_process::suggestion::suggest;
-use chain_process::text::HINT;
 use chain_render::Resolved;
 use chain_render::resolve::DEFAULT_NAME;
 use chain_runtime::Catalog;
@@ -21,7 +21,7 @@ use crate::acceptance::{Builds, Declined, flag};
 use crate::local::Folder;
 use crate::stored::home_connection::follow_reference;
 use crate::target::LOOKUP_TIMEOUT;
-use crate::{Event, Progress, Result};
+use crate::{Event, Progress};
 use chain_model::spec::{ChainSpec, Services};
 use chain_model::state::Head;
 
@@ -39,17 +39,14 @@ pub enum Source<'a> {
 }
 
 /// Why the plugin builds of a request are refused.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum PluginBuildError {
-    #[error(
-        "{file} pins plugin `{name}` {}, but chain `{chain}` uses {}\
-         {HINT}to keep the chain's build, update or remove the plugin's entry under spec.plugins in the file\
-         {HINT}to {} the chain to the pinned build, {}add `--accept-plugin {name}` to this command",
-        describe(.pinned), describe(.used), Direction::of_builds(.used, .pinned).verb(),
-        .install.as_ref().map(|command| format!("run `{command}`, then ")).unwrap_or_default(),
-        name = .used.name
+    #[error("{file} pins plugin `{}` {}, but chain `{chain}` uses {}", .used.name, describe(.pinned), describe(.used))]
+    #[hint(
+        "to keep the chain's build, update or remove the plugin's entry under spec.plugins in the file"
     )]
+    #[hint("to {} the chain to the pinned build, {}add `--accept-plugin {}` to this command", Direction::of_builds(.used, .pinned).verb(), .install.as_ref().map(|command| format!("run `{command}`, then ")).unwrap_or_default(), .used.name)]
     OtherPin {
         file: PathBuf,
         chain: String,
@@ -57,10 +54,9 @@ pub enum PluginBuildError {
         used: Box<OutsidePlugin>,
         install: Option<String>,
     },
-    #[error("the chain uses {}, which you have not accepted{HINT}to accept the stored code and its permissions, add: {}{}",
-        builds.iter().map(|build| format!("plugin `{}` {}", build.name, describe(build))).collect::<Vec<_>>().join(" and "),
-        builds.iter().map(flag).collect::<Vec<_>>().join(" "),
-        HINT.before_each("", hints))]
+    #[error("the chain uses {}, which you have not accepted", builds.iter().map(|build| format!("plugin `{}` {}", build.name, describe(build))).collect::<Vec<_>>().join(" and "))]
+    #[hint("to accept the stored code and its permissions, add: {}", builds.iter().map(flag).collect::<Vec<_>>().join(" "))]
+    #[hint(hints)]
     NotAccepted {
         builds: Vec<OutsidePlugin>,
         hints: Vec<String>,
@@ -71,9 +67,8 @@ pub enum PluginBuildError {
     ChosenByPlugin,
     #[error("--accept-plugin {0}: the chain does not use this plugin")]
     Unused(String),
-    #[error(
-        "--locked: the file does not pin a build of plugin `{name}`{HINT}under `spec`, add plugins: [{{name: {name}, digest: '{digest}'}}]"
-    )]
+    #[error("--locked: the file does not pin a build of plugin `{name}`")]
+    #[hint("under `spec`, add plugins: [{{name: {name}, digest: '{digest}'}}]")]
     NotPinned { name: String, digest: String },
 }
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use chain_model::spec::OutsidePlugin;
-use chain_runtime::contract::{Diagnostic, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 
 /// Something that happened during a request.
 #[derive(Debug)]
@@ -35,7 +36,7 @@ pub enum Event<'a> {
         /// The name of the plugin.
         plugin: &'a str,
         /// The note.
-        note: &'a Diagnostic,
+        note: Note,
     },
     /// The build of a plugin that this program would use by default differs from the build that is recorded in the chain's state.
     OtherPluginBuild {

@@ -8,14 +8,14 @@ mod node_steps;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use anyhow::{Context as _, Result};
 use chain_cluster::attach::Terminal;
 use chain_cluster::status::repair_command;
 use chain_cluster::wait::{WaitCondition, WaitError, WaitTarget, wait};
+use chain_diagnostic::{Diagnose, Suggestion, suggest};
 use chain_operate::operate::{GATE, REPAIR, about, hooks};
 use chain_operate::secrets::Secrets;
 use chain_plugin_sdk::repair::{Arguments, Plan};
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_process::text::HINT;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::Report;
 use serde_json::json;
@@ -33,7 +33,7 @@ use crate::operate::{ServiceOperation, health};
 use crate::stored::{ChainContext, lost_volumes};
 use crate::transaction::edit_head;
 use crate::transaction::exclusive;
-use crate::{Engine, ErrorContext as _, Event, Progress, Result, node_arguments};
+use crate::{Engine, Event, Progress, node_arguments};
 
 /// How long a node gets to start on a new volume before plugins examine it. Some nodes cannot start until they are repaired.
 const FIRST_START: Duration = Duration::from_secs(20);
@@ -85,28 +85,32 @@ pub trait Operator {
 }
 
 /// Why a repair is refused or cannot continue.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum RepairError {
-    #[error("`{0}` is a chain; specify the node to repair{HINT}to list the nodes, run: {1}")]
+    #[error("`{0}` is a chain; specify the node to repair")]
+    #[hint("to list the nodes, run: {1}")]
     NoNode(String, Suggestion),
-    #[error("`{0}` is not a node{HINT}to list the nodes, run: {1}")]
+    #[error("`{0}` is not a node")]
+    #[hint("to list the nodes, run: {1}")]
     NotANode(String, Suggestion),
-    #[error("{node} was not repaired{HINT}to accept the data loss, run: {command} -y")]
+    #[error("{node} was not repaired")]
+    #[hint("to accept the data loss, run: {command} -y")]
     NotApproved { node: String, command: String },
-    #[error(
-        "the repair of {node} cannot continue until other parties act on that file{HINT}when they are done, run: {command}"
-    )]
+    #[error("the repair of {node} cannot continue until other parties act on that file")]
+    #[hint("when they are done, run: {command}")]
     AwaitsParties { node: String, command: String },
     #[error("the chain's plugins changed during the repair")]
     PluginsChanged,
-    #[error("{error}{HINT}to see the logs, run: {logs}")]
+    #[error("{error}")]
+    #[hint("to see the logs, run: {logs}")]
     NotReady { error: WaitError, logs: Suggestion },
     #[error("the repair of {node} may not stop or change {other}")]
     OtherNode { node: String, other: String },
     #[error("cannot discard data: {0}")]
     InvalidPath(String),
-    #[error("{node} has no PVC of its own for volume {volume}{HINT}stop the node, move these paths out of its folder on the \
+    #[error("{node} has no PVC of its own for volume {volume}")]
+    #[hint("stop the node, move these paths out of its folder on the \
         shared volume, and run the repair again: {}", .paths.join(" "))]
     SharedVolume {
         node: String,
@@ -450,8 +454,8 @@ impl NodeRepair<'_> {
             self.progress,
         ))
         .await?;
-        if let Err(crate::Error::Backup(BackupError::NoWorkload(_))) =
-            volumes::workload(chain, self.node).await
+        if let Err(error) = volumes::workload(chain, self.node).await
+            && let Some(BackupError::NoWorkload(_)) = error.downcast_ref()
         {
             steps.amend(Amendment::Spec(json!({}))).await?;
         }

@@ -22,6 +22,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::request::tolerating_outages;
 use chain_cluster::{ClusterStore, Clusters, Connection};
 use chain_model::finding::Finding;
@@ -43,8 +44,8 @@ use crate::stored::node_files;
 use crate::stored::other_copies::OtherCopy;
 use crate::stored::stored_spec::file_of;
 use crate::transaction::exclusive;
-use crate::{Engine, Interrupt, Progress, Result};
-use chain_runtime::contract::Diagnostic;
+use crate::{Engine, Interrupt, Progress};
+use chain_runtime::Note;
 
 /// What to restore. The chain returns to its original namespace unless the engine's connection names another one.
 pub struct Request {
@@ -86,7 +87,7 @@ pub struct Plan {
     /// The IDs of the nodes that cannot reach their external keys.
     without_keys: BTreeSet<String>,
     /// Warnings about the spec, each with the name of its plugin.
-    warnings: Vec<(String, Diagnostic)>,
+    warnings: Vec<(String, Note)>,
 }
 
 impl Plan {

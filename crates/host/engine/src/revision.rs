@@ -6,31 +6,34 @@ mod volume_sizes;
 
 pub(crate) use volume_sizes::has_size;
 
+use anyhow::Result;
 use chain_cluster::{ClusterStore, Connection};
+use chain_diagnostic::{Diagnose, suggest};
 use chain_model::spec::ChainFile;
 use chain_model::state::{Head, PublicData, Revision, Store, StoreError};
-use chain_process::suggestion::suggest;
-use chain_process::text::HINT;
 use chain_runtime::recorded::{changed_builds, was_built_in};
 
 pub use self::changes::between;
 use crate::stored::{home_connection, stored_spec};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// The maximum number of names to show on one line.
 const MAX_NAMED: usize = 6;
 
 /// Why a revision cannot be used.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum RevisionError {
     #[error("chain `{0}` has no revisions yet")]
     NoneYet(String),
-    #[error("chain `{0}` has no earlier configuration to return to{HINT}to list the revisions, run: {history}", history = suggest!("history", .0))]
+    #[error("chain `{0}` has no earlier configuration to return to")]
+    #[hint("to list the revisions, run: {}", suggest!("history", .0))]
     NoEarlier(String),
-    #[error("revision {number} is the current revision of chain `{chain}`{HINT}to list the revisions, run: {}", suggest!("history", .chain))]
+    #[error("revision {number} is the current revision of chain `{chain}`")]
+    #[hint("to list the revisions, run: {}", suggest!("history", .chain))]
     Current { chain: String, number: u32 },
-    #[error("chain `{chain}` has no revision {number}{HINT}its revisions are {}; to see their changes, run: {}", .known.join(", "), suggest!("history", .chain))]
+    #[error("chain `{chain}` has no revision {number}")]
+    #[hint("its revisions are {}; to see their changes, run: {}", .known.join(", "), suggest!("history", .chain))]
     Missing {
         chain: String,
         number: u32,

@@ -6,13 +6,13 @@ mod plan;
 
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::volume_pod;
+use chain_diagnostic::{Diagnose, Suggestion};
 use chain_model::finding::rotate_command;
 pub use chain_model::state::rotation::Rotation;
 use chain_operate::operate::{ROTATE, hooks};
 use chain_plugin_sdk::rotate::{Action, Arguments};
-use chain_process::suggestion::Suggestion;
-use chain_process::text::HINT;
 use chain_render::run::replace::{ACTIVATE, GENERATE};
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::Report;
@@ -29,7 +29,7 @@ use crate::operate::{health, test_transaction};
 use crate::repair::OperatorError;
 use crate::stored::ChainContext;
 use crate::transaction::{edit_head, exclusive};
-use crate::{Engine, Progress, Result, stop};
+use crate::{Engine, Progress, stop};
 
 /// Which key to replace.
 pub struct Request<'a> {
@@ -62,15 +62,15 @@ pub enum Update<'a> {
 }
 
 /// Why a key was not replaced.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum RotateError {
-    #[error(
-        "`{name}` has no replaceable key in this chain{HINT}nodes and services with a replaceable key: {known}"
-    )]
+    #[error("`{name}` has no replaceable key in this chain")]
+    #[hint("nodes and services with a replaceable key: {known}")]
     NoKeys { name: String, known: String },
-    #[error("{name} has these keys: {known}{HINT}select one with --key")]
+    #[error("{name} has these keys: {known}")]
+    #[hint("select one with --key")]
     SelectKey { name: String, known: String },
     #[error("key `{key}` of {name} cannot be replaced: {reason}")]
     Refused {
@@ -78,19 +78,21 @@ pub enum RotateError {
         key: String,
         reason: String,
     },
-    #[error("a related rotation is unfinished{HINT}to finish it, run: {0}")]
+    #[error("a related rotation is unfinished")]
+    #[hint("to finish it, run: {0}")]
     Unfinished(Box<Suggestion>),
-    #[error("the rotation waits for other parties{HINT}when they have finished, run: {0}")]
+    #[error("the rotation waits for other parties")]
+    #[hint("when they have finished, run: {0}")]
     Pending(Box<Suggestion>),
     #[error("the rotation was planned by the service `{0}`, which no longer has the hook `rotate`")]
     HookMissing(String),
-    #[error("operation `{0}` is part of a key rotation{HINT}see `kubectl chain rotate --help`")]
+    #[error("operation `{0}` is part of a key rotation")]
+    #[hint("see `kubectl chain rotate --help`")]
     PartOfRotation(String),
     #[error(transparent)]
     Observer(OperatorError),
-    #[error(
-        "the key of {name} is external: {location}{HINT}create the next key there, and run: {command}"
-    )]
+    #[error("the key of {name} is external: {location}")]
+    #[hint("create the next key there, and run: {command}")]
     NeedsNextKey {
         name: String,
         location: String,

@@ -1,6 +1,6 @@
 //! The values that a run reads once from its environment: the time, random bytes, a new UID, and the user and host names.
 
-use crate::{ErrorContext as _, Result};
+use anyhow::{Context as _, Result};
 use chain_model::state::lock::LockRequest;
 use chain_operate::secrets::Consents;
 use chain_render::RunInputs;

@@ -5,13 +5,14 @@ mod retention;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::Connection;
+use chain_diagnostic::{Diagnose, Text};
 use chain_model::spec::ChainSpec;
 use chain_model::spec::schedule::{
     BACKUP_MOUNT, BackupTask, RENEW_ARGUMENT, RENEW_OPERATION, RenewTask, Schedule,
 };
 use chain_model::state::Phase;
-use chain_process::text::HINT;
 use chain_render::schedules::is_renewal;
 use chain_runtime::contract::operate::Report;
 use serde_json::json;
@@ -23,14 +24,14 @@ use crate::change::ChangeError;
 use crate::operate::{self, operations};
 use crate::stored::ChainContext;
 use crate::transaction::{self, exclusive};
-use crate::{Engine, Interrupt, Progress, Result, change};
+use crate::{Engine, Interrupt, Progress, change};
 
 /// How long a node may take to stop, start or send data.
 const NODE_TIMEOUT: Duration = Duration::from_mins(15);
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Why a schedule is refused or cannot run.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum ScheduleError {
     #[error("chain `{chain}` has no schedule `{name}`")]
@@ -45,13 +46,15 @@ pub enum ScheduleError {
     NotRunning(String),
     #[error("chain `{0}` is applied from Git, so a schedule cannot renew its certificates")]
     FromGit(String),
-    #[error(
-        "the chain was last changed with version {0}, but this image has version {VERSION}{HINT}set the schedule's \
+    #[error("the chain was last changed with version {0}, but this image has version {VERSION}")]
+    #[hint(
+        "set the schedule's \
         `image` to the version with which you apply the chain"
     )]
     OtherVersion(String),
-    #[error("{change}, so the schedule did not run{HINT}{hint}")]
-    Unfinished { change: String, hint: String },
+    #[error("{change}, so the schedule did not run")]
+    #[hint(hint)]
+    Unfinished { change: String, hint: Vec<Text> },
     #[error("no plugin of this chain can run `{RENEW_OPERATION}` on a schedule")]
     NoRenewal,
 }
@@ -224,13 +227,12 @@ async fn finish_renewal(
     progress: &Progress,
 ) -> Result<ChainContext> {
     let command = format!("run {RENEW_OPERATION}");
-    match engine.check_may_render(&chain, &command).await {
-        Err(crate::Error::Change(ChangeError::UpgradePending(_)))
-            if chain.revision.tool != VERSION =>
-        {
+    let checked = engine.check_may_render(&chain, &command).await;
+    match checked.as_ref().err().and_then(anyhow::Error::downcast_ref) {
+        Some(ChangeError::UpgradePending(_)) if chain.revision.tool != VERSION => {
             return Err(ScheduleError::OtherVersion(chain.revision.tool).into());
         }
-        Err(crate::Error::Change(ChangeError::RevisionPending { .. })) => {
+        Some(ChangeError::RevisionPending { .. }) => {
             // Ignore the lock when describing the unfinished change. The lock now belongs to this run, not to the command that was
             // interrupted.
             let head = chain_model::state::Head {
@@ -243,7 +245,7 @@ async fn finish_renewal(
             );
             return Err(ScheduleError::Unfinished { change, hint }.into());
         }
-        result => result?,
+        _ => checked?,
     }
     if chain.head.applied >= chain.head.revision {
         return Ok(chain);

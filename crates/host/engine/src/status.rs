@@ -12,11 +12,11 @@ pub(crate) mod volumes;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
+use anyhow::Result;
 use chain_cluster::{ClusterError, Connection};
+use chain_diagnostic::{Diagnose, Diagnostic, suggest};
 use chain_model::state::{Head, Phase};
-use chain_process::suggestion::suggest;
-use chain_process::text::HINT;
 
 pub use self::overview::Surveys;
 pub use self::probe::{Examination, Probe};
@@ -48,12 +48,13 @@ pub enum StatusEvent<'a> {
 }
 
 /// An error from reading a status, or from waiting for a status.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum StatusError {
     #[error("{0}")]
-    NoChain(String),
-    #[error("timed out after {timeout:?}: {reason}{HINT}for details, run: {}", suggest!("status").with(chain))]
+    NoChain(Diagnostic),
+    #[error("timed out after {timeout:?}: {reason}")]
+    #[hint("for details, run: {}", suggest!("status").with(chain))]
     Timeout {
         timeout: Duration,
         reason: String,

@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_model::spec::Stopped;
 use chain_model::state::journal::Restore;
-use chain_process::text::HINT;
 use chain_render::stopped::{find, stopped};
 use chain_runtime::contract::Subject;
 
-use crate::Result;
 use crate::change::{ChangeEvent, Comparison, Options, Preview};
 use crate::status::Selection;
 use crate::stored::ChainContext;
@@ -18,34 +17,29 @@ use crate::transaction::{exclusive, report_cleanup};
 use crate::wait::{self, Condition};
 use crate::{Engine, Progress, node_arguments};
 use chain_cluster::vaults::KnownSecrets;
-use chain_process::suggestion::suggest;
+use chain_diagnostic::{Diagnose, suggest};
 
 /// Why nodes cannot be stopped or started.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum SelectionError {
     #[error("{} has no pods", .0.join(", "))]
     NoPods(Vec<String>),
-    #[error("{node} cannot start alone because it belongs to a stopped group (stopped: {}){HINT}start the group instead", .stopped.join(", "))]
+    #[error("{node} cannot start alone because it belongs to a stopped group (stopped: {})", .stopped.join(", "))]
+    #[hint("start the group instead")]
     InStoppedGroup { node: String, stopped: Vec<String> },
-    #[error(
-        "--all selects the whole chain `{chain}` and cannot be combined with {}{HINT}pass either --all or node names",
-        nodes.join(", ")
-    )]
+    #[error("--all selects the whole chain `{chain}` and cannot be combined with {}", nodes.join(", "))]
+    #[hint("pass either --all or node names")]
     AllWithNodes { chain: String, nodes: Vec<String> },
-    #[error(
-        "`{chain}` is the whole chain: all its {pods} pods would stop{HINT}to stop the whole chain, run: {}",
-        suggest!("stop", chain, "--all").in_namespace(home)
-    )]
+    #[error("`{chain}` is the whole chain: all its {pods} pods would stop")]
+    #[hint("to stop the whole chain, run: {}", suggest!("stop", chain, "--all").in_namespace(home))]
     WholeChain {
         chain: String,
         pods: usize,
         home: String,
     },
-    #[error(
-        "--all would stop all of chain `{chain}`, including nodes outside namespace `{place}`{HINT}to stop the whole chain, run: {}",
-        suggest!("stop", "--all", "--chain", chain).in_namespace(home)
-    )]
+    #[error("--all would stop all of chain `{chain}`, including nodes outside namespace `{place}`")]
+    #[hint("to stop the whole chain, run: {}", suggest!("stop", "--all", "--chain", chain).in_namespace(home))]
     OutsideNamespace {
         chain: String,
         place: String,

@@ -13,11 +13,11 @@ mod ownership;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::predecessor::{Predecessor, Running};
+use chain_diagnostic::{Diagnose, Diagnostic, Suggestion, diagnostic};
 use chain_model::finding::Code;
 use chain_model::spec::Stopped;
-use chain_process::suggestion::Suggestion;
-use chain_process::text::{HINT, LINE, compose};
 use chain_render::stopped::find;
 use chain_runtime::contract::Subject;
 
@@ -28,7 +28,7 @@ use crate::backup::volumes::workload;
 use crate::change::ChangeEvent;
 use crate::stored::ChainContext;
 use crate::transaction::exclusive;
-use crate::{Engine, Progress, Result, node_arguments};
+use crate::{Engine, Progress, node_arguments};
 
 /// Pause between two checks.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -91,43 +91,48 @@ pub enum Stage {
 }
 
 /// Why a node cannot move.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum TakeOverError {
-    #[error(
-        "chain `{0}` has no workloads to take over{HINT}use the `convert` command to generate a chain from the \
+    #[error("chain `{0}` has no workloads to take over")]
+    #[hint(
+        "use the `convert` command to generate a chain from the \
         objects of a running network"
     )]
     NoPredecessors(String),
     #[error("{0} has no workload to take over")]
     NoPredecessor(String),
-    #[error("cannot move {node} while other nodes are not ready: {}{HINT}check the pods with `{}`, or pass \
-        --allow-quorum-loss to move the node anyway", .down.join(", "), Suggestion::kubectl(["get", "pods"]).in_namespace(.namespace))]
+    #[error("cannot move {node} while other nodes are not ready: {}", .down.join(", "))]
+    #[hint("check the pods with `{}`, or pass \
+        --allow-quorum-loss to move the node anyway", Suggestion::kubectl(["get", "pods"]).in_namespace(.namespace))]
     OthersDown {
         node: String,
         down: Vec<String>,
         namespace: String,
     },
-    #[error("{0} is scaled to zero, but these pods still exist after {seconds} s: {pods}{HINT}they use the volume until they \
-        terminate; run the command again after that", seconds = .1.as_secs(), pods = .2.join(", "))]
+    #[error("{} is scaled to zero, but these pods still exist after {} s: {}", .0, .1.as_secs(), .2.join(", "))]
+    #[hint(
+        "they use the volume until they \
+        terminate; run the command again after that"
+    )]
     PodsRemain(Predecessor, Duration, Vec<String>),
     #[error("{0} no longer exists, so {1} cannot move back")]
     PredecessorMissing(Predecessor, String),
-    #[error("{0} started, but is not ready after {seconds} s", seconds = .1.as_secs())]
+    #[error("{} started, but is not ready after {} s", .0, .1.as_secs())]
     NotReady(Predecessor, Duration),
-    #[error("pod {0} still exists after {seconds} s", seconds = .1.as_secs())]
+    #[error("pod {} still exists after {} s", .0, .1.as_secs())]
     PodRemains(String, Duration),
-    #[error("{0} is running, but has not caught up after {seconds} s: {2}", seconds = .1.as_secs())]
+    #[error("{} is running, but has not caught up after {} s: {}", .0, .1.as_secs(), .2)]
     NotCaughtUp(String, Duration, String),
 }
 
 /// What the user must correct before a node can move.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[non_exhaustive]
 pub enum Obstacles {
     /// The new pod would not find the node's existing data. Each string contains a reason and a suggested fix.
-    #[error("no node was stopped: {}", LINE.join(.0))]
-    Data(Vec<String>),
+    #[error("no node was stopped: {}", chain_diagnostic::lines(.0))]
+    Data(Vec<Diagnostic>),
     /// The new pod crashes. Holds the pod and its last error.
     #[error("pod {0} keeps crashing: {1}")]
     Crashing(String, String),
@@ -325,7 +330,7 @@ async fn prepare(
         reasons.extend(
             found
                 .into_iter()
-                .map(|(message, hint)| compose!("{message}{HINT}{hint}")),
+                .map(|(message, hint)| diagnostic!("{message}").hint(&hint)),
         );
         if let Some(ownership) = Ownership::of(member, stored).await? {
             ownership.check(stored).await?;
@@ -345,7 +350,7 @@ async fn prepare(
                 member.subject.name
             );
             let hint = "change its selector, or add its labels to the pod with a patch".to_owned();
-            let finding = Code::Drift.warning(message, hint);
+            let finding = Code::Drift.warning(message).hint(hint);
             progress.emit(ChangeEvent::PreflightWarning(&finding));
         }
     }

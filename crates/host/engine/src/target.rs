@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::labels::meta;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::ListQuery;
@@ -17,7 +18,7 @@ use futures::future::join_all;
 use crate::local::Folder;
 use crate::stored::home_connection::follow_reference;
 use crate::stored::stored_spec::{file_in_folder, file_of};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// How long a client dry run waits for a cluster that may be unreachable.
 pub const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);

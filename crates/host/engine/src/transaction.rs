@@ -6,7 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chain_process::text::HINT;
+use anyhow::{Error, Result};
+use chain_diagnostic::Diagnose;
 use futures::future::{BoxFuture, LocalBoxFuture};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -15,7 +16,7 @@ use crate::backup::BackupEvent;
 use crate::journal::conflicts;
 use crate::run_inputs::draw;
 use crate::stored::{ChainContext, StoredError};
-use crate::{Engine, Error, Progress, Result};
+use crate::{Engine, Progress};
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::write_guard::guarded;
 use chain_cluster::{ClusterStore, Connection};
@@ -61,16 +62,15 @@ pub enum TransactionEvent<'a> {
 }
 
 /// An error from taking, holding or releasing a chain's lock.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum TransactionError {
     #[error("this command has lost its lock, and was canceled")]
     Lost(#[source] LockError),
     #[error("the command has finished, but cannot release its lock, which expires within a minute")]
     NotReleased(#[source] StoreError),
-    #[error(
-        "chain {chain:?} is being changed by the schedule in pod {pod}{HINT}wait for that pod to finish, or delete the pod"
-    )]
+    #[error("chain {chain:?} is being changed by the schedule in pod {pod}")]
+    #[hint("wait for that pod to finish, or delete the pod")]
     ScheduleRunning { chain: String, pod: String },
     #[error(
         "a chain must be locked inside `exclusive`, and each transaction can lock only one chain"
@@ -80,9 +80,9 @@ pub enum TransactionError {
 
 /// Runs `command` as one transaction: once the chain is locked, it stays locked until `command` ends. Each method of [`Engine`] already
 /// does this for its own work. Use this function to hold the lock across several calls.
-pub fn exclusive<'a, T: 'a, E: From<Error> + 'a>(
-    command: impl Future<Output = Result<T, E>> + 'a,
-) -> LocalBoxFuture<'a, Result<T, E>> {
+pub fn exclusive<'a, T: 'a>(
+    command: impl Future<Output = Result<T>> + 'a,
+) -> LocalBoxFuture<'a, Result<T>> {
     let command: LocalBoxFuture<'a, _> = Box::pin(command);
     Box::pin(async move {
         if SESSION.try_with(|_| ()).is_ok() {
@@ -95,7 +95,7 @@ pub fn exclusive<'a, T: 'a, E: From<Error> + 'a>(
         };
         let result = tokio::select! {
             biased;
-            Some(reason) = loss => return Err(Error::from(TransactionError::Lost(reason)).into()),
+            Some(reason) = loss => return Err(TransactionError::Lost(reason).into()),
             result = SESSION.scope(slot.clone(), guarded(before_write, command)) => result,
         };
         let released = match slot.send_replace(None) {
@@ -103,7 +103,7 @@ pub fn exclusive<'a, T: 'a, E: From<Error> + 'a>(
             None => Ok(()),
         };
         let value = result?;
-        released.map_err(|error| Error::from(TransactionError::NotReleased(error)))?;
+        released.map_err(TransactionError::NotReleased)?;
         Ok(value)
     })
 }
@@ -181,13 +181,13 @@ pub(crate) async fn edit_separately<S: Store>(
         let writing = transaction.edit(store, edit);
         Result::<()>::Ok(transaction.end_after(store, writing).await?)
     };
-    editing.await.map_err(|error| match error {
-        Error::Store(error) | Error::Lock(LockError::Store(error)) => error,
-        error => StoreError::Backend {
-            action: format!("lock chain {:?}", store.chain()),
-            hint: None,
-            source: error.into(),
-        },
+    editing.await.map_err(|error| {
+        error
+            .downcast::<StoreError>()
+            .unwrap_or_else(|error| StoreError::Backend {
+                action: format!("lock chain {:?}", store.chain()),
+                source: error.reallocate_into_boxed_dyn_error_without_backtrace(),
+            })
     })
 }
 
@@ -334,22 +334,17 @@ impl Engine {
             _ => return Err(TransactionError::OutOfScope.into()),
         }
         tracing::info!(target: STEP, "locking chain {chain}");
-        let _ = self
-            .signs
-            .chain
-            .set((home.clone(), chain.to_owned(), std::time::Instant::now()));
+        let _ = self.locked_chain.set((home.clone(), chain.to_owned()));
         let mut reported = String::new();
         loop {
-            let holder = match Box::pin(self.try_lock(home, &store, command, progress)).await {
-                Err(Error::Lock(LockError::Held { operation, by, .. })) if self.is_scheduled => {
-                    format!("{operation} by {by}")
-                }
-                Err(Error::Transaction(TransactionError::ScheduleRunning { pod, .. }))
-                    if self.is_scheduled =>
-                {
-                    format!("pod {pod}")
-                }
-                result => return result,
+            let result = Box::pin(self.try_lock(home, &store, command, progress)).await;
+            let Some(error) = result.as_ref().err().filter(|_| self.is_scheduled) else {
+                return result;
+            };
+            let holder = match (error.downcast_ref(), error.downcast_ref()) {
+                (Some(LockError::Held { operation, by, .. }), _) => format!("{operation} by {by}"),
+                (_, Some(TransactionError::ScheduleRunning { pod, .. })) => format!("pod {pod}"),
+                _ => return result,
             };
             if holder != reported {
                 progress.emit(BackupEvent::WaitingForTurn(&holder));

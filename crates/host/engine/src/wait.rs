@@ -5,6 +5,7 @@ mod condition;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use chain_diagnostic::with_causes;
 use tokio::time::Instant;
 
 pub use self::condition::Condition;
@@ -41,7 +42,7 @@ impl Engine {
         connection: &Connection,
         request: &Request,
         progress: &Progress,
-    ) -> crate::Result<BTreeSet<String>> {
+    ) -> anyhow::Result<BTreeSet<String>> {
         let (selection, condition, timeout) =
             (&request.selection, &request.condition, request.timeout);
         let start = Instant::now();
@@ -65,7 +66,7 @@ impl Engine {
                     }
                 }
                 Ok(Err(error)) if is_first => return Err(error),
-                Ok(Err(error)) => crate::with_causes(&error),
+                Ok(Err(error)) => with_causes(error.as_ref()).to_string(),
                 Err(_) => "the API server does not respond".to_owned(),
             };
             if remaining().is_zero() {
@@ -101,7 +102,7 @@ impl Engine {
         chain: &ChainContext,
         deadline: Instant,
         progress: &Progress,
-    ) -> crate::Result<()> {
+    ) -> anyhow::Result<()> {
         refuse_stopped_nodes(chain).await?;
         let (name, home) = (&chain.head.chain, chain.clusters.of("")?);
         let (selection, silent) = (Selection::named(Some(name)), Progress::default());
@@ -123,17 +124,16 @@ impl Engine {
                 let chain = name.clone();
                 if is_unreachable {
                     let cause = if is_forbidden {
-                        "you lack the permission pods/portforward"
+                        "you lack the permission pods/portforward".to_owned()
                     } else {
-                        &first.message
+                        first.message.to_string()
                     };
-                    let cause = cause.to_owned();
                     return Err(OperationError::NoResponse { chain, cause }.into());
                 }
                 return Err(OperationError::Unhealthy { chain, problems }.into());
             }
             if reported.insert(first.message.clone()) {
-                progress.emit(StatusEvent::Waiting(&first.message));
+                progress.emit(StatusEvent::Waiting(&first.message.to_string()));
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -141,7 +141,7 @@ impl Engine {
 }
 
 /// Fails if the chain cannot commit without its stopped nodes, because no wait would end that.
-async fn refuse_stopped_nodes(chain: &ChainContext) -> crate::Result<()> {
+async fn refuse_stopped_nodes(chain: &ChainContext) -> anyhow::Result<()> {
     let problems = Box::pin(halts_by_stopped_nodes(chain)).await?;
     if problems.is_empty() {
         return Ok(());
@@ -151,7 +151,7 @@ async fn refuse_stopped_nodes(chain: &ChainContext) -> crate::Result<()> {
 }
 
 /// Returns whether the user may query the chain's first node.
-async fn may_forward_ports(chain: &ChainContext) -> crate::Result<bool> {
+async fn may_forward_ports(chain: &ChainContext) -> anyhow::Result<bool> {
     let Some(node) = chain.nodes().next() else {
         return Ok(true);
     };
@@ -171,7 +171,7 @@ fn unmet(
     selection: &Selection,
     seen: &SeenChains,
     connection: &Connection,
-) -> crate::Result<Option<String>> {
+) -> anyhow::Result<Option<String>> {
     match (condition, seen.chains.is_empty()) {
         (Condition::Deleted, true) => Ok(None),
         (Condition::Created, true) => Ok(Some("the chain does not exist".to_owned())),

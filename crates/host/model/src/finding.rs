@@ -2,12 +2,11 @@
 
 use std::fmt;
 
-use chain_process::text::compose;
 use serde::Serialize;
 
 use crate::state::Head;
 use crate::state::head::name_of_id;
-use chain_process::suggestion::{Suggestion, suggest};
+use chain_diagnostic::{AsHints, Diagnose, Diagnostic, Suggestion, Text, suggest, text};
 
 /// How serious a finding is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -95,30 +94,26 @@ impl Code {
     }
 
     /// Creates a finding without a machine-readable fix.
-    pub fn finding(
-        self,
-        severity: Severity,
-        message: String,
-        hint: impl Into<Option<String>>,
-    ) -> Finding {
+    pub fn finding(self, severity: Severity, diagnostic: impl Into<Diagnostic>) -> Finding {
+        let Diagnostic { message, hints, .. } = diagnostic.into();
         Finding {
             severity,
             code: self,
             message,
-            hint: hint.into(),
+            hints,
             remedy: Remedy::Manual,
             claim: None,
         }
     }
 
     /// Creates an error without a machine-readable fix.
-    pub fn error(self, message: String, hint: impl Into<Option<String>>) -> Finding {
-        self.finding(Severity::Error, message, hint)
+    pub fn error(self, message: impl Into<Diagnostic>) -> Finding {
+        self.finding(Severity::Error, message)
     }
 
     /// Creates a warning without a machine-readable fix.
-    pub fn warning(self, message: String, hint: impl Into<Option<String>>) -> Finding {
-        self.finding(Severity::Warning, message, hint)
+    pub fn warning(self, message: impl Into<Diagnostic>) -> Finding {
+        self.finding(Severity::Warning, message)
     }
 }
 
@@ -212,10 +207,14 @@ pub struct Finding {
     /// The kind of problem.
     pub code: Code,
     /// A description of the problem.
-    pub message: String,
+    pub message: Text,
     /// The suggested fix as text, which may have several lines.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub hint: Option<String>,
+    #[serde(
+        rename = "hint",
+        skip_serializing_if = "Vec::is_empty",
+        serialize_with = "chain_diagnostic::serialize_hints"
+    )]
+    pub hints: Vec<Text>,
     /// The suggested fix in machine-readable form.
     #[serde(rename = "action")]
     pub remedy: Remedy,
@@ -225,11 +224,20 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// Adds hints below the existing ones.
+    #[must_use]
+    pub fn hint(self, hints: impl AsHints) -> Self {
+        Self {
+            hints: self.diagnose().hint(hints).hints,
+            ..self
+        }
+    }
+
     /// Creates the error for a value that another chain already uses. `claim` identifies the value, such as a node port.
     pub fn taken(claim: String, message: String) -> Self {
         Self {
             claim: Some(claim),
-            ..Code::ValueTaken.error(message, None)
+            ..Code::ValueTaken.error(message)
         }
     }
 
@@ -237,10 +245,9 @@ impl Finding {
     #[must_use]
     pub fn resolved_by(mut self, remedy: Remedy, chain: &str, home: &str) -> Self {
         if let Some(command) = remedy.command(chain, home) {
-            self.hint = Some(
-                self.hint
-                    .map_or_else(|| command.to_string(), |lead| compose!("{lead}: {command}")),
-            );
+            let lead = self.hints.pop();
+            self.hints
+                .push(lead.map_or_else(|| text!("{command}"), |lead| text!("{lead}: {command}")));
         }
         Self { remedy, ..self }
     }
@@ -249,7 +256,7 @@ impl Finding {
     pub fn needing_repair(message: String, node: &str, chain: &str, home: &str) -> Self {
         let node = node.to_owned();
         Code::VolumeLost
-            .error(message, None)
+            .error(message)
             .resolved_by(Remedy::Repair { node }, chain, home)
     }
 
@@ -270,6 +277,12 @@ impl Finding {
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
+        self.message.fmt(f)
+    }
+}
+
+impl Diagnose for Finding {
+    fn diagnose(&self) -> Diagnostic {
+        Diagnostic::from(&self.message).hint(&self.hints)
     }
 }

@@ -18,7 +18,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{Diagnose, diagnostic};
 
 use self::disk::{Disk, Existing};
 use self::record::Record;
@@ -78,7 +78,7 @@ impl<'a> File<'a> {
 }
 
 /// A file could not be written.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[error("cannot write {path}")]
 #[non_exhaustive]
 pub struct FileError {
@@ -95,9 +95,8 @@ impl FileError {
     }
 
     fn foreign(disk: &Disk, file: &File<'_>) -> Self {
-        let cause = compose!(
-            "the file exists, and kubectl-chain did not write it{HINT}move the file away, and run the command again"
-        );
+        let cause = diagnostic!("the file exists, and kubectl-chain did not write it")
+            .hint("move the file away, and run the command again");
         let source = io::Error::new(io::ErrorKind::AlreadyExists, cause);
         Self::new(disk.path().join(&file.path), source)
     }

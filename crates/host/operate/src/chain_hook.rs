@@ -1,6 +1,6 @@
 //! Calls the plugin hooks that report structured data about the whole chain, such as the list of voters or the nodes' block heights.
 
-use chain_process::text::compose;
+use chain_diagnostic::diagnostic;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -9,7 +9,7 @@ use super::operate::{
 };
 use super::secrets::Secrets;
 use crate::service::ResolvedService;
-use chain_runtime::contract::Diagnostic;
+use chain_runtime::Note;
 use chain_runtime::{PluginError, Runtime};
 
 /// One plugin's answer to a hook.
@@ -20,7 +20,7 @@ pub struct HookAnswer<T> {
     /// The structured data that the hook returned, parsed from the `table` field of its report.
     pub table: T,
     /// The plugin's diagnostics.
-    pub notes: Vec<Diagnostic>,
+    pub notes: Vec<Note>,
 }
 
 /// Returns a random seed for one call of a plugin hook. Each call needs a new seed, because plugins derive request IDs from it and nodes
@@ -81,12 +81,12 @@ pub async fn call_with_secrets<T: DeserializeOwned, A: StepExecutor>(
         let table = serde_json::from_str(&report.table).map_err(|fault| PluginError::Refused {
             plugin: plugin.clone(),
             what: format!("a table for operation `{}`", operation.name),
-            why: compose!("{fault}"),
+            why: diagnostic!("{fault}"),
         })?;
         answers.push(HookAnswer {
             plugin,
             table,
-            notes: report.notes,
+            notes: report.notes.into_iter().map(Into::into).collect(),
         });
     }
     Ok(answers)

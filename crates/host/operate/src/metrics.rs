@@ -7,11 +7,11 @@ use super::chain_hook::call;
 use super::operate::{METRICS, OperateError, OperationScope};
 use super::refusing::{NOT_ASKED, Refusing};
 use crate::service::ResolvedService;
+use chain_runtime::Note;
 use chain_runtime::Runtime;
-use chain_runtime::contract::Diagnostic;
 
 /// Plugin diagnostics, each with the plugin's name.
-pub type Notes = Vec<(String, Diagnostic)>;
+pub type Notes = Vec<(String, Note)>;
 
 /// Calls all `metrics` hooks and merges their answers. Fails if a plugin fails or returns an invalid answer.
 pub async fn metrics(

@@ -32,7 +32,7 @@ use crate::view::{hide_in_arguments, topology_for};
 use chain_model::state::{Head, PublicData};
 use chain_model::tls::TlsSettings;
 use chain_process::log_target::STEP;
-use chain_runtime::contract::operate::{Failure, Report, Request, Response, Turn};
+use chain_runtime::contract::operate::{Act, Failure, Report, Request, Response, Turn};
 use chain_runtime::contract::{Subject, Topology};
 use chain_runtime::{Runtime, Sandbox};
 
@@ -203,6 +203,11 @@ pub trait StepExecutor {
     /// Returns the current time, in milliseconds since the Unix epoch.
     fn now_ms(&self) -> u64;
 
+    /// Returns the error of the last change that the operation requested, if that change failed.
+    fn take_refusal(&self) -> Option<Box<dyn std::error::Error + Send + Sync>> {
+        None
+    }
+
     /// Shows a step's description to the user.
     fn says(&self, on: &Subject, text: &str);
 }
@@ -302,13 +307,14 @@ async fn run_in_sandbox<A: StepExecutor>(
     let changing = Mutex::new(());
     let mut under_way = FuturesUnordered::new();
     let mut log = StepLog::new(operation);
-    let mut asked = 0;
+    let (mut asked, mut has_waited) = (0, false);
     let mut outcomes = Vec::new();
     for _ in 0..MOST_TURNS {
         let end = match run.next(&outcomes)? {
             Turn::Steps(steps) => {
                 for (step, number) in steps.into_iter().zip(asked..) {
                     log.start(number, &step, &mut run);
+                    has_waited |= matches!(step.act, Act::Sleep(_) | Act::Wait(_));
                     let work = run_step(step, scope, &allowed, &view, service, executor, &changing);
                     under_way.push(work.map(move |outcome| (number, outcome)));
                     asked = number + 1;
@@ -325,6 +331,8 @@ async fn run_in_sandbox<A: StepExecutor>(
                     outcomes.push(more);
                 }
                 for (number, outcome) in &outcomes {
+                    has_waited |=
+                        matches!(&outcome.answer, Err(failure) if failure.kind == "timeout");
                     log.finish(*number, outcome, &mut run);
                 }
                 continue;
@@ -333,7 +341,9 @@ async fn run_in_sandbox<A: StepExecutor>(
             Turn::Failed(diagnostics) => Err(OperateError::Failed {
                 operation: operation.name.clone(),
                 plugin,
-                diagnostics,
+                diagnostics: diagnostics.into_iter().map(Into::into).collect(),
+                has_waited,
+                source: executor.take_refusal(),
             }),
         };
         // Wait for the running steps before ending the operation.

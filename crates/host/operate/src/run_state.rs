@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
+use chain_diagnostic::Diagnose;
 use chain_plugin_sdk::descriptor::{KeptSpec, Phase};
 use serde_json::{Map, Value};
 
@@ -64,7 +65,7 @@ pub struct RunState {
 }
 
 /// A plugin changed the value of a fact that it had already produced.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[error("fact `{key}` of {role}/{instance} about {subject} changed from {old} to {new}")]
 pub struct FactConflict {
     subject: String,

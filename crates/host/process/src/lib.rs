@@ -1,4 +1,4 @@
-//! Settings that apply to the whole process: threads, proxies, log targets, crash points and suggested commands.
+//! Settings that apply to the whole process: threads, proxies, log targets and crash points.
 
 pub mod certificate_error;
 pub mod clock;
@@ -8,5 +8,3 @@ pub mod log_target;
 pub mod own_folder;
 pub mod parallel;
 pub mod proxy;
-pub mod suggestion;
-pub mod text;

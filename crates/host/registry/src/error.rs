@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chain_process::text::HINT;
+use chain_diagnostic::{Diagnose, Diagnostic};
 use serde::Deserialize;
 use url::Url;
 
@@ -13,16 +13,16 @@ use chain_signature::{SignatureError, Signer};
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// An error while fetching or publishing a plugin.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum RegistryError {
     /// The user's argument is not a valid plugin source.
-    #[error("invalid plugin source `{given}`: {why}{HINT}{}", super::source::KINDS)]
+    #[error("invalid plugin source `{given}`: {why}")]
+    #[hint(super::source::KINDS)]
     Source { given: String, why: String },
     /// The URL uses plain HTTP for a remote host.
-    #[error(
-        "{url}: plain HTTP is insecure and only allowed for localhost{HINT}use https, or pass --plain-http for a registry without TLS"
-    )]
+    #[error("{url}: plain HTTP is insecure and only allowed for localhost")]
+    #[hint("use https, or pass --plain-http for a registry without TLS")]
     PlainHttp { url: Url },
     /// TLS cannot be initialized.
     #[error("cannot initialize TLS: {0}")]
@@ -36,7 +36,8 @@ pub enum RegistryError {
         source: BoxError,
     },
     /// The server accepted the request but did not respond in time.
-    #[error("timed out waiting for {host}{HINT}run the same command again")]
+    #[error("timed out waiting for {host}")]
+    #[hint("run the same command again")]
     Silent {
         /// The host and port.
         host: String,
@@ -53,10 +54,8 @@ pub enum RegistryError {
         said: String,
     },
     /// The server still responds with 429 after the retries, or asks for a long delay.
-    #[error(
-        "{host} returned 429 Too Many Requests{message}{HINT}run the same command again {}",
-        retry_after.map_or("later".to_owned(), |delay| format!("in {} seconds", delay.as_secs()))
-    )]
+    #[error("{host} returned 429 Too Many Requests{message}")]
+    #[hint("run the same command again {}", retry_after.map_or("later".to_owned(), |delay| format!("in {} seconds", delay.as_secs())))]
     RateLimited {
         /// The host and port.
         host: String,
@@ -66,7 +65,8 @@ pub enum RegistryError {
         retry_after: Option<Duration>,
     },
     /// The registry denies access.
-    #[error("{registry} denied access to `{repository}`{said}{HINT}{hint}")]
+    #[error("{registry} denied access to `{repository}`{said}")]
+    #[hint(hint)]
     Denied {
         registry: String,
         repository: String,
@@ -91,9 +91,8 @@ pub enum RegistryError {
         most: u64,
     },
     /// The connection closed during the download.
-    #[error(
-        "the download of {what} was interrupted after {got} bytes{HINT}run the same command again"
-    )]
+    #[error("the download of {what} was interrupted after {got} bytes")]
+    #[hint("run the same command again")]
     BrokeOff {
         what: String,
         /// The number of bytes received.
@@ -109,18 +108,18 @@ pub enum RegistryError {
     },
     /// The content of a response or file is invalid.
     #[error("{what}: {why}")]
-    Content { what: String, why: String },
+    Content { what: String, why: Diagnostic },
     /// The user's registry credentials cannot be read.
     #[error("cannot get credentials for {registry} from {what}: {why}")]
     Login {
         /// The configuration file or credential helper.
         what: String,
         registry: String,
-        why: String,
+        why: Diagnostic,
     },
     /// An operation on a plugin index failed.
     #[error("{0}")]
-    Index(String),
+    Index(Diagnostic),
     /// A folder or file of an index is inaccessible.
     #[error("cannot access {path}")]
     File {
@@ -129,8 +128,9 @@ pub enum RegistryError {
         source: std::io::Error,
     },
     /// A component that must be signed has no signature.
-    #[error(
-        "{what} is not signed: found no {place}{HINT}it must be signed by {key}; to install it without a signature, \
+    #[error("{what} is not signed: found no {place}")]
+    #[hint(
+        "it must be signed by {key}; to install it without a signature, \
          pass --unsigned to the `plugin install` command"
     )]
     Unsigned {

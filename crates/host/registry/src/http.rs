@@ -104,7 +104,7 @@ impl HttpClient {
         }
         Err(RegistryError::Content {
             what: host(&url),
-            why: "too many redirects".to_owned(),
+            why: "too many redirects".into(),
         })
     }
 

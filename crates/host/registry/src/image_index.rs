@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{Diagnostic, diagnostic, text};
 use serde::Deserialize;
 
 use super::error::{RegistryError, said};
@@ -42,7 +42,7 @@ impl ImageIndex {
         session: &mut Session<'_>,
     ) -> Result<Blob, RegistryError> {
         let reference = session.reference;
-        let invalid = |why: String| RegistryError::Content {
+        let invalid = |why: Diagnostic| RegistryError::Content {
             what: format!("the image index {reference}"),
             why,
         };
@@ -53,30 +53,34 @@ impl ImageIndex {
         });
         let digests: Vec<&str> = candidates.map(|entry| entry.digest.as_str()).collect();
         if digests.len() > MAX_CANDIDATES {
-            return Err(invalid(compose!(
-                "more than {MAX_CANDIDATES} manifests could be plugins{HINT}specify the digest of the plugin's manifest"
-            )));
+            return Err(invalid(
+                diagnostic!("more than {MAX_CANDIDATES} manifests could be plugins")
+                    .hint("specify the digest of the plugin's manifest"),
+            ));
         }
         let mut plugins = BTreeMap::new();
         for digest in digests {
             if !is_digest(digest) {
-                return Err(invalid(format!("invalid digest{}", said(digest))));
+                return Err(invalid(diagnostic!("invalid digest{}", said(digest))));
             }
             let what = format!("manifest {digest} of {reference}");
             let manifest = read_manifest_at(session, &what, digest).await?;
-            let manifest = manifest.ok_or_else(|| invalid(format!("{digest} is missing")))?;
+            let manifest = manifest.ok_or_else(|| invalid(diagnostic!("{digest} is missing")))?;
             check_digest(&what, &digest_of(&manifest), Some(digest))?;
             plugins.extend(layer(&manifest).ok().map(|layer| (digest, layer)));
         }
         match (plugins.pop_first(), plugins.len()) {
             (Some((_, layer)), 0) => Ok(layer),
-            (Some((digest, _)), others) => Err(invalid(compose!(
-                "found {} WebAssembly manifests, expected one{HINT}select one by digest, such as oci://{}/{}@{digest}",
-                others + 1,
-                reference.registry,
-                reference.repository
-            ))),
-            (None, _) => Err(invalid(format!(
+            (Some((digest, _)), others) => Err(invalid(
+                diagnostic!("found {} WebAssembly manifests, expected one", others + 1).hint(
+                    text!(
+                        "select one by digest, such as oci://{}/{}@{digest}",
+                        reference.registry,
+                        reference.repository
+                    ),
+                ),
+            )),
+            (None, _) => Err(invalid(diagnostic!(
                 "found no manifest with a single application/wasm layer{}",
                 self.platforms()
             ))),

@@ -12,15 +12,14 @@ use std::process::{Command, Stdio};
 
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
-use chain_process::text::{HINT, compose};
 use serde::Deserialize;
 use url::Url;
 
 use super::error::{RegistryError, said};
 use super::http::is_allowed;
 use super::source::{IndexReference, is_digest, is_name};
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_process::own_folder::{self, open_or_create};
-use chain_process::suggestion::suggest;
 use chain_runtime::nearest;
 use chain_signature::MAX_SIGNATURE_BYTES;
 
@@ -113,7 +112,7 @@ impl PluginIndexes {
                 },
                 |near| format!("did you mean `{near}`?"),
             );
-            RegistryError::Index(compose!("index `{name}` not found{HINT}{hint}"))
+            RegistryError::Index(diagnostic!("index `{name}` not found").hint(&hint))
         })
     }
 
@@ -122,16 +121,18 @@ impl PluginIndexes {
     pub fn add(&self, name: &str, place: &str) -> Result<PluginIndex, RegistryError> {
         if !is_name(name) {
             let why = "an index name may contain only lowercase letters, digits, `_` and `-`";
-            return Err(RegistryError::Index(format!(
+            return Err(RegistryError::Index(diagnostic!(
                 "invalid name `{name}`: {why}"
             )));
         }
         let index = self.at(name);
         if index.path.symlink_metadata().is_ok() {
-            return Err(RegistryError::Index(compose!(
-                "index `{name}` already exists{HINT}to remove it, run: {}",
-                suggest!("plugin", "index", "remove", name)
-            )));
+            return Err(RegistryError::Index(
+                diagnostic!("index `{name}` already exists").hint(text!(
+                    "to remove it, run: {}",
+                    suggest!("plugin", "index", "remove", name)
+                )),
+            ));
         }
         let refuse = |source| RegistryError::File {
             path: index.path.clone(),
@@ -210,10 +211,10 @@ impl PluginIndexes {
             .collect();
         match found.pop() {
             Some(found) if names.len() == 1 => Ok(found),
-            Some(_) => Err(RegistryError::Index(compose!(
-                "plugin `{name}` is in several indexes{HINT}specify one of: {}",
-                names.join(", ")
-            ))),
+            Some(_) => Err(RegistryError::Index(
+                diagnostic!("plugin `{name}` is in several indexes")
+                    .hint(text!("specify one of: {}", names.join(", "))),
+            )),
             None => Err(unknown(name, &all)),
         }
     }
@@ -236,9 +237,7 @@ fn unknown(name: &str, indexes: &[PluginIndex]) -> RegistryError {
             suggest!("plugin", "index", "update")
         ),
     };
-    RegistryError::Index(compose!(
-        "plugin `{name}` not found in any index{HINT}{hint}"
-    ))
+    RegistryError::Index(diagnostic!("plugin `{name}` not found in any index").hint(&hint))
 }
 
 impl PluginIndex {
@@ -297,7 +296,7 @@ impl PluginIndex {
         };
         let refuse = |why: &str| RegistryError::Content {
             what: path().display().to_string(),
-            why: why.to_owned(),
+            why: why.to_owned().into(),
         };
         let entry: IndexEntry =
             toml::from_slice(&bytes).map_err(|fault| refuse(fault.message()))?;
@@ -324,7 +323,7 @@ impl PluginIndex {
         self.read(&file, most)?
             .ok_or_else(|| RegistryError::Content {
                 what: self.path.display().to_string(),
-                why: format!("the version has no `source`, and {file} is missing"),
+                why: diagnostic!("the version has no `source`, and {file} is missing"),
             })
     }
 
@@ -380,11 +379,10 @@ impl IndexEntry {
                 .iter()
                 .map(|listed| listed.version.as_str())
                 .collect();
-            RegistryError::Index(compose!(
-                "version `{}` not found{HINT}available versions: {}",
-                wanted.unwrap_or_default(),
-                known.join(", ")
-            ))
+            RegistryError::Index(
+                diagnostic!("version `{}` not found", wanted.unwrap_or_default())
+                    .hint(text!("available versions: {}", known.join(", "))),
+            )
         })
     }
 }
@@ -398,15 +396,16 @@ fn git(words: &[&OsStr]) -> Result<String, RegistryError> {
     }
     let output = command.args(words).stdin(Stdio::null()).output();
     let output = output.map_err(|fault| {
-        RegistryError::Index(compose!(
-            "cannot run git: {fault}{HINT}install git, or add a local directory as the index"
-        ))
+        RegistryError::Index(
+            diagnostic!("cannot run git: {fault}")
+                .hint("install git, or add a local directory as the index"),
+        )
     })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
     let words = said(&String::from_utf8_lossy(&output.stderr));
-    Err(RegistryError::Index(format!("git failed{words}")))
+    Err(RegistryError::Index(diagnostic!("git failed{words}")))
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ pub mod tags;
 use std::fmt;
 
 use ::http::{HeaderMap, StatusCode};
+use chain_diagnostic::diagnostic;
 use url::Url;
 
 use self::error::RegistryError;
@@ -122,9 +123,8 @@ async fn from_index(
     reference: &IndexReference,
     http: &HttpClient,
 ) -> Result<FetchedPlugin, RegistryError> {
-    let indexes = PluginIndexes::of_user().ok_or_else(|| {
-        RegistryError::Index("cannot determine the directory for indexes".to_owned())
-    })?;
+    let indexes = PluginIndexes::of_user()
+        .ok_or_else(|| RegistryError::Index("cannot determine the directory for indexes".into()))?;
     let (index, entry) = indexes.entry(reference)?;
     let version = entry.version(reference.version.as_deref())?;
     let mut fetched = if version.source.is_empty() {
@@ -140,7 +140,7 @@ async fn from_index(
             Source::File(_) | Source::Index(_) => {
                 return Err(RegistryError::Content {
                     what: format!("index {}", index.name),
-                    why: format!("the source of {reference} is not a remote URL"),
+                    why: diagnostic!("the source of {reference} is not a remote URL"),
                 });
             }
         };
@@ -152,7 +152,7 @@ async fn from_index(
         let url = Url::parse(&version.signature).ok().filter(is_web);
         let url = url.ok_or_else(|| RegistryError::Content {
             what: format!("index {}", index.name),
-            why: format!("the signature of {reference} is not an HTTP or HTTPS URL"),
+            why: diagnostic!("the signature of {reference} is not an HTTP or HTTPS URL"),
         })?;
         fetched.signature = SignaturePlace::Url(url);
     }
@@ -161,7 +161,7 @@ async fn from_index(
     if fetched.plugin.name() != reference.name {
         return Err(RegistryError::Content {
             what: format!("index {}", index.name),
-            why: format!(
+            why: diagnostic!(
                 "{what} points to a plugin named `{}`",
                 fetched.plugin.name()
             ),

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{Diagnostic, diagnostic};
 use docker_credential::{CredentialRetrievalError, DockerCredential, get_credential_from_reader};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -66,7 +66,7 @@ fn find_in(path: &Path, registry: &str) -> Result<Option<Login>, RegistryError> 
     let invalid = |why: String| RegistryError::Login {
         what: path.display().to_string(),
         registry: registry.to_owned(),
-        why,
+        why: why.into(),
     };
     let bytes = match std::fs::read(path) {
         Ok(bytes) => bytes,
@@ -111,13 +111,13 @@ fn from_entry(mut entry: Map<String, Value>) -> Result<Option<Login>, Credential
 
 /// Runs `docker-credential-HELPER get`.
 fn from_helper(helper: &str, registry: &str) -> Result<Option<Login>, RegistryError> {
-    let failed = |why: &str| RegistryError::Login {
+    let failed = |why: Diagnostic| RegistryError::Login {
         what: format!("docker-credential-{helper}"),
         registry: registry.to_owned(),
-        why: why.to_owned(),
+        why,
     };
     if helper.contains(['/', '\\']) {
-        return Err(failed("invalid credential helper name"));
+        return Err(failed("invalid credential helper name".into()));
     }
     let server = docker_hub::login_server(registry);
     retrieve(&json!({"credsStore": helper}), server).or_else(|error| match error {
@@ -126,14 +126,14 @@ fn from_helper(helper: &str, registry: &str) -> Result<Option<Login>, RegistryEr
             if stdout.contains("credentials not found") {
                 return Ok(None);
             }
-            Err(failed(&format!("the helper failed{}", said(&stdout))))
+            Err(failed(diagnostic!("the helper failed{}", said(&stdout))))
         }
         CredentialRetrievalError::MalformedHelperResponse => Err(failed(
-            "invalid response: expected JSON with Username and Secret",
+            "invalid response: expected JSON with Username and Secret".into(),
         )),
-        _ => Err(failed(
-            &compose!("cannot run the helper{HINT}install the helper in PATH, or remove it from Docker's config.json"),
-        )),
+        _ => Err(failed(diagnostic!("cannot run the helper").hint(
+            "install the helper in PATH, or remove it from Docker's config.json",
+        ))),
     })
 }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{diagnostic, text};
 use http::header::{ACCEPT, CONTENT_TYPE, LOCATION};
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use serde::{Deserialize, Serialize};
@@ -100,7 +100,10 @@ pub async fn pull(
     check_digest(&what, &digest, reference.digest.as_deref())?;
     let layer = match serde_json::from_slice::<ImageIndex>(&bytes) {
         Ok(index) => index.plugin_layer(&mut session).await?,
-        Err(_) => layer(&bytes).map_err(|why| RegistryError::Content { what, why })?,
+        Err(_) => layer(&bytes).map_err(|why| RegistryError::Content {
+            what,
+            why: why.into(),
+        })?,
     };
 
     let what = format!("the component of {reference}");
@@ -212,7 +215,7 @@ pub async fn push(
     let mut session = Session::open(http, reference, "pull,push").await?;
     let content = |fault: serde_json::Error| RegistryError::Content {
         what: plugin.name().to_owned(),
-        why: fault.to_string(),
+        why: fault.to_string().into(),
     };
     let config = serde_json::to_vec(&config(plugin, interfaces)).map_err(content)?;
     let manifest = manifest(plugin, &config, component);
@@ -221,17 +224,20 @@ pub async fn push(
         let (what, own) = (reference.to_string(), &plugin.descriptor.version);
         // A tag cannot contain `+`, so registries spell build metadata with `_`.
         if version != own.replace('+', "_") {
-            return Err(RegistryError::Index(compose!(
-                "cannot push version {own} as {what}{HINT}use the tag {own}, or change the version of the plugin"
-            )));
+            return Err(RegistryError::Index(
+                diagnostic!("cannot push version {own} as {what}").hint(text!(
+                    "use the tag {own}, or change the version of the plugin"
+                )),
+            ));
         }
         let existing = read_manifest_at(&mut session, &what, reference.version()).await?;
         if existing
             .is_some_and(|existing| !String::from_utf8_lossy(&existing).contains(&plugin.digest))
         {
-            return Err(RegistryError::Index(compose!(
-                "{what} already holds another build{HINT}increase the version of the plugin"
-            )));
+            return Err(RegistryError::Index(
+                diagnostic!("{what} already holds another build")
+                    .hint("increase the version of the plugin"),
+            ));
         }
     }
     upload(&mut session, component).await?;
@@ -319,7 +325,7 @@ async fn upload(session: &mut Session<'_>, bytes: &[u8]) -> Result<(), RegistryE
     let place = place.and_then(|location| location.to_str().ok());
     let place = place.ok_or_else(|| RegistryError::Content {
         what: session.reference.registry.clone(),
-        why: "the registry returned no upload location".to_owned(),
+        why: "the registry returned no upload location".into(),
     })?;
     let mut place = session.url(place)?;
     place.query_pairs_mut().append_pair("digest", &digest);

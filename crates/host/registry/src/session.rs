@@ -6,6 +6,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use chain_diagnostic::diagnostic;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use reqwest::Response;
@@ -78,7 +79,7 @@ impl<'c> Session<'c> {
             .join(path)
             .map_err(|error| RegistryError::Content {
                 what: self.reference.registry.clone(),
-                why: format!("invalid URL `{path}`: {error}"),
+                why: diagnostic!("invalid URL `{path}`: {error}"),
             })
     }
 
@@ -161,7 +162,7 @@ impl<'c> Session<'c> {
         let mut authorization =
             HeaderValue::from_str(&authorization).map_err(|_| RegistryError::Content {
                 what: self.reference.registry.clone(),
-                why: "the token contains invalid characters".to_owned(),
+                why: "the token contains invalid characters".into(),
             })?;
         authorization.set_sensitive(true);
         Ok(authorization)
@@ -176,7 +177,7 @@ impl<'c> Session<'c> {
         let what = format!("the token service of {}", self.reference.registry);
         let refuse = |why: &str| RegistryError::Content {
             what: what.clone(),
-            why: why.to_owned(),
+            why: why.to_owned().into(),
         };
         let realm = challenge.parameters.get("realm");
         let realm = realm.and_then(|realm| Url::parse(realm).ok());

@@ -37,7 +37,7 @@ pub async fn newest(
     );
     let invalid = |why: String| RegistryError::Content {
         what: what.clone(),
-        why,
+        why: why.into(),
     };
     let mut session = Session::open(http, reference, "pull").await?;
     let mut url = session.url("tags/list")?;

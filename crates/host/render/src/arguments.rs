@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
+use chain_diagnostic::{AsHints, Diagnostic, Suggestion, Text, text};
 use chain_model::object::{list, text};
 use chain_plugin_sdk::container::INVALID_SETTING;
-use chain_process::suggestion::Suggestion;
-use chain_process::text::{HINT, compose};
-use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -209,24 +209,14 @@ impl Conflict<'_> {
     }
 }
 
-fn warning(source: &str, message: String, hint: String) -> (String, Diagnostic) {
-    let note = Diagnostic {
-        severity: Severity::Warning,
-        code: "reserved-argument".to_owned(),
-        path: String::new(),
-        message,
-        hint: Some(hint),
-    };
+fn warning(source: &str, message: String, hint: impl AsHints) -> (String, Note) {
+    let note = Note::warning("reserved-argument", message).hint(hint);
     (source.to_owned(), note)
 }
 
 /// Builds a diagnostic about an invalid setting. The host later merges it with the plugin's own diagnostics, so that one error lists
 /// all invalid settings.
-fn invalid_setting(
-    service: &ResolvedService,
-    message: String,
-    hint: String,
-) -> (String, Diagnostic) {
+fn invalid_setting(service: &ResolvedService, message: String, hint: String) -> (String, Note) {
     let (plugin, mut note) = warning(service.plugin.name(), message, hint);
     INVALID_SETTING.clone_into(&mut note.code);
     (plugin, note)
@@ -237,7 +227,7 @@ fn of_variables(
     service: &ResolvedService,
     rules: &BTreeMap<String, Rule>,
     options: &Value,
-) -> Vec<(String, Diagnostic)> {
+) -> Vec<(String, Note)> {
     let notes = service.env.iter().filter_map(|variable| {
         let name = text(variable, &["name"]);
         let flag = conventional_flag(service, name)?;
@@ -263,7 +253,7 @@ pub(crate) fn check(
     resolved: &Resolved,
     stored: Option<&Value>,
     subjects: &[Subject],
-) -> Result<Vec<(String, Diagnostic)>, ChainUpdateError> {
+) -> Result<Vec<(String, Note)>, ChainUpdateError> {
     let (patches, stored) = (json!(resolved.spec.patches), stored.unwrap_or(&Value::Null));
     let replacements = objects_with(&patches, "args");
     let patched_before = objects_with(stored.get("patches").unwrap_or(&Value::Null), "args");
@@ -313,14 +303,17 @@ pub(crate) fn check(
             });
             let all = of_option.into_iter().map(|conflict| (conflict, Some(name)));
             for (conflict, option) in all.chain(of_patches.map(|conflict| (conflict, None))) {
-                let (message, mut hint) = conflict.describe(service, option, name);
+                let (message, hint) = conflict.describe(service, option, name);
                 if !conflict.is_stored && is_collected && option.is_some() {
                     warnings.push(invalid_setting(service, message, hint));
                     continue;
                 }
                 if !conflict.is_stored {
-                    return Err(ChainUpdateError::Fixed { message, hint });
+                    return Err(ChainUpdateError::Fixed(
+                        Diagnostic::from(message).hint(hint),
+                    ));
                 }
+                let mut hints = vec![Text::from(hint)];
                 if let Some(node) = node.filter(|_| conflict.rule.ledger) {
                     let cluster = resolved.spec.clusters.get(&node.cluster);
                     let context = cluster.map_or("", |cluster| &cluster.context);
@@ -330,9 +323,9 @@ pub(crate) fn check(
                         conflict.rule,
                         conflict.value,
                     );
-                    hint = ledger.steps(node, context);
+                    hints = ledger.steps(node, context);
                 }
-                warnings.push(warning(service.plugin.name(), message, hint));
+                warnings.push(warning(service.plugin.name(), message, hints));
             }
         }
     }
@@ -404,13 +397,13 @@ impl MisplacedLedger {
 
     /// Returns instructions for moving the ledger to the pod's volume. The example commands in the instructions target `node`. `context` is
     /// the kubeconfig context of the node's cluster.
-    pub fn steps(&self, node: &Subject, context: &str) -> String {
+    pub fn steps(&self, node: &Subject, context: &str) -> Vec<Text> {
         let cause = if self.path.is_some() {
             &self.flag
         } else {
             "the patch of `args`"
         };
-        let resync = format!(
+        let resync = text!(
             "to move the ledger, remove {cause} from the chain's settings, and apply them; the nodes restart one at a time, and \
              each downloads the blocks from the others"
         );
@@ -426,7 +419,7 @@ impl MisplacedLedger {
             .zip(path)
             .filter(|(_, path)| !Path::new(path).starts_with(&self.intended))
         else {
-            return resync;
+            return vec![resync];
         };
         let copy = Suggestion::kubectl([
             "exec",
@@ -440,11 +433,15 @@ impl MisplacedLedger {
             path,
             &self.intended,
         ]);
-        compose!(
-            "{resync}{HINT}if the chain has only one node, or began with only one voter, first stop your applications and copy \
-             that node's ledger to its volume: {}{HINT}the copy cannot be verified, so then apply with --allow-data-loss",
-            copy.in_context(context).in_namespace(&node.namespace)
-        )
+        vec![
+            resync,
+            text!(
+                "if the chain has only one node, or began with only one voter, first stop your applications and copy \
+             that node's ledger to its volume: {}",
+                copy.in_context(context).in_namespace(&node.namespace)
+            ),
+            text!("the copy cannot be verified, so then apply with --allow-data-loss"),
+        ]
     }
 }
 

@@ -6,10 +6,10 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use chain_process::text::{self, HINT};
+use chain_diagnostic::Diagnose;
 use chain_runtime::PluginError;
 use chain_runtime::contract::{
-    Configured, Content, Diagnostic, Place, Provisioned, Ref, Rendered, Source, Subject, Target,
+    Configured, Content, Place, Provisioned, Ref, Rendered, Source, Subject, Target,
 };
 
 use crate::resolve::ResolvedService;
@@ -29,11 +29,9 @@ pub struct Budget {
 }
 
 /// The budget is used up.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "rendering the chain needs more than {} GiB of memory{HINT}use fewer nodes, or smaller files",
-    MAX_BYTES >> 30
-)]
+#[derive(Debug, thiserror::Error, Diagnose)]
+#[error("rendering the chain needs more than {} GiB of memory", MAX_BYTES >> 30)]
+#[hint("use fewer nodes, or smaller files")]
 pub struct Exceeded;
 
 impl Default for Budget {
@@ -71,7 +69,7 @@ impl Budget {
             .map_err(|exceeded| PluginError::Refused {
                 plugin: service.plugin.name().to_owned(),
                 what: format!("{subject:.100}"),
-                why: text::to_string(&exceeded),
+                why: exceeded.diagnose(),
             })
     }
 
@@ -121,7 +119,7 @@ impl<T: Held> Held for Vec<T> {
     }
 }
 
-impl Held for Diagnostic {
+impl Held for chain_runtime::contract::Diagnostic {
     fn bytes(&self) -> usize {
         let hint = self.hint.as_deref().unwrap_or_default();
         entry(&[&self.code, &self.path, &self.message, hint])

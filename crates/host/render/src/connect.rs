@@ -10,6 +10,7 @@ pub mod variables;
 
 use std::path::Path;
 
+use chain_diagnostic::Diagnose;
 use chain_plugin_sdk::connect::{Answer, Arguments};
 use serde_json::json;
 
@@ -41,7 +42,7 @@ pub struct Described {
 }
 
 /// Why a chain's connection settings are not available.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum ConnectError {
     #[error(
@@ -163,7 +164,7 @@ pub async fn describe_for<S: Store>(
         validate::check(&all.answer, &scope.topology.subjects).map_err(invalid)?;
         let notes = report.notes.into_iter();
         all.notes
-            .extend(notes.map(|note| (plugin.to_owned(), note)));
+            .extend(notes.map(|note| (plugin.to_owned(), note.into())));
     }
     resolve_paths(&mut all.answer, &arguments.dir);
     Ok(all)

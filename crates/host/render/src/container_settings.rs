@@ -4,10 +4,11 @@ mod rules;
 
 use std::collections::BTreeSet;
 
+use chain_diagnostic::{Diagnostic, Text, diagnostic, indented, suggest, text};
 use chain_model::object::{list, text};
 use chain_model::spec::env;
-use chain_process::text::{HINT, LINE, Text, compose};
-use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 use serde_json::Value;
 
 use self::rules::Rule;
@@ -23,7 +24,7 @@ struct Problem {
     /// The name of the variable or key.
     setting: String,
     message: String,
-    hint: String,
+    hints: Vec<Text>,
     /// Whether the problem is only a warning, for example because the stored spec already has the setting.
     is_warning: bool,
 }
@@ -54,7 +55,7 @@ pub(crate) fn check(
     with_pods: &BTreeSet<String>,
     subjects: &[Subject],
     objects: &[Finished],
-) -> Result<Vec<(String, Diagnostic)>, ChainUpdateError> {
+) -> Result<Vec<(String, Note)>, ChainUpdateError> {
     let (mut warnings, mut errors) = (Vec::new(), Vec::<Problem>::new());
     let stored = stored.unwrap_or(&Value::Null);
     let of_nodes = resolved.overrides.iter();
@@ -66,13 +67,13 @@ pub(crate) fn check(
     {
         let mut names = service.env.iter().flat_map(env::references);
         if let Some((_, name)) = names.find(|(_, name)| crate::shape::is_vault_name(name)) {
-            return Err(ChainUpdateError::Fixed {
-                message: format!(
+            return Err(ChainUpdateError::Fixed(
+                diagnostic!(
                     "`env` of {} refers to {name}, which stores the keys of a chain",
                     service.instance
-                ),
-                hint: "create a Secret of your own for the variable".to_owned(),
-            });
+                )
+                .hint("create a Secret of your own for the variable"),
+            ));
         }
         // Skip a plugin that declares a container but has no pods yet. Its pods may appear later, for example with the first chaincode.
         let is_known =
@@ -90,13 +91,7 @@ pub(crate) fn check(
         };
         for problem in problems {
             if problem.is_warning {
-                let note = Diagnostic {
-                    severity: Severity::Warning,
-                    code: "unused".to_owned(),
-                    path: String::new(),
-                    message: problem.message,
-                    hint: Some(problem.hint),
-                };
+                let note = Note::warning("unused", problem.message).hint(problem.hints);
                 warnings.push((service.plugin.name().to_owned(), note));
             } else if errors.iter().all(|other| other.message != problem.message) {
                 errors.push(problem);
@@ -110,21 +105,19 @@ pub(crate) fn check(
 fn refusal(problems: &[Problem]) -> Option<ChainUpdateError> {
     let message = match problems {
         [] => return None,
-        [only] => only.message.clone(),
+        [only] => Diagnostic::from(&only.message),
         _ => {
             let names: Vec<&str> = problems.iter().map(|problem| &*problem.setting).collect();
             let lines: Vec<&str> = problems.iter().map(|problem| &*problem.message).collect();
             let (count, names) = (names.len(), names.join(", "));
-            let lines = LINE.before_each("  ", lines);
-            compose!("{count} settings cannot be used: {names}{lines}")
+            let lines = indented(lines);
+            diagnostic!("{count} settings cannot be used: {names}{lines}")
         }
     };
-    let mut seen = BTreeSet::new();
-    let hints = problems
+    let hinted = problems
         .iter()
-        .flat_map(|problem| Text::hints_in(&problem.hint));
-    let hint = HINT.join(hints.filter(|hint| seen.insert(hint.to_string())));
-    Some(ChainUpdateError::Fixed { message, hint })
+        .fold(message, |message, problem| message.hint(&problem.hints));
+    Some(ChainUpdateError::Fixed(hinted))
 }
 
 fn is_stored(stored: &Value, variable: &Value) -> bool {
@@ -168,10 +161,10 @@ fn of_unused_node(
             message: format!(
                 "{name} in `env` of {node} has no effect, because stack `{stack}` does not use `nodes`"
             ),
-            hint: format!(
+            hints: vec![text!(
                 "to set a variable of one node, add this to `spec.patches` instead: {}",
                 patch(service, &target, name)
-            ),
+            )],
             is_warning: is_stored(stored, variable),
         }
     };
@@ -206,34 +199,37 @@ fn problems(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> 
             message: format!(
                 "`{key}` of {name} reaches no pod, because plugin `{plugin}` has no main container"
             ),
-            hint: format!("remove `{key}` from {name}"),
+            hints: vec![text!("remove `{key}` from {name}")],
             is_warning: variables.iter().all(|variable| is_stored(stored, variable))
                 && (resources.is_null()
                     || before.any(|owner| owner.get("resources") == Some(resources))),
         }];
     };
-    let find_option = format!(
+    let find_option = text!(
         "to see whether an option has this effect, run: {}",
-        chain_process::suggest!("plugin", "info", plugin)
+        suggest!("plugin", "info", plugin)
     );
     let problem = |variable: &Value| {
         let (variable_name, rule) = (text(variable, &["name"]), Rule::of(service, variable));
         let mut is_warning = is_stored(stored, variable);
         let container =
             containers().find(|(_, container)| list(container, &["env"]).contains(variable));
-        let (effect, hint) = match (container, rule.objection(service, variable)) {
+        let (effect, hints) = match (container, rule.objection(service, variable)) {
             (_, Some(reason)) => (
                 format!("would break the node: {reason}"),
-                format!("remove {variable_name} from `env`"),
+                vec![text!("remove {variable_name} from `env`")],
             ),
             (None, _) => (
                 format!(
                     "would replace a variable that plugin `{plugin}` sets, by itself or from another setting"
                 ),
-                compose!(
-                    "remove the variable from `env`; {find_option}{HINT}to replace the variable at your own risk, add this to `spec.patches`: {}",
-                    patch(service, &format!("kind: {kind}"), "NAME")
-                ),
+                vec![
+                    text!("remove the variable from `env`; {find_option}"),
+                    text!(
+                        "to replace the variable at your own risk, add this to `spec.patches`: {}",
+                        patch(service, &format!("kind: {kind}"), "NAME")
+                    ),
+                ],
             ),
             (Some((_, container)), _) => {
                 if let Some(path) = rule.missing_path(variable, &container) {
@@ -243,9 +239,9 @@ fn problems(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> 
                         format!(
                             "names {path}, which nothing mounts; the node cannot start unless its image has this path"
                         ),
-                        format!(
+                        vec![text!(
                             "remove {variable_name} from `env`, or mount the path with a patch"
-                        ),
+                        )],
                     )
                 } else {
                     let flag =
@@ -254,7 +250,7 @@ fn problems(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> 
                         format!(
                             "would replace the argument {flag} that plugin `{plugin}` depends on"
                         ),
-                        format!("remove the variable from `env`; {find_option}"),
+                        vec![text!("remove the variable from `env`; {find_option}")],
                     )
                 }
             }
@@ -262,8 +258,10 @@ fn problems(service: &ResolvedService, stored: &Value, objects: &[Finished]) -> 
         Some(Problem {
             setting: variable_name.to_owned(),
             message: format!("{variable_name} in `env` of {name} {effect}"),
-            hint: rule.option.map_or(hint, |option| {
-                format!("remove {variable_name} from `env`, and use the option `{option}`")
+            hints: rule.option.map_or(hints, |option| {
+                vec![text!(
+                    "remove {variable_name} from `env`, and use the option `{option}`"
+                )]
             }),
             is_warning,
         })

@@ -13,7 +13,6 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use chain_plugin_sdk::descriptor::{Format, Phase};
-use chain_process::text::HINT;
 use serde_json::Value;
 
 use super::expand::topology;
@@ -21,19 +20,21 @@ use super::resolve::Resolved;
 use super::restore_state::restore_facts;
 use super::run_state::{RunState, ServiceView};
 use super::secrets::Consents;
+use chain_diagnostic::{Diagnose, suggest};
 use chain_model::spec::{ChainFile, ChainSpec};
 use chain_model::spec::{LoadedSpec, RawFile, SpecError};
 use chain_model::state::bundle::{self, Bundle};
-use chain_process::suggestion::suggest;
-use chain_runtime::contract::{Blob, Diagnostic, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::{Blob, Subject};
 use chain_runtime::sandbox::EmptyView;
 use chain_runtime::{Catalog, PluginError, Runtime, Sandbox, SharedPlugin};
 
 /// An error from reading or writing another tool's file.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum ConvertError {
     /// No plugin reads the format.
-    #[error("{file}: no plugin reads the format `{format}`{}{HINT}pass a plugin's .wasm file with --stack, or list the available plugins: {}", shown(.known), suggest!("plugin", "list"))]
+    #[error("{file}: no plugin reads the format `{format}`{}", shown(.known))]
+    #[hint("pass a plugin's .wasm file with --stack, or list the available plugins: {}", suggest!("plugin", "list"))]
     Unknown {
         /// The file's path.
         file: String,
@@ -97,7 +98,7 @@ pub struct Converted {
     /// A chain or a bundle.
     pub made: ConvertedFile,
     /// The plugin's notes, such as warnings about ignored keys.
-    pub notes: Vec<Diagnostic>,
+    pub notes: Vec<Note>,
     /// The name of the plugin that converted the file.
     pub plugin: String,
 }
@@ -229,7 +230,7 @@ pub fn convert(
     }
     let converted = Converted {
         made,
-        notes,
+        notes: notes.into_iter().map(Into::into).collect(),
         plugin: plugin.name().to_owned(),
     };
     Ok((converted, partial == Some(Value::Bool(true))))

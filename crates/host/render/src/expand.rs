@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use chain_diagnostic::{Diagnostic, diagnostic};
 use chain_plugin_sdk::folder;
 use chain_plugin_sdk::repair::{DISCARD_DATA, DISCARD_TAIL, START_NODE, STOP_NODE};
 use chain_plugin_sdk::spec::{ExpandSpec, ForeignSpec, NodeSpec, ServiceSpec};
-use chain_process::text::{HINT, compose};
 use serde_json::{Value, json};
 
 use super::cluster_addresses;
@@ -208,7 +208,7 @@ fn check(
     head: Option<&Head>,
     subjects: &[Subject],
 ) -> Result<(), PluginError> {
-    let refuse = |subject: &Subject, why: String| PluginError::Refused {
+    let refuse = |subject: &Subject, why: Diagnostic| PluginError::Refused {
         plugin: resolved.stack.plugin.name().to_owned(),
         what: format!("subject `{}`", subject.id),
         why,
@@ -230,32 +230,32 @@ fn check(
     let mut ordinals: BTreeMap<(&str, u32), &str> = BTreeMap::new();
     for subject in subjects {
         if let Some(why) = invalid_place(resolved, head, subject) {
-            return Err(refuse(subject, why));
+            return Err(refuse(subject, why.into()));
         }
         if !seen.insert(subject.id.as_str()) {
-            return Err(refuse(subject, "its ID is not unique".to_owned()));
+            return Err(refuse(subject, "its ID is not unique".into()));
         }
         if !kinds.contains(subject.kind.as_str()) {
             return Err(refuse(
                 subject,
-                format!("its kind `{}` is not declared", subject.kind),
+                diagnostic!("its kind `{}` is not declared", subject.kind),
             ));
         }
         match &subject.parent {
             None if subject.kind == "chain" => {}
-            None => return Err(refuse(subject, "it has no parent".to_owned())),
+            None => return Err(refuse(subject, "it has no parent".into())),
             Some(parent) if ids.contains(parent.as_str()) => {}
             Some(parent) => {
                 return Err(refuse(
                     subject,
-                    format!("its parent `{parent}` does not exist"),
+                    diagnostic!("its parent `{parent}` does not exist"),
                 ));
             }
         }
         if let Some(other) = ordinals.insert((&subject.kind, subject.ordinal), &subject.id) {
             return Err(refuse(
                 subject,
-                format!(
+                diagnostic!(
                     "its ordinal {} is already used by `{other}`",
                     subject.ordinal
                 ),
@@ -270,7 +270,7 @@ fn check(
         if !relative(&subject.folder) {
             return Err(refuse(
                 subject,
-                format!(
+                diagnostic!(
                     "its folder `{}` is not a normalized relative path",
                     subject.folder
                 ),
@@ -282,7 +282,7 @@ fn check(
         {
             return Err(refuse(
                 subject,
-                format!(
+                diagnostic!(
                     "its folder `{}` is already used by `{other}`",
                     subject.folder
                 ),
@@ -295,7 +295,7 @@ fn check(
             if let Some(why) = invalid_label(name, 52) {
                 return Err(refuse(
                     subject,
-                    format!("its workload name `{workload}` is invalid: {why}"),
+                    diagnostic!("its workload name `{workload}` is invalid: {why}"),
                 ));
             }
         }
@@ -303,7 +303,7 @@ fn check(
             if let Some(why) = invalid_label(&endpoint.service, 63) {
                 return Err(refuse(
                     subject,
-                    format!("its Service name `{}` is invalid: {why}", endpoint.service),
+                    diagnostic!("its Service name `{}` is invalid: {why}", endpoint.service),
                 ));
             }
         }
@@ -314,17 +314,20 @@ fn check(
             {
                 return Err(refuse(
                     subject,
-                    "its kind, ordinal or creation time differs from the stored state".to_owned(),
+                    "its kind, ordinal or creation time differs from the stored state".into(),
                 ));
             }
             if old.namespace != subject.namespace || old.cluster != subject.cluster {
                 return Err(refuse(
                     subject,
-                    compose!(
-                        "it is in {} and cannot move to {}{HINT}keys and volumes cannot be moved; restore the previous location, or \
-                         create a chain with another name in the new location",
+                    diagnostic!(
+                        "it is in {} and cannot move to {}",
                         old.location(),
                         site_of(subject)
+                    )
+                    .hint(
+                        "keys and volumes cannot be moved; restore the previous location, or \
+                         create a chain with another name in the new location",
                     ),
                 ));
             }
@@ -333,7 +336,7 @@ fn check(
         {
             return Err(refuse(
                 subject,
-                format!(
+                diagnostic!(
                     "its ordinal {} was used by an earlier subject",
                     subject.ordinal
                 ),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use chain_diagnostic::diagnostic;
 use serde_json::Value;
 
 use super::options::validator;
@@ -31,7 +32,7 @@ pub fn check(
         let validator = validator(schema).map_err(|fault| PluginError::Refused {
             plugin: stack.name().to_owned(),
             what: format!("a facts schema for role `{role}` and kind {kind}"),
-            why: fault.to_string(),
+            why: fault.to_string().into(),
         })?;
         Ok(((role, kind), validator))
     });
@@ -64,7 +65,7 @@ pub fn check(
                     plugin: plugin
                         .map_or_else(|| key.clone(), |service| service.plugin.name().to_owned()),
                     what: format!("facts about {subject}"),
-                    why: format!(
+                    why: diagnostic!(
                         "{place}{fault} (schema of stack `{}`)",
                         stack.descriptor.stack
                     ),

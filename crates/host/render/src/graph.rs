@@ -3,8 +3,8 @@
 //! The order of a stack's roles affects only the order of containers and help text. Independent services run in parallel. A cycle is an
 //! error that names the plugins involved.
 
+use chain_diagnostic::Diagnose;
 use chain_plugin_sdk::descriptor::Phase;
-use chain_process::text::HINT;
 
 use super::resolve::{ResolvedService, STACK_ROLE};
 
@@ -12,7 +12,7 @@ use super::resolve::{ResolvedService, STACK_ROLE};
 pub type Task = (Phase, usize);
 
 /// An error from ordering the services.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Diagnose)]
 pub enum GraphError {
     /// The dependencies form a cycle.
     #[error("dependency cycle between plugins: {}", path.join(" -> "))]
@@ -21,9 +21,9 @@ pub enum GraphError {
         path: Vec<String>,
     },
     /// A plugin needs a role that has no plugin in this chain.
-    #[error(
-        "plugin {plugin} needs role `{role}` in {phase}, but no service fills that role\
-         {HINT}choose a plugin with `--{role} PLUGIN` or `spec.services.{role}`; to list the plugins, run: kubectl chain plugin list"
+    #[error("plugin {plugin} needs role `{role}` in {phase}, but no service fills that role")]
+    #[hint(
+        "choose a plugin with `--{role} PLUGIN` or `spec.services.{role}`; to list the plugins, run: kubectl chain plugin list"
     )]
     Missing {
         /// The plugin that needs the role.

@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
+use chain_diagnostic::Diagnose;
 use chain_model::spec::text::decode;
 use chain_model::state::store::digest_of;
 use chain_model::state::{Head, ItemAddress, PublicData, Store, StoreError};
@@ -56,7 +57,7 @@ impl std::fmt::Debug for PackedFolder {
 }
 
 /// Why a folder cannot be packed. Names are relative to the folder.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub(crate) enum PackError {
     #[error(transparent)]
     Io(#[from] io::Error),

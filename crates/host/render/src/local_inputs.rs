@@ -7,14 +7,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_diagnostic::suggestion::quote;
+use chain_diagnostic::{diagnostic, text};
 use chain_model::object::list;
 use chain_model::spec::{ChainSpec, LoadedSpec, LocalInput, env};
 use chain_model::state::store::digest_of;
 use chain_model::state::{Head, Revision};
 use chain_plugin_sdk::folder::KindPaths;
-use chain_process::suggestion::quote;
+use chain_runtime::Note;
 use chain_runtime::Plugin;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::contract::Severity;
 use plugin_yaml::json_pointer::escape;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -296,7 +298,7 @@ pub(crate) fn check(
     resolved: &Resolved,
     (head, last): (&Head, Option<&Revision>),
     granted: &BTreeMap<String, BTreeSet<String>>,
-) -> Result<Vec<(String, Diagnostic)>, ChainUpdateError> {
+) -> Result<Vec<(String, Note)>, ChainUpdateError> {
     let inputs = resolved.spec.local_inputs();
     let history: Option<History> = head.parsed_mark("chain", MARK);
     let last = last.filter(|_| !inputs.is_empty());
@@ -359,20 +361,17 @@ pub(crate) fn check(
             } else {
                 "comes from a plugin"
             };
-            return Err(ChainUpdateError::Fixed {
-                message: format!(
+            return Err(ChainUpdateError::Fixed(diagnostic!(
                     "plugin {plugin} would receive your {what} {source}, but `{key}` {origin}"
-                ),
-                hint: format!(
+                ).hint(text!(
                     "remove `{key}` from the chain file, or to let the plugin read the {what}, add: --grant {}",
                     quote(&format!("{plugin}={permission}"))
-                ),
-            });
+                ))));
         }
         let effect = format!("receives your {what} {source}, from `{key}`");
         let (plugin, mut note) = undeclared::warning(&service.plugin, permission, &effect);
         if is_accepted || !kind.is_empty() {
-            (note.severity, note.hint) = (Severity::Info, None);
+            (note.severity, note.hints) = (Severity::Info, Vec::new());
             "local-input".clone_into(&mut note.code);
         }
         notes.push((plugin, note));

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use chain_model::object::get;
 use chain_model::spec::names::quantity;
 use chain_plugin_sdk::container::{INVALID_SETTING, KEYWORD};
+use chain_runtime::Note;
 use chain_runtime::PluginError;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::contract::Severity;
 use serde_json::{Value, json};
 
 use crate::arguments::{self, objects_with};
@@ -64,11 +65,11 @@ pub(crate) fn refuse_invalid(
         let notes = outcome.notes.iter().filter(|(source, note)| {
             source == plugin && note.code == INVALID_SETTING && seen.insert(&note.message)
         });
-        let errors = notes.map(|(_, note)| Diagnostic {
+        let errors = notes.map(|(_, note)| Note {
             severity: Severity::Error,
             ..note.clone()
         });
-        let diagnostics: Vec<Diagnostic> = errors.collect();
+        let diagnostics: Vec<Note> = errors.collect();
         let is_stored = |stored| settings(spec, service).is_subset(&settings(stored, service));
         if !diagnostics.is_empty() && !stored.is_some_and(is_stored) {
             return Err(PluginError::Diagnosed {

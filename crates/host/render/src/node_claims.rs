@@ -6,9 +6,11 @@
 
 use std::collections::BTreeMap;
 
+use chain_diagnostic::Diagnostic;
 use chain_model::reasons;
 use chain_model::spec::ChainSpec;
-use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 
 use crate::chain_update::ChainUpdateError;
 use crate::manifest::input::{ChainLayout, Storage};
@@ -44,7 +46,7 @@ pub(crate) fn add_to_layout(layout: &mut ChainLayout, spec: &ChainSpec) {
 pub(crate) fn check(
     resolved: &Resolved,
     subjects: &[Subject],
-) -> Result<Vec<(String, Diagnostic)>, ChainUpdateError> {
+) -> Result<Vec<(String, Note)>, ChainUpdateError> {
     let spec = &resolved.spec;
     let mut unused = spec.node_claims.clone();
     let mut users = BTreeMap::new();
@@ -94,18 +96,20 @@ pub(crate) fn check(
         };
         let hint =
             "name one PVC for each node; to share a PVC, use `storage.claim` instead".to_owned();
-        return Err(ChainUpdateError::Fixed { message, hint });
+        return Err(ChainUpdateError::Fixed(
+            Diagnostic::from(message).hint(hint),
+        ));
     }
     let names: Vec<&str> = unused.keys().map(String::as_str).collect();
-    let note = (!names.is_empty()).then(|| Diagnostic {
-        severity: Severity::Warning,
-        code: "unused".to_owned(),
-        path: String::new(),
-        message: format!(
-            "`nodeClaims` names {}, but the chain has no such node",
-            reasons::list(&names)
-        ),
-        hint: Some("remove the entry, or correct the name".to_owned()),
+    let note = (!names.is_empty()).then(|| {
+        Note::warning(
+            "unused",
+            format!(
+                "`nodeClaims` names {}, but the chain has no such node",
+                reasons::list(&names)
+            ),
+        )
+        .hint("remove the entry, or correct the name")
     });
     let stack = resolved.stack.plugin.name();
     Ok(Vec::from_iter(note.map(|note| (stack.to_owned(), note))))

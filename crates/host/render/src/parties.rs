@@ -11,21 +11,22 @@ use super::resolve::Resolved;
 use super::restore_state::restore_facts;
 use super::run_state::{FactConflict, RunState};
 use crate::options::private_fields::remove_from_configured;
+use chain_diagnostic::Diagnose;
 use chain_model::state::bundle::{Bundle, Party};
 use chain_model::state::{Head, PublicData, SubjectRecord};
-use chain_process::text::HINT;
 use chain_runtime::contract::{Endpoint, Subject};
 
 /// The subject ID and kind of the chain itself.
 const CHAIN: &str = "chain";
 
 /// An error from adding or removing a party.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Diagnose)]
 pub enum PartyError {
     /// The bundle belongs to a different chain, stack or release.
     #[error(
-        "the bundle of party `{party}` does not match this chain: {field} is `{theirs}`, expected `{ours}`{HINT}{hint}"
+        "the bundle of party `{party}` does not match this chain: {field} is `{theirs}`, expected `{ours}`"
     )]
+    #[hint(hint)]
     Differs {
         /// The party's name.
         party: String,
@@ -39,8 +40,9 @@ pub enum PartyError {
         hint: &'static str,
     },
     /// The bundle was exported from this chain.
-    #[error(
-        "the bundle of party `{party}` was exported from this chain{HINT}send this bundle to the other party, and \
+    #[error("the bundle of party `{party}` was exported from this chain")]
+    #[hint(
+        "send this bundle to the other party, and \
          use the bundle that they export"
     )]
     Own {
@@ -48,10 +50,8 @@ pub enum PartyError {
         party: String,
     },
     /// No party with this name has joined.
-    #[error(
-        "no party `{party}` has joined this chain{HINT}{}",
-        if known.is_empty() { "this chain has no other parties".to_owned() } else { format!("known parties: {}", known.join(", ")) }
-    )]
+    #[error("no party `{party}` has joined this chain")]
+    #[hint(if known.is_empty() { "this chain has no other parties".to_owned() } else { format!("known parties: {}", known.join(", ")) })]
     Unknown {
         /// The requested name.
         party: String,
@@ -59,9 +59,8 @@ pub enum PartyError {
         known: Vec<String>,
     },
     /// Another party has already joined under this name.
-    #[error(
-        "another party has already joined as `{party}`{HINT}choose a different name with --party"
-    )]
+    #[error("another party has already joined as `{party}`")]
+    #[hint("choose a different name with --party")]
     Taken {
         /// The requested name.
         party: String,

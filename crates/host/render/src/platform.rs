@@ -3,7 +3,7 @@
 use chain_model::object::get;
 use chain_model::spec::{Platform, RouteType};
 use chain_model::state::{PublicData, Revision};
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
 use serde::Deserialize as _;
 
 use crate::Resolved;
@@ -52,20 +52,18 @@ pub(crate) fn add_to_layout(layout: &mut ChainLayout, resolved: &Resolved, publi
 
 /// Returns a warning if `spec.routes` selects a route type other than Ingress, but the chain renders no route object. The warning is paired
 /// with the name of the stack plugin.
-pub(crate) fn unused_routes(
-    resolved: &Resolved,
-    objects: &[Finished],
-) -> Option<(String, Diagnostic)> {
+pub(crate) fn unused_routes(resolved: &Resolved, objects: &[Finished]) -> Option<(String, Note)> {
     let is_route = |object: &Finished| object.id().kind.ends_with("Route");
     if resolved.spec.routes.route_type() == RouteType::Ingress || objects.iter().any(is_route) {
         return None;
     }
-    let warning = Diagnostic {
-        severity: Severity::Warning,
-        code: "unused".to_owned(),
+    let warning = Note {
         path: resolved.source.place("/spec/routes").unwrap_or_default(),
-        message: "`routes` has no effect, because the chain has no Ingress to replace".to_owned(),
-        hint: Some("enable the Ingresses of the stack or of an add-on".to_owned()),
+        ..Note::warning(
+            "unused",
+            "`routes` has no effect, because the chain has no Ingress to replace",
+        )
+        .hint("enable the Ingresses of the stack or of an add-on")
     };
     Some((resolved.stack.plugin.name().to_owned(), warning))
 }

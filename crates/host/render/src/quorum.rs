@@ -12,8 +12,8 @@ mod tolerance;
 
 use std::collections::BTreeMap;
 
+use chain_diagnostic::diagnostic;
 use chain_plugin_sdk::quorum::{Arguments, Group, Groups};
-use chain_process::text::compose;
 use serde_json::json;
 
 use super::chain_hook::{HookAnswer, call};
@@ -24,7 +24,7 @@ use super::resolve::{Resolved, ResolvedService};
 use super::run::Outcome;
 use super::secrets::Consents;
 use chain_model::state::{Head, PublicData};
-use chain_runtime::contract::Diagnostic;
+use chain_runtime::Note;
 use chain_runtime::{PluginError, Runtime};
 
 pub use changes::{NodeChanges, leaving};
@@ -49,7 +49,7 @@ pub struct PluginQuorums {
     /// The voters of each consensus group.
     pub quorums: Vec<Group>,
     /// The plugins' notes, each with the plugin's name.
-    pub notes: Vec<(String, Diagnostic)>,
+    pub notes: Vec<(String, Note)>,
 }
 
 /// Calls the `quorum` hook of every plugin, and merges the results. `ready` lists the nodes that the hooks may query. If the list is empty,
@@ -112,7 +112,7 @@ pub(crate) async fn recorded_quorums(
         Err(fault) => Err(PluginError::Refused {
             plugin: resolved.stack.plugin.name().to_owned(),
             what: format!("the result of the `{QUORUM}` hook"),
-            why: compose!("{fault}"),
+            why: diagnostic!("{fault}"),
         }),
     }
 }

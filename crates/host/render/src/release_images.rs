@@ -4,12 +4,12 @@
 //! `image`, so that this key always shows the running image. Specs from 0.3.0 and earlier have both `image` and `images.CONTAINER-RELEASE`.
 //! The host converts such specs when it reads them.
 
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_model::object::text;
 use chain_model::spec::{Service, image};
 use chain_model::state::Revision;
 use chain_model::state::revision::Setting;
 use chain_plugin_sdk::descriptor::{Descriptor, Image};
-use chain_process::suggestion::suggest;
 use chain_runtime::SharedPlugin;
 use serde_json::{Value, json};
 
@@ -227,15 +227,12 @@ pub(crate) fn check(resolved: &Resolved, last: Option<&Revision>) -> Result<(), 
             } else {
                 format!("do not set the image of {name}")
             };
-            return Err(ChainUpdateError::Fixed {
-                message: format!(
+            return Err(ChainUpdateError::Fixed(diagnostic!(
                     "the image {image} of {name} belongs to an older release line than the chain's release {release}"
-                ),
-                hint: format!(
+                ).hint(text!(
                     "use an image of release {release}; for the default {}, {remedy}",
                     text(&default, &[])
-                ),
-            });
+                ))));
         }
     }
     Ok(())

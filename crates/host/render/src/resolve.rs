@@ -21,11 +21,11 @@ use self::fill_in::fill_in;
 use self::kinds::check_kinds;
 use self::resolver::Resolver;
 use super::exclusive::ChosenValues;
+use chain_diagnostic::{Diagnose, Text, diagnostic, text};
 use chain_model::spec::ascii_names::names_to_ascii;
 use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Source, SpecError};
 use chain_model::state::{ClusterRecord, PluginPin};
 use chain_plugin_sdk::descriptor::{Descriptor, Release};
-use chain_process::text::{HINT, compose};
 use chain_runtime::flags::image_flag;
 use chain_runtime::{Catalog, PluginError, SharedPlugin, is_file_name};
 
@@ -219,7 +219,7 @@ impl Resolved {
 }
 
 /// An error from resolving a spec.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum ResolveError {
     /// The spec is invalid.
     #[error(transparent)]
@@ -325,10 +325,8 @@ fn find_stack(loaded: &LoadedSpec, catalog: &mut Catalog) -> Result<SharedPlugin
     let spec = &loaded.file.spec;
     Ok(match &spec.stack {
         Some(name) if is_file_name(name) => catalog.find_for(spec, name)?,
-        Some(name) => outside::stack(name, &spec.plugins, catalog).map_err(|error| {
-            // Pass no separate hint, because the error message already ends with one.
-            loaded.refuse("/spec/stack", compose!("{error}"), None)
-        })?,
+        Some(name) => outside::stack(name, &spec.plugins, catalog)
+            .map_err(|error| loaded.refuse("/spec/stack", diagnostic!("{error}"), None))?,
         None => {
             let name = stacks(catalog).next().ok_or_else(|| {
                 loaded.refuse(
@@ -357,8 +355,9 @@ fn find_release<'a>(
     let release = stack.releases.get(name).ok_or_else(|| {
         loaded.refuse(
             "/spec/release",
-            format!("stack `{}` has no release `{name}`", stack.stack),
-            Some(release_hint(stack, name, catalog)),
+            diagnostic!("stack `{}` has no release `{name}`", stack.stack)
+                .hint(release_hint(stack, name, catalog)),
+            None,
         )
     })?;
     Ok((name.clone(), release))
@@ -384,7 +383,7 @@ fn pins<'a>(services: impl Iterator<Item = &'a ResolvedService>) -> BTreeMap<Str
 
 /// Builds the hint for an unknown `--release` value. Users often pass the version of the node software by mistake, so the hint also
 /// explains how to select an image.
-pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> String {
+pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> Vec<Text> {
     let known: Vec<&str> = stack.releases.keys().map(String::as_str).collect();
     let images = catalog
         .default_plugins(stack)
@@ -397,14 +396,17 @@ pub fn release_hint(stack: &Descriptor, release: &str, catalog: &Catalog) -> Str
             Some((plugin, &image.default))
         });
     let example = images.min_by_key(|(_, image)| !image.ends_with(release));
-    let example = example.map_or_else(String::new, |(plugin, image)| {
-        compose!(
-            "{HINT}to choose the version of {}, set its image, as in --{} {image}",
+    let example = example.map(|(plugin, image)| {
+        text!(
+            "to choose the version of {}, set its image, as in --{} {image}",
             plugin.name,
             image_flag(&plugin.role)
         )
     });
-    compose!("known releases: {}{example}", known.join(", "))
+    [text!("known releases: {}", known.join(", "))]
+        .into_iter()
+        .chain(example)
+        .collect()
 }
 
 /// Resolves name clashes under `spec`. If both the host and the stack plugin define a key, the stack plugin gets the key's value. Does

@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use chain_diagnostic::Diagnose;
 use chain_plugin_sdk::descriptor::Phase;
 use serde_json::Value;
 
@@ -31,7 +32,8 @@ use super::shape::vault_name;
 use chain_model::state::revision::ConfiguredResult;
 use chain_model::state::{Head, ItemAddress, PublicData, Vault};
 use chain_process::log_target::STEP;
-use chain_runtime::contract::{Diagnostic, Rendered, Severity, Subject, Topology};
+use chain_runtime::Note;
+use chain_runtime::contract::{Rendered, Subject, Topology};
 use chain_runtime::{PluginError, Runtime, Session};
 
 pub use call::{is_added_by_option, node_of};
@@ -84,7 +86,7 @@ pub struct Outcome {
     /// The rendered files by subject, if the caller requested them in addition to the objects.
     pub files: Vec<(String, Vec<chain_runtime::contract::File>)>,
     /// Warnings and informational notes, each with the plugin's name.
-    pub notes: Vec<(String, Diagnostic)>,
+    pub notes: Vec<(String, Note)>,
     /// A value that identifies the blockchain, as returned by `configure`. All parties of a chain must have the same fingerprint.
     pub fingerprint: Option<String>,
     /// The connection settings that add-ons received in `render`, by the add-on's name.
@@ -92,7 +94,7 @@ pub struct Outcome {
 }
 
 /// An error from running the plugins.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum PipelineError {
     /// A plugin failed.
     #[error(transparent)]
@@ -200,16 +202,7 @@ pub(crate) fn run_within(
         .unwrap_or_else(PoisonError::into_inner);
     for line in run_state.warnings() {
         let (plugin, message) = line.split_once(": ").unwrap_or(("plugin", &line));
-        notes.push((
-            plugin.to_owned(),
-            Diagnostic {
-                severity: Severity::Warning,
-                code: "log".to_owned(),
-                path: String::new(),
-                message: message.to_owned(),
-                hint: None,
-            },
-        ));
+        notes.push((plugin.to_owned(), Note::warning("log", message.to_owned())));
     }
     notes.sort_by(|a, b| (&a.0, &a.1.path, &a.1.message).cmp(&(&b.0, &b.1.path, &b.1.message)));
     notes.dedup();
@@ -252,7 +245,7 @@ struct Run<'a> {
     run_state: Arc<RunState>,
     new_items: Mutex<NewItems>,
     configured: Mutex<BTreeMap<String, BTreeMap<String, ConfiguredResult>>>,
-    notes: Mutex<Vec<(String, Diagnostic)>>,
+    notes: Mutex<Vec<(String, Note)>>,
     /// The open plugin sessions that are not in use, by service key and plugin digest. Later phases reuse these sessions, because opening a
     /// session takes longer than most plugin calls.
     sessions: Mutex<HashMap<(String, String), Vec<Session>>>,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use chain_process::text::HINT;
+use chain_diagnostic::Diagnose;
 use serde_json::Value;
 
 use super::resolve::Resolved;
@@ -12,10 +12,11 @@ use chain_runtime::contract::Subject;
 use chain_runtime::nearest;
 
 /// A name does not match exactly one subject.
-#[derive(Debug, thiserror::Error, PartialEq, Eq)]
+#[derive(Debug, thiserror::Error, Diagnose, PartialEq, Eq)]
 pub enum StopError {
     /// No subject has this name.
-    #[error("`{name}` not found in the chain{HINT}{hint}")]
+    #[error("`{name}` not found in the chain")]
+    #[hint(hint)]
     Unknown {
         /// The requested name.
         name: String,
@@ -23,7 +24,8 @@ pub enum StopError {
         hint: String,
     },
     /// Several subjects have this name.
-    #[error("`{name}` is ambiguous: it matches {}{HINT}use one of these full names", ids.join(" or "))]
+    #[error("`{name}` is ambiguous: it matches {}", ids.join(" or "))]
+    #[hint("use one of these full names")]
     Ambiguous {
         /// The requested name.
         name: String,

@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_runtime::Note;
 use chain_runtime::PluginError;
-use chain_runtime::contract::{Diagnostic, Severity};
 use chain_runtime::recorded::{MAX_STORED_BYTES, stored_address};
 
 use crate::resolve::outside;
@@ -48,18 +48,13 @@ pub(crate) fn add(
     Ok(new)
 }
 
-fn too_large() -> Diagnostic {
-    Diagnostic {
-        severity: Severity::Warning,
-        code: "build-not-stored".to_owned(),
-        path: String::new(),
-        message: format!(
+fn too_large() -> Note {
+    Note::warning(
+        "build-not-stored",
+        format!(
             "the build is larger than {} MiB, so neither the chain nor its backups contain it",
             MAX_STORED_BYTES >> 20
         ),
-        hint: Some(
-            "publish the build, and install it from its URL or set its `source` under spec.plugins"
-                .to_owned(),
-        ),
-    }
+    )
+    .hint("publish the build, and install it from its URL or set its `source` under spec.plugins")
 }

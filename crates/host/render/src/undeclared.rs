@@ -5,10 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_diagnostic::{suggest, text};
 use chain_model::object::{get, list, text};
 use chain_model::state::labels::{IMAGES, KEEP};
-use chain_process::suggestion::suggest;
-use chain_runtime::contract::{Diagnostic, Place, Severity, Source};
+use chain_runtime::Note;
+use chain_runtime::contract::{Place, Source};
 use chain_runtime::{Plugin, is_file_name};
 use serde_json::Value;
 
@@ -33,19 +34,20 @@ const IDENTITY_KEYS: [&str; 7] = [
 
 /// Builds the warning that a plugin does something without the required permission. `effect` describes the action, such as "creates an
 /// Ingress for example.com".
-pub fn warning(plugin: &Plugin, permission: String, effect: &str) -> (String, Diagnostic) {
+pub fn warning(plugin: &Plugin, permission: String, effect: &str) -> (String, Note) {
     let source = if is_file_name(&plugin.origin) {
         &plugin.origin
     } else {
         plugin.name()
     };
     let grant = suggest!("plugin", "grant", source, permission.as_str());
-    let note = Diagnostic {
-        severity: Severity::Warning,
-        code: CODE.to_owned(),
-        message: format!("{:.400}", effect.replace(char::is_control, " ")),
-        hint: Some(format!("to accept it, run: {grant}")),
+    let note = Note {
         path: permission,
+        ..Note::warning(
+            CODE,
+            format!("{:.400}", effect.replace(char::is_control, " ")),
+        )
+        .hint(text!("to accept it, run: {grant}"))
     };
     (plugin.name().to_owned(), note)
 }
@@ -56,7 +58,7 @@ pub fn warnings(
     resolved: &Resolved,
     outcome: &Outcome,
     granted: &BTreeMap<String, BTreeSet<String>>,
-) -> Vec<(String, Diagnostic)> {
+) -> Vec<(String, Note)> {
     if resolved.spec.plugins.is_empty() {
         return Vec::new();
     }
@@ -97,7 +99,7 @@ pub fn warnings(
 
 /// Warns if a plugin extends a base plugin and declares a new image that no container uses. The author probably meant to override an image
 /// of the base plugin, but misspelled its name.
-pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Diagnostic)> {
+pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Note)> {
     let mut notes = Vec::new();
     for service in resolved.all().chain(resolved.overrides.values()) {
         let Some(base) = service.plugin.base().map(|base| &base.descriptor) else {
@@ -112,19 +114,17 @@ pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Dia
             {
                 continue;
             }
-            let note = Diagnostic {
-                severity: Severity::Warning,
-                code: "unused-image".to_owned(),
-                path: String::new(),
-                message: format!(
+            let note = Note::warning(
+                "unused-image",
+                format!(
                     "no container runs the image {image}, because its base has no image `{name}`"
                 ),
-                hint: Some(format!(
-                    "to replace an image of {}, use its name under `images`: {}",
-                    base.name,
-                    known.join(", ")
-                )),
-            };
+            )
+            .hint(text!(
+                "to replace an image of {}, use its name under `images`: {}",
+                base.name,
+                known.join(", ")
+            ));
             notes.push((service.plugin.name().to_owned(), note));
         }
     }
@@ -132,7 +132,7 @@ pub fn unused_images(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Dia
 }
 
 /// Returns a warning for each disk volume of a template plugin that no container mounts. Such a volume gets no PVC.
-pub fn unused_volumes(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Diagnostic)> {
+pub fn unused_volumes(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Note)> {
     let is_mounted = |name: &String| {
         let mut bindings = outcome
             .parts
@@ -147,13 +147,7 @@ pub fn unused_volumes(resolved: &Resolved, outcome: &Outcome) -> Vec<(String, Di
         let disks = volumes.filter(|volume| !["memory", "scratch"].contains(&volume.medium.as_str()));
         let unused = disks.map(|volume| &volume.name).filter(|name| !is_mounted(name));
         unused.map(|name| {
-            let note = Diagnostic {
-                severity: Severity::Warning,
-                code: "unused-volume".to_owned(),
-                path: String::new(),
-                message: format!("no container mounts the volume `{name}`, so it gets no PVC and stores no data"),
-                hint: Some(format!("add `{{path: PATH, volume: {name}}}` to the `mounts` of a container, or remove the volume")),
-            };
+            let note = Note::warning("unused-volume", format!("no container mounts the volume `{name}`, so it gets no PVC and stores no data")).hint(text!("add `{{path: PATH, volume: {name}}}` to the `mounts` of a container, or remove the volume"));
             (plugin.name().to_owned(), note)
         })
     });

@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use chain_model::state::Head;
 use chain_plugin_sdk::spec::ExpandSpec;
-use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 use chain_runtime::sandbox::EmptyView;
 use chain_runtime::{Runtime, Sandbox};
 use serde_json::{Value, json};
@@ -31,7 +32,7 @@ pub(crate) fn warnings(
     subjects: &[Subject],
     objects: &[Finished],
     runtime: &Runtime,
-) -> Vec<(String, Diagnostic)> {
+) -> Vec<(String, Note)> {
     let plugin = &resolved.stack.plugin;
     if plugin.is_built_in() {
         return Vec::new();
@@ -76,12 +77,10 @@ pub(crate) fn warnings(
         let mut variants = setting.variants.iter();
         variants.all(|variant| expand(variant).as_ref() == Some(&usual))
     };
-    let warning = |setting: Setting| Diagnostic {
-        severity: Severity::Warning,
-        code: "unused".to_owned(),
+    let warning = |setting: Setting| Note {
         path: resolved.source.place(&setting.pointer).unwrap_or_default(),
-        message: format!("{} has no effect", setting.name),
-        hint: Some(setting.hint.to_owned()),
+        ..Note::warning("unused", format!("{} has no effect", setting.name))
+            .hint(setting.hint.to_owned())
     };
     let unused = settings.into_iter().filter(is_unused).map(warning);
     unused

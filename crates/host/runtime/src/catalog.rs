@@ -13,9 +13,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
+use chain_diagnostic::{Diagnostic, diagnostic};
 use chain_model::spec::ChainSpec;
 use chain_plugin_sdk::descriptor::Descriptor;
-use chain_process::text::compose;
 
 use super::builtin;
 use super::component::{Plugin, SharedPlugin};
@@ -36,7 +36,7 @@ pub fn default_nodes(stack: &Descriptor) -> Option<u64> {
 pub struct Catalog {
     plugins: BTreeMap<String, SharedPlugin>,
     /// The installed plugins that this host cannot use, each with the reason.
-    unusable: BTreeMap<String, String>,
+    unusable: BTreeMap<String, Diagnostic>,
     /// The default builds that are temporarily replaced, by plugin name. A default build is moved here when the current chain needs a
     /// different build of the same plugin.
     displaced: BTreeMap<String, Option<SharedPlugin>>,
@@ -99,7 +99,7 @@ impl Catalog {
                 }
                 // Report the error only when this plugin is requested.
                 Err(fault) => {
-                    self.unusable.insert(name, compose!("{fault}"));
+                    self.unusable.insert(name, diagnostic!("{fault}"));
                 }
             }
         }
@@ -189,7 +189,7 @@ impl Catalog {
             .or_else(|| self.built_in_first().find(alias))
             .cloned()
             .ok_or_else(|| match self.unusable.get(name) {
-                Some(why) => PluginError::Unusable(why.clone()),
+                Some(why) => PluginError::Unusable(why.clone().into()),
                 None => PluginError::Unknown {
                     name: name.to_owned(),
                     suggestion: nearest(name, self.plugins.keys().map(String::as_str)),

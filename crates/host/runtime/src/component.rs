@@ -24,8 +24,8 @@ use super::limits::{DEFAULT_CALL_TIME, DEFAULT_MEMORY, MAX_CALL_TIME, MAX_FILE_B
 use super::recorded;
 use super::sandbox::StoreData;
 use super::template;
+use chain_diagnostic::{diagnostic, suggest};
 use chain_process::log_target::PLUGIN;
-use chain_process::suggestion::suggest;
 
 /// The [`Plugin::origin`] of a built-in plugin.
 const BUILT_IN: &str = "built-in";
@@ -442,12 +442,12 @@ impl Plugin {
         let refuse = |source| PluginError::Failed {
             plugin: self.name().to_owned(),
             call: "load".to_owned(),
-            why: "wasmtime rejected the component".to_owned(),
+            why: "wasmtime rejected the component".into(),
             source,
         };
         // Never load a placeholder. The cache may hold the code of a build that the user has not accepted.
         if self.is_placeholder() {
-            return Err(PluginError::Unusable(format!(
+            return Err(PluginError::Unusable(diagnostic!(
                 "plugin `{}` is not loaded",
                 self.name()
             )));

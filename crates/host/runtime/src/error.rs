@@ -1,11 +1,13 @@
 //! Plugin errors. Each message names the plugin and, where possible, suggests a fix.
 
+use chain_diagnostic::{Diagnose, Diagnostic, diagnostic};
+
+use super::Note;
 use super::address_space::RECOMMENDED_GIB;
-use super::contract::{Diagnostic, Severity};
-use chain_process::text::{HINT, LINE, compose};
+use super::contract::Severity;
 
 /// Why a plugin could not be loaded or called.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum PluginError {
     /// No plugin has this name.
@@ -16,10 +18,8 @@ pub enum PluginError {
         suggestion: Option<String>,
     },
     /// No stack has this name.
-    #[error(
-        "unknown stack `{name}`{HINT}{}",
-        suggestion.as_ref().map_or_else(|| format!("known stacks: {}", known.join(", ")), |near| format!("did you mean `{near}`?"))
-    )]
+    #[error("unknown stack `{name}`")]
+    #[hint(suggestion.as_ref().map_or_else(|| format!("known stacks: {}", known.join(", ")), |near| format!("did you mean `{near}`?")))]
     UnknownStack {
         name: String,
         /// The most similar known name.
@@ -46,15 +46,14 @@ pub enum PluginError {
     Template {
         /// The file or folder, and the line if it is known.
         location: String,
-        message: String,
+        message: Diagnostic,
     },
     /// The installed plugin with this name is incompatible with this host.
     #[error("{0}")]
-    Unusable(String),
+    Unusable(Diagnostic),
     /// The file of an installed plugin is missing or has been modified.
-    #[error(
-        "cannot load the installed plugin {plugin} from {path}: {why}{HINT}to reinstall it, run: {install}"
-    )]
+    #[error("cannot load the installed plugin {plugin} from {path}: {why}")]
+    #[hint("to reinstall it, run: {install}")]
     Damaged {
         plugin: String,
         path: std::path::PathBuf,
@@ -63,14 +62,17 @@ pub enum PluginError {
         install: String,
     },
     /// A chain uses a plugin that is neither built in nor installed.
-    #[error("plugin `{plugin}` is not installed{HINT}to install it, run: {install}")]
+    #[error("plugin `{plugin}` is not installed")]
+    #[hint("to install it, run: {install}")]
     NotInstalled {
         plugin: String,
         /// The command that installs the recorded build.
         install: String,
     },
     /// The plugin build on this computer is not the build that the chain or the chain file records.
-    #[error("{mismatch}{HINT}{recorded_hint}{HINT}{accept_hint}")]
+    #[error("{mismatch}")]
+    #[hint(recorded_hint)]
+    #[hint(accept_hint)]
     OtherBuild {
         /// A description of the recorded build, and of the build that the command would use.
         mismatch: String,
@@ -80,11 +82,8 @@ pub enum PluginError {
         accept_hint: String,
     },
     /// The operating system refused to reserve the address space of a sandbox.
-    #[error(
-        "cannot reserve 4 GiB of virtual memory for plugin {plugin}{}{HINT}allow at least {RECOMMENDED_GIB} GiB of virtual memory, for example with `ulimit -v {}`; the reservation uses no physical memory",
-        limit.map(|bytes| format!(": the limit is {} MiB", bytes >> 20)).unwrap_or_default(),
-        RECOMMENDED_GIB << 20
-    )]
+    #[error("cannot reserve 4 GiB of virtual memory for plugin {plugin}{}", limit.map(|bytes| format!(": the limit is {} MiB", bytes >> 20)).unwrap_or_default())]
+    #[hint("allow at least {RECOMMENDED_GIB} GiB of virtual memory, for example with `ulimit -v {}`; the reservation uses no physical memory", RECOMMENDED_GIB << 20)]
     AddressSpace {
         plugin: String,
         /// This process's limit on virtual memory in bytes, if a limit is set.
@@ -92,7 +91,10 @@ pub enum PluginError {
     },
     /// The built-in plugins were compiled for a different CPU architecture than this program. This is a packaging error.
     #[error(
-        "the built-in plugins of this kubectl-chain were compiled for another CPU architecture{HINT}download the \
+        "the built-in plugins of this kubectl-chain were compiled for another CPU architecture"
+    )]
+    #[hint(
+        "download the \
          archive that matches `uname -m`: amd64 for x86_64, arm64 for aarch64 and arm64"
     )]
     OtherProcessor,
@@ -102,7 +104,7 @@ pub enum PluginError {
         plugin: String,
         call: String,
         /// A plain-language reason, such as a timeout, the memory limit or a trap.
-        why: String,
+        why: Diagnostic,
         /// The underlying wasmtime error.
         #[source]
         source: wasmtime::Error,
@@ -113,12 +115,11 @@ pub enum PluginError {
         plugin: String,
         /// Describes the failed call for the error message. Names the service, the phase and the subject.
         about: String,
-        diagnostics: Vec<Diagnostic>,
+        diagnostics: Vec<Note>,
     },
     /// A new subject would be placed in a Kubernetes system namespace, such as `kube-system`.
-    #[error(
-        "cannot place {subject} in namespace `{namespace}`, which is reserved for Kubernetes{HINT}{hint}"
-    )]
+    #[error("cannot place {subject} in namespace `{namespace}`, which is reserved for Kubernetes")]
+    #[hint(hint)]
     SystemNamespace {
         subject: String,
         namespace: String,
@@ -134,27 +135,23 @@ pub enum PluginError {
         plugin: String,
         /// Describes the rejected output for the error message, including the subject that the output was for.
         what: String,
-        why: String,
+        why: Diagnostic,
     },
 }
 
-fn diagnosed(plugin: &str, diagnostics: &[Diagnostic]) -> String {
+fn diagnosed(plugin: &str, diagnostics: &[Note]) -> Diagnostic {
     let errors = diagnostics
         .iter()
         .filter(|diagnostic| diagnostic.severity == Severity::Error);
     let lines = errors.map(|diagnostic| {
         let colon = if diagnostic.path.is_empty() { "" } else { ": " };
-        let hint = HINT.before_each("", &diagnostic.hint);
-        compose!(
-            "{plugin}: {}{colon}{}{hint}",
-            diagnostic.path,
-            diagnostic.message
-        )
+        diagnostic!("{plugin}: {}{colon}{}", diagnostic.path, diagnostic.message)
+            .hint(&diagnostic.hints)
     });
-    let lines: Vec<String> = lines.collect();
+    let lines: Vec<_> = lines.collect();
     if lines.is_empty() {
-        format!("plugin {plugin} failed without an error message")
+        diagnostic!("plugin {plugin} failed without an error message")
     } else {
-        LINE.join(lines)
+        chain_diagnostic::lines(lines)
     }
 }

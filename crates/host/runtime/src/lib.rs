@@ -16,6 +16,7 @@ pub mod error;
 pub mod flags;
 pub mod installed;
 pub mod limits;
+mod note;
 mod placeholder;
 pub mod plugin_text;
 pub mod recorded;
@@ -33,3 +34,5 @@ pub use component::{Interfaces, Plugin, SharedPlugin};
 pub use engine::Runtime;
 pub use error::PluginError;
 pub use sandbox::{Entropy, GuestView, Sandbox, Session};
+
+pub use note::Note;

@@ -4,9 +4,9 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use super::component::Plugin;
+use chain_diagnostic::{Suggestion, suggest};
 use chain_model::spec::OutsidePlugin;
 use chain_model::state::Revision;
-use chain_process::suggestion::{Suggestion, suggest};
 use chain_signature::Signer;
 
 /// The names of the built-in plugins of the first release, one per line.

@@ -400,7 +400,7 @@ impl Sandbox {
             PluginError::Diagnosed {
                 plugin: self.plugin.name().to_owned(),
                 about: about.to_owned(),
-                diagnostics,
+                diagnostics: diagnostics.into_iter().map(Into::into).collect(),
             }
         })
     }

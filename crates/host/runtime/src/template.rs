@@ -10,9 +10,9 @@ mod stack;
 
 use std::path::Path;
 
+use chain_diagnostic::{Diagnostic, diagnostic};
 use chain_plugin_toolchain::section;
 use chain_plugin_toolchain::template::{MAX_BUNDLE_BYTES, SECTION, attach};
-use chain_process::text::{HINT, compose};
 use serde_json::json;
 
 use crate::builtin::{self, Code};
@@ -59,9 +59,8 @@ pub fn build(folder: &Path) -> Result<Vec<u8>, PluginError> {
         .template_engine
         .and_then(|(engine, _)| attach(engine, bundle.as_bytes(), &descriptor))
         .ok_or_else(|| {
-            let message = compose!(
-                "this kubectl-chain has no template engine{HINT}rebuild it with `make build`"
-            );
+            let message = diagnostic!("this kubectl-chain has no template engine")
+                .hint("rebuild it with `make build`");
             invalid(folder, message)
         })
 }
@@ -104,9 +103,9 @@ fn bundle_of(plugin: &crate::Plugin) -> Option<serde_json::Value> {
     serde_json::from_slice(section::read(&component, SECTION).ok()??).ok()
 }
 
-fn invalid(path: &Path, message: impl Into<String>) -> PluginError {
+fn invalid(path: &Path, message: impl Into<Diagnostic>) -> PluginError {
     PluginError::Template {
         location: path.display().to_string(),
-        message: message.into(),
+        message: message.into().into(),
     }
 }

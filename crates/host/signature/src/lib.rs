@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use chain_process::text::HINT;
+use chain_diagnostic::Diagnose;
 
 use self::cosign::CosignKey;
 use self::minisign::MinisignKey;
@@ -27,13 +27,12 @@ use self::sigstore::{Bundle, CertificateIdentity, SigstoreError, TrustedRoot};
 pub const MAX_SIGNATURE_BYTES: u64 = 1 << 20;
 
 /// An error while reading a key or verifying a signature.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum SignatureError {
     /// The user's argument is not a valid public key.
-    #[error(
-        "invalid public key `{given}`: {why}{HINT}specify a file such as minisign.pub or cosign.pub, or the key that minisign prints"
-    )]
+    #[error("invalid public key `{given}`: {why}")]
+    #[hint("specify a file such as minisign.pub or cosign.pub, or the key that minisign prints")]
     Key { given: String, why: String },
     /// The signature is not in the format that the key requires.
     #[error("the signature is not a valid {tool} signature")]
@@ -54,10 +53,8 @@ pub enum SignatureError {
     #[error("the signature was made with another key or for another file")]
     Unfit,
     /// The file is too large to be a signature.
-    #[error(
-        "{what} is larger than {} MiB, which is too large for a signature{HINT}get the signature from the publisher again",
-        MAX_SIGNATURE_BYTES >> 20
-    )]
+    #[error("{what} is larger than {} MiB, which is too large for a signature", MAX_SIGNATURE_BYTES >> 20)]
+    #[hint("get the signature from the publisher again")]
     TooLarge { what: String },
     /// A keyless signature was rejected.
     #[error(transparent)]

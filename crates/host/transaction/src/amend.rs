@@ -1,12 +1,13 @@
 //! Applies the spec changes (amendments) that a plugin operation requests.
 
+use chain_diagnostic::Diagnose;
 use serde_json::Value;
 
 use chain_model::spec::ChainSpec;
 use chain_model::state::{Store, StoreError};
 
 /// The reason why a plugin's change to the spec was refused.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum AmendError {
     #[error(transparent)]

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use chain_diagnostic::Diagnose;
 use futures::future::{try_join, try_join3};
 
 use crate::{Transaction, WhenBusy};
@@ -44,7 +45,7 @@ pub struct Commit<'a> {
 }
 
 /// Why a revision was not stored.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum CommitError {
     #[error(transparent)]

@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use anyhow::Context as _;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::diagnostic;
 
 use super::Outcome;
 use crate::commands::completion::answer::REQUEST;
@@ -21,10 +21,8 @@ pub(super) fn create(link: &Path, binary: &str) -> anyhow::Result<Outcome> {
     link.parent()
         .map_or(Ok(()), std::fs::create_dir_all)
         .and_then(|()| std::os::windows::fs::symlink_file(program, link))
-        .with_context(|| {
-            compose!(
-                "cannot create the symbolic link {}{HINT}the file must not exist, and you need Developer Mode or an administrator's shell",
-                link.display()
+        .map_err(|error| { diagnostic!("cannot create the symbolic link {}", link.display()).caused_by(&error).hint(
+                "the file must not exist, and you need Developer Mode or an administrator's shell",
             )
         })?;
     Ok(Outcome::Written)

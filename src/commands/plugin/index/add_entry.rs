@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::bail;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::diagnostic;
 use clap::{Args, ValueHint};
 
 use crate::commands::Context;
@@ -47,10 +47,10 @@ impl AddEntry {
     /// Writes the entry.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         if !self.dir.is_dir() {
-            bail!(compose!(
-                "{} is not a directory{HINT}specify a clone of the index, or an empty directory for a new index",
-                self.dir.display()
-            ));
+            bail!(
+                diagnostic!("{} is not a directory", self.dir.display())
+                    .hint("specify a clone of the index, or an empty directory for a new index")
+            );
         }
         let source = Source::parse(&self.source)?;
         if let Source::Index(name) = &source {
@@ -63,13 +63,13 @@ impl AddEntry {
         for path in &written {
             context
                 .printer
-                .line(&format!("{} written", path.display()))?;
+                .line(format!("{} written", path.display()))?;
         }
         if written.is_empty() {
             let entry = self.dir.join(format!("{}.toml", fetched.plugin.name()));
             context
                 .printer
-                .line(&format!("{} unchanged", entry.display()))?;
+                .line(format!("{} unchanged", entry.display()))?;
         }
         Ok(true)
     }

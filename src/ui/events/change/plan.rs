@@ -16,11 +16,11 @@ pub(super) fn print_summary(summary: &Summary, printer: &Printer) {
         ("start", &summary.start),
     ] {
         if !ids.is_empty() {
-            printer.note(&format!("plan: {verb} {}", ids.join(", ")));
+            printer.note(format!("plan: {verb} {}", ids.join(", ")));
         }
     }
     for line in &summary.defaults {
-        printer.note(&format!("plan: {}", crate::ui::sanitize::one_line(line)));
+        printer.note(format!("plan: {}", crate::ui::sanitize::one_line(line)));
     }
     let updates = summary.updates.as_ref();
     let mut steps = Vec::new();
@@ -49,9 +49,9 @@ pub(super) fn print_summary(summary: &Summary, printer: &Printer) {
             Some((count, false)) => format!("restart {count} nodes in a rolling update"),
         },
     );
-    printer.note(&format!("plan: {}", steps.join("; ")));
+    printer.note(format!("plan: {}", steps.join("; ")));
     for (hook, call) in &summary.hooks {
-        printer.note(&format!("plan: {hook}: run {call}"));
+        printer.note(format!("plan: {hook}: run {call}"));
     }
 }
 
@@ -90,14 +90,14 @@ pub fn print_diff(diff: &Diff, printer: &Printer) -> anyhow::Result<bool> {
         .iter()
         .map(|(node, reason)| (node.as_str(), reason));
     for line in group_by_reason(reasons) {
-        printer.note(&format!("plan: restart {line}"));
+        printer.note(format!("plan: restart {line}"));
     }
     for group in &diff.groups {
         let nodes: Vec<&str> = group.nodes.iter().map(String::as_str).collect();
         match nodes.as_slice() {
             [] => {}
-            [node] => printer.note(&format!("plan: restart order: {node}")),
-            nodes => printer.note(&format!(
+            [node] => printer.note(format!("plan: restart order: {node}")),
+            nodes => printer.note(format!(
                 "plan: restart order: {}, at most {} at a time, waiting for each to be ready",
                 list(nodes),
                 group.max_unavailable
@@ -110,7 +110,7 @@ pub fn print_diff(diff: &Diff, printer: &Printer) -> anyhow::Result<bool> {
         } else {
             "it is not owned by this chain alone"
         };
-        printer.note(&format!("plan: keep {id}: {reason}"));
+        printer.note(format!("plan: keep {id}: {reason}"));
     }
     let files = diff
         .changes

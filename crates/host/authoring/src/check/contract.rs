@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
+use chain_diagnostic::diagnostic;
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_toolchain::CONTRACT_VERSION;
-use chain_process::text::compose;
 
 use super::{Check, CheckedPlugin};
 use chain_runtime::sandbox::EmptyView;
@@ -37,7 +37,7 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     let (major, minor, patch) = CONTRACT_VERSION;
     let interfaces = match subject.plugin.interfaces(runtime) {
         Ok(interfaces) => interfaces,
-        Err(fault) => return Check::failed("contract", compose!("{fault}")),
+        Err(fault) => return Check::failed("contract", diagnostic!("{fault}")),
     };
     for name in &interfaces.imports {
         if interface(name).is_some_and(|imported| IMPORTS.contains(&imported)) {
@@ -87,7 +87,7 @@ pub fn describe(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
         });
     let (first, second) = match described {
         Ok(both) => both,
-        Err(fault) => return Check::failed("describe", compose!("{fault}")),
+        Err(fault) => return Check::failed("describe", diagnostic!("{fault}")),
     };
     if first != second {
         check.fault(

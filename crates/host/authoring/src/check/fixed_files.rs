@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
 
+use chain_diagnostic::diagnostic;
 use chain_model::state::{ItemAddress, Vault};
-use chain_process::text::compose;
 use chain_render::run::{CallOrder, Known, Outcome, run};
 use chain_render::run_state::SecretReader;
 use chain_render::{Resolved, expand::expand};
@@ -77,7 +77,7 @@ pub fn check(new: &CheckedPlugin<'_>, before: &SharedPlugin, runtime: &Runtime, 
             Ok(later) => compare(&earlier, &later, check),
             Err(error) => {
                 let message =
-                    compose!("the plugin fails with the keys of the earlier version: {error}");
+                    diagnostic!("the plugin fails with the keys of the earlier version: {error}");
                 check.fault("", message, None);
             }
         }

@@ -17,6 +17,7 @@ mod stack;
 #[cfg(test)]
 mod tests;
 
+use chain_diagnostic::{Diagnostic, Text};
 use chain_plugin_sdk::descriptor::{Descriptor, Release};
 
 use chain_model::spec::RawFile;
@@ -41,7 +42,7 @@ pub struct Finding {
     /// A description of the problem.
     pub message: String,
     /// How to fix the problem.
-    pub hint: Option<String>,
+    pub hints: Vec<Text>,
 }
 
 /// The result of one check.
@@ -78,7 +79,7 @@ impl Check {
     }
 
     /// Creates a check that has failed with one error.
-    pub fn failed(name: &'static str, message: impl Into<String>) -> Self {
+    pub fn failed(name: &'static str, message: impl Into<Diagnostic>) -> Self {
         let mut check = Self::new(name);
         check.fault("", message, None);
         check
@@ -91,26 +92,38 @@ impl Check {
             .all(|finding| finding.severity != FindingSeverity::Fault)
     }
 
-    fn fault(&mut self, path: impl Into<String>, message: impl Into<String>, hint: Option<&str>) {
-        self.find(FindingSeverity::Fault, path.into(), message.into(), hint);
-    }
-
-    fn warn(&mut self, path: impl Into<String>, message: impl Into<String>, hint: Option<&str>) {
-        self.find(FindingSeverity::Warning, path.into(), message.into(), hint);
-    }
-
-    fn find(
+    fn fault(
         &mut self,
-        severity: FindingSeverity,
-        path: String,
-        message: String,
+        path: impl Into<String>,
+        message: impl Into<Diagnostic>,
         hint: Option<&str>,
     ) {
+        self.find(
+            FindingSeverity::Fault,
+            path.into(),
+            message.into().hint(hint),
+        );
+    }
+
+    fn warn(
+        &mut self,
+        path: impl Into<String>,
+        message: impl Into<Diagnostic>,
+        hint: Option<&str>,
+    ) {
+        self.find(
+            FindingSeverity::Warning,
+            path.into(),
+            message.into().hint(hint),
+        );
+    }
+
+    fn find(&mut self, severity: FindingSeverity, path: String, diagnostic: Diagnostic) {
         let finding = Finding {
             severity,
             path,
-            message,
-            hint: hint.map(ToOwned::to_owned),
+            message: diagnostic.message.to_string(),
+            hints: diagnostic.hints,
         };
         // Limit the findings, because one mistake can cause thousands. Skip duplicates, because several releases may report the same
         // finding.

@@ -21,12 +21,12 @@ mod second_run;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_diagnostic::{Diagnose, Diagnostic, diagnostic};
 use chain_plugin_sdk::descriptor::Release;
-use chain_process::text::{HINT, Text};
 
 use self::objects::SeenParts;
 use self::outputs::{OutputKey, all_outputs, changed_outputs};
-use super::{Check, CheckedPlugin, FindingSeverity};
+use super::{Check, CheckedPlugin};
 use chain_model::spec::{ChainFile, ChainSpec, LoadedSpec, Nodes, Service, Services};
 use chain_render::expand::expand;
 use chain_render::resolve::split_key;
@@ -80,11 +80,14 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
                 let of = release
                     .map(|release| format!("release {release}: "))
                     .unwrap_or_default();
-                let (message, hint) = message_and_hint(fault.as_ref());
-                let hint = hint.unwrap_or_else(|| {
-                    "the rehearsal used a small chain with default options; to use another chain, pass -f FILE".to_owned()
-                });
-                check.fault("", format!("{of}{message}"), Some(&hint));
+                let Diagnostic { message, hints, .. } = fault.diagnose();
+                let general = "the rehearsal used a small chain with default options; to use another chain, pass -f FILE";
+                let message = diagnostic!("{of}{}", message.to_string().replace('\n', "; "));
+                check.fault(
+                    "",
+                    message.hint(&hints),
+                    hints.is_empty().then_some(general),
+                );
             }
         }
     }
@@ -93,13 +96,6 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     }
     check.detail = seen.join("; ");
     check
-}
-
-/// Splits an error into a one-line message and its hint.
-fn message_and_hint(fault: &(dyn std::error::Error + 'static)) -> (String, Option<String>) {
-    let Text { message, hints } = Text::of(fault);
-    let hint = (!hints.is_empty()).then(|| HINT.join(hints));
-    (message.to_string().replace('\n', "; "), hint)
 }
 
 /// Returns the chain file on which to test the plugin. Uses the author's file if one was passed. Otherwise, generates a small chain that
@@ -288,7 +284,7 @@ async fn rehearse(
                     let own = notes
                         .into_iter()
                         .filter(|(plugin, _)| *plugin == subject.descriptor().name);
-                    own.for_each(|(_, note)| check.warn(path, note.message, note.hint.as_deref()));
+                    own.for_each(|(_, note)| check.warn(path, note.diagnose(), None));
                 }
                 seen = objects::check_parts(subject, &outcome, check);
                 leaks = leaks::check(subject, &resolved, &outcome, &run_inputs.seed, check);
@@ -348,15 +344,10 @@ fn report_with_hint(
     hint: &str,
 ) {
     if plugin == subject.descriptor().name {
-        check.find(
-            FindingSeverity::Fault,
-            String::new(),
-            message.to_owned(),
-            Some(hint),
-        );
+        check.fault("", message, Some(hint));
     } else {
         let message = format!("other plugin {plugin}: {message}");
-        check.find(FindingSeverity::Warning, String::new(), message, None);
+        check.warn("", message, None);
     }
 }
 

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use chain_diagnostic::Diagnose;
 use chain_plugin_sdk::descriptor::{Descriptor, Operation, Phase};
-use chain_process::text::HINT;
 use serde_json::{Value, json};
 
 use super::answers::Answers;
@@ -21,13 +21,14 @@ use chain_runtime::contract::{Blob, Call, Subject, operate};
 use chain_runtime::{Catalog, Runtime, SharedPlugin};
 
 /// An error while generating an example input.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum ExampleError {
     /// The sample chain cannot be rendered.
     #[error(transparent)]
     Chain(#[from] SampleChainError),
     /// The host never calls this function of the plugin.
-    #[error("plugin {plugin} is not called for `{function}`{HINT}{hint}")]
+    #[error("plugin {plugin} is not called for `{function}`")]
+    #[hint(hint)]
     NeverCalled {
         /// The plugin's name.
         plugin: String,

@@ -15,8 +15,8 @@ use crate::api::kubeconfig::{self, SERVER_FORMAT, read_kubeconfig_file};
 use crate::api::transport;
 use crate::error::{ClientError, ClusterError};
 use crate::forward::ConnectionPool;
+use chain_diagnostic::suggestion::Scope;
 use chain_process::proxy::Proxy;
-use chain_process::suggestion::Scope;
 
 /// The default limit on concurrent requests.
 pub(crate) const DEFAULT_CONCURRENCY: usize = 64;

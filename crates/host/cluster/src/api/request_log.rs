@@ -2,9 +2,9 @@
 
 use std::time::Instant;
 
+use chain_diagnostic::with_causes;
 use http::{Request, Response, Uri};
 
-use crate::error::one_line;
 use chain_model::redact::MASK;
 use chain_process::log_target::API;
 
@@ -32,7 +32,7 @@ impl RequestLog {
     ) {
         self.result = match result {
             Ok(response) => response.status().to_string(),
-            Err(error) => format!("failed ({})", one_line(error)),
+            Err(error) => format!("failed ({})", with_causes(error).to_string()),
         };
     }
 }

@@ -86,7 +86,7 @@ fn shortage_of(
     Some(Shortage {
         messages: findings
             .into_iter()
-            .map(|finding| finding.message)
+            .map(|finding| finding.message.to_string())
             .collect(),
         fitting_nodes: (1..workloads.len())
             .collect::<Vec<_>>()
@@ -150,15 +150,11 @@ fn check_machines(
             .collect();
         if !too_large.is_empty() {
             let names: Vec<&str> = too_large.iter().map(String::as_str).collect();
-            findings.push(Code::Capacity.error(
-                format!(
+            findings.push(Code::Capacity.error(format!(
                     "no Kubernetes node has enough {resource} for a pod of {}; the largest has {}",
                     crate::reasons::list(&names),
                     show(largest)
-                ),
-                "lower the resource requests in the chain file, or add a larger Kubernetes node"
-                    .to_owned(),
-            ));
+                )).hint("lower the resource requests in the chain file, or add a larger Kubernetes node"));
             continue;
         }
         let Some(pods) = pods else { continue };
@@ -179,14 +175,11 @@ fn check_machines(
             .filter_map(|pod| pod.get("spec"));
         let used: f64 = others.map(|spec| wanted(&pod_amounts(spec))).sum();
         if needed > all - used {
-            findings.push(Code::Capacity.warning(
-                format!(
+            findings.push(Code::Capacity.warning(format!(
                     "the chain requests {} {resource}, but the Kubernetes nodes have only {} available",
                     show(needed),
                     show((all - used).max(0.0))
-                ),
-                "add a Kubernetes node, or lower the resource requests in the chain file".to_owned(),
-            ));
+                )).hint("add a Kubernetes node, or lower the resource requests in the chain file"));
         }
     }
     findings
@@ -201,7 +194,7 @@ mod tests {
     fn told(findings: &[Finding]) -> Vec<&str> {
         findings
             .iter()
-            .map(|finding| finding.message.as_str())
+            .map(|finding| finding.message.to_string())
             .collect()
     }
 

@@ -44,9 +44,7 @@ pub async fn check(
         (_, Err(error)) if error.is_fatal() => return Err(error),
         _ => return Ok(None),
     };
-    Ok(Some(
-        Code::Platform.warning(message.to_owned(), hint.to_owned()),
-    ))
+    Ok(Some(Code::Platform.warning(message.to_owned()).hint(hint)))
 }
 
 /// Checks that the cluster has the CPU architectures that the node affinities of the workloads require. Reports the first workload that
@@ -80,7 +78,7 @@ pub async fn check_architectures(
         let hint = format!(
             "add such a Kubernetes node, or use other images; with emulation or an autoscaler, set `placement: {{nodeSelector: {{{ARCHITECTURE}: ARCHITECTURE}}}}`"
         );
-        Code::Platform.error(message, hint)
+        Code::Platform.error(message).hint(hint)
     }))
 }
 

@@ -72,16 +72,13 @@ pub(crate) fn violations(object: &Value, level: &str) -> Option<Finding> {
     if wrong.is_empty() {
         return None;
     }
-    Some(Code::Admission.error(
-        format!(
+    Some(Code::Admission.error(format!(
             "{}/{}: the pods violate the Pod Security level {level:?} that namespace {:?} enforces: {}",
             kind.to_lowercase(),
             meta(object, "name"),
             meta(object, "namespace"),
             wrong.join("; ")
-        ),
-        HINT.to_owned(),
-    ))
+        )).hint(HINT))
 }
 
 fn container_faults(pod: &Value, container: &Value, restricted: bool) -> Vec<String> {
@@ -156,10 +153,12 @@ mod tests {
         bad["spec"]["template"]["spec"]["initContainers"] = json!([{"name": "seed"}]);
         let found = violations(&bad, "restricted").unwrap().message;
         assert!(
-            found.contains("container \"seed\": allowPrivilegeEscalation"),
+            found
+                .to_string()
+                .contains("container \"seed\": allowPrivilegeEscalation"),
             "{found}"
         );
-        assert!(!found.contains("container \"a\""), "{found}");
+        assert!(!found.to_string().contains("container \"a\""), "{found}");
         assert_eq!(violations(&bad, "baseline"), None);
     }
 
@@ -171,7 +170,7 @@ mod tests {
                 "containers": [{"name": "a", "ports": [{"containerPort": 1, "hostPort": 1}]}]}}}});
         let found = violations(&pod, "baseline").unwrap().message;
         assert!(
-            found.ends_with(
+            found.to_string().ends_with(
                 "volume \"v\": hostPath is not allowed; container \"a\": hostPort is not allowed"
             ),
             "{found}"

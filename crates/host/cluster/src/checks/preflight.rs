@@ -17,7 +17,7 @@ mod volumes;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_process::text::compose;
+use chain_diagnostic::Diagnose;
 use futures::future::{try_join_all, try_join3};
 use serde_json::Value;
 
@@ -162,7 +162,7 @@ pub async fn before_apply(
         }
         // The node ports were checked above.
         if !error.is_about_node_ports() {
-            findings.push(Code::Admission.error(compose!("{error}"), error.hint()));
+            findings.push(Code::Admission.error(error.diagnose()));
         }
     }
     sort(&mut findings);

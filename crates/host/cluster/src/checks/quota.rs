@@ -230,9 +230,9 @@ fn exceeded(namespace: &str, quota: &Value, added: &Amounts) -> Vec<Finding> {
         let hint = "ask an administrator for a larger quota, or use fewer nodes or fewer resources"
             .to_owned();
         findings.push(if scoped {
-            Code::Quota.warning(message, hint)
+            Code::Quota.warning(message).hint(hint)
         } else {
-            Code::Quota.error(message, hint)
+            Code::Quota.error(message).hint(hint)
         });
     }
     findings
@@ -299,7 +299,7 @@ mod tests {
         assert_eq!(found.len(), 1);
         assert_eq!(
             found[0].message,
-            "namespace \"n\": quota \"q\" limits requests.cpu to 2, with 0.9 in use, but the chain needs 1.5 more"
+            "namespace \"n\": quota \"q\" limits requests.cpu to 2, with 0.9 in use, but the chain needs 1.5 more".into()
         );
     }
 

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use chain_diagnostic::{Text, text};
 use chain_model::finding::{Code, Finding};
-use chain_process::text::{LINE, compose};
 use serde_json::{Value, json};
 
 use crate::connect::Connection;
@@ -170,10 +170,9 @@ impl Connection {
                 crate::preflight::join_rights(&denied)
             );
             let role = role_yaml("kubectl-chain-volumes", namespace, needed.iter().cloned());
-            Code::Permissions.error(
-                message,
-                compose!("ask an administrator for this Role and a RoleBinding to it:{LINE}{role}"),
-            )
+            Code::Permissions.error(message).hint(text!(
+                "ask an administrator for this Role and a RoleBinding to it:\n{role}"
+            ))
         }))
     }
 }
@@ -183,7 +182,7 @@ pub(crate) fn role_yaml(
     name: &str,
     namespace: &str,
     rights: impl IntoIterator<Item = Right>,
-) -> String {
+) -> Text {
     let mut verbs: BTreeMap<(String, String), BTreeSet<String>> = BTreeMap::new();
     for right in rights {
         verbs
@@ -223,7 +222,7 @@ pub(crate) fn role_yaml(
         );
     }
     // Every value is quoted, so the only line breaks are the ones written above.
-    LINE.join(yaml.lines())
+    chain_diagnostic::lines(yaml.lines()).message
 }
 
 #[cfg(test)]
@@ -267,7 +266,7 @@ mod tests {
              metadata:\n  name: \"kubectl-chain\"\n  namespace: \"team\"\n\
              rules:\n\
              - apiGroups: [\"\"]\n  resources: [\"configmaps\", \"services\"]\n  verbs: [\"list\", \"patch\"]\n\
-             - apiGroups: [\"apps\"]\n  resources: [\"statefulsets\"]\n  verbs: [\"patch\"]"
+             - apiGroups: [\"apps\"]\n  resources: [\"statefulsets\"]\n  verbs: [\"patch\"]".into()
         );
     }
 }

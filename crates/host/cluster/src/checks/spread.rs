@@ -88,7 +88,11 @@ fn too_few_domains(key: &str, pods: &[&Value], hosts: &[Value]) -> Option<Findin
         "{} must spread across {noun}, but {cause}",
         reasons::list(&nodes)
     );
-    Some(Code::Placement.finding(severity, message, hint(key).to_owned()))
+    Some(
+        Code::Placement
+            .finding(severity, message)
+            .hint(hint(key).to_owned()),
+    )
 }
 
 /// Returns a pod's mandatory topology spread constraints from version 0.2.0. That version added them to every pod of a chain with strict
@@ -139,7 +143,7 @@ pub async fn check_return(
         let (severity, verb) = if is_blocked { (Severity::Error, "keep") } else { (Severity::Warning, "can keep") };
         let message = format!("{}: required topology spread constraints {verb} a new pod from its volumes", reasons::list(&nodes));
         let lead = "remove any such constraints from the chain file; to replace the constraints of version 0.2.0, run";
-        Code::Placement.finding(severity, message, lead.to_owned()).resolved_by(Remedy::APPLY, chain, home)
+        Code::Placement.finding(severity, message).hint(lead).resolved_by(Remedy::APPLY, chain, home)
     }))
 }
 

@@ -125,14 +125,15 @@ fn findings(claims: &[&Value], classes: &[Value], volumes: Option<&[Value]>) -> 
             "" => "the cluster has no default storage class".to_owned(),
             class => format!("storage class `{class}` does not exist"),
         };
-        Code::Storage.finding(
-            severity,
-            format!(
-                "{cause}, so PVC {} cannot be provisioned",
-                reasons::list(&claims)
-            ),
-            hint.clone(),
-        )
+        Code::Storage
+            .finding(
+                severity,
+                format!(
+                    "{cause}, so PVC {} cannot be provisioned",
+                    reasons::list(&claims)
+                ),
+            )
+            .hint(hint.clone())
     });
     findings.collect()
 }
@@ -195,9 +196,13 @@ mod tests {
         assert_eq!(error.severity, Severity::Error);
         assert_eq!(
             error.message,
-            "the cluster has no default storage class, so PVC data cannot be provisioned"
+            "the cluster has no default storage class, so PVC data cannot be provisioned".into()
         );
-        assert!(error.hint.unwrap().ends_with("available classes: gp2"));
+        assert!(
+            error.hints[0]
+                .to_string()
+                .ends_with("available classes: gp2")
+        );
         assert_eq!(
             findings(&[&claim], &classes, None)[0].severity,
             Severity::Warning

@@ -1,10 +1,6 @@
 //! Messages and hints for conflicts with other field managers.
 
-use std::fmt;
-
-use super::lines;
-use chain_process::suggestion::suggest;
-use chain_process::text::{LINE, compose};
+use chain_diagnostic::{Text, indented, suggest, text};
 
 /// A field that another manager owns, as server-side apply reports it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,37 +11,34 @@ pub struct FieldConflict {
     pub path: String,
 }
 
-pub(super) fn field_conflicts(what: &str, conflicts: &[FieldConflict]) -> String {
-    struct Each<'a>(&'a FieldConflict);
-    impl fmt::Display for Each<'_> {
-        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            write!(f, "conflict with {}: {}", self.0.manager, self.0.path)
-        }
-    }
-    let each: Vec<String> = conflicts.iter().map(|c| Each(c).to_string()).collect();
+pub(super) fn field_conflicts(what: &str, conflicts: &[FieldConflict]) -> Text {
+    let each: Vec<Text> = conflicts
+        .iter()
+        .map(|conflict| text!("conflict with {}: {}", conflict.manager, conflict.path))
+        .collect();
     match each.as_slice() {
-        [one] => format!("{what}: apply failed with 1 {one}"),
-        many => compose!(
-            "{what}: apply failed with {} conflicts:{LINE}{}",
+        [one] => text!("{what}: apply failed with 1 {one}"),
+        many => text!(
+            "{what}: apply failed with {} conflicts:{}",
             many.len(),
-            lines(many)
+            indented(many)
         ),
     }
 }
 
-pub(super) fn conflict_hint(conflicts: &[FieldConflict]) -> String {
+pub(super) fn conflict_hint(conflicts: &[FieldConflict]) -> Text {
     let apply = suggest!("apply")
         .with_current_chain()
         .with(["--force-conflicts"]);
-    let mut text = compose!(
-        "another field manager owns these fields; do one of the following:{LINE}* to take ownership of the fields, add \
-         --force-conflicts to your `apply`, or first run: {apply}{LINE}* to leave them to the other manager, set the same values under \
-         `patches` in chain.yaml, or remove the fields there{LINE}* to make the other manager release them, undo its \
-         change with a server-side apply that omits the fields",
+    let mut text = text!(
+        "another field manager owns these fields; do one of the following:\n* to take ownership of the fields, add \
+         --force-conflicts to your `apply`, or first run: {apply}\n* to leave them to the other manager, set the same values under \
+         `patches` in chain.yaml, or remove the fields there\n* to make the other manager release them, undo its \
+         change with a server-side apply that omits the fields"
     );
     if conflicts.iter().any(|c| c.path == ".spec.replicas") {
-        text = compose!(
-            "{text}{LINE}to stop or start a node, use `{}` or `{}` instead of scaling its workload, so that the chain's state records the change",
+        text = text!(
+            "{text}\nto stop or start a node, use `{}` or `{}` instead of scaling its workload, so that the chain's state records the change",
             suggest!("stop", "NODE"),
             suggest!("start", "NODE")
         );

@@ -86,7 +86,7 @@ mod tests {
             error.to_string(),
             "not allowed to create secrets in namespace \"team\": no"
         );
-        let hint = error.hint().unwrap_or_default();
+        let hint = chain_diagnostic::with_causes(&error).hints[0].to_string();
         assert!(
             hint.contains("kind: Role") && hint.contains("secrets"),
             "{hint}"

@@ -4,10 +4,10 @@ mod advice;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_diagnostic::{Suggestion, suggest};
 use chain_model::finding::Finding;
 use chain_model::object::{list, text};
 use chain_model::state::labels::NODE;
-use chain_process::suggestion::{Suggestion, suggest};
 use futures::future::try_join_all;
 use serde_json::Value;
 

@@ -16,13 +16,14 @@ mod tolerance;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_diagnostic::with_causes;
 use futures::future::{join, join_all, try_join, try_join_all};
 use serde::Serialize;
 use serde_json::Value;
 
 use self::record::RecordedChain;
 use crate::connect::Connection;
-use crate::error::{ClusterError, one_line};
+use crate::error::ClusterError;
 use crate::labels::meta;
 use crate::state::heads::{OtherNamespace, OtherNamespaces};
 use crate::store::ClusterStore;
@@ -87,7 +88,7 @@ pub type Fault = Finding;
 
 /// Returns the command that repairs a node. `home` is the chain's primary namespace.
 pub fn repair_command(node: &str, chain: &str, home: &str) -> String {
-    let repair = chain_process::suggestion::suggest!("repair", node, "--chain", chain);
+    let repair = chain_diagnostic::suggest!("repair", node, "--chain", chain);
     repair.in_namespace(home).to_string()
 }
 
@@ -150,7 +151,10 @@ impl ChainStatus {
             .iter_mut()
             .filter(|node| names.contains(&node.name))
         {
-            node.hint = findings.first().and_then(|finding| finding.hint.clone());
+            node.hints = findings
+                .first()
+                .map(|finding| finding.hints.clone())
+                .unwrap_or_default();
             node.remedy = chain_model::finding::Remedy::Manual;
         }
         self.faults.splice(..0, findings);
@@ -312,13 +316,14 @@ impl StatusReader<'_> {
     ) -> Result<Result<NamespaceObjects, String>, ClusterError> {
         let connection = match &other.reach {
             Ok(connection) => connection,
-            Err(error) => return Ok(Err(one_line(error))),
+            Err(error) => return Ok(Err(with_causes(error).to_string())),
         };
         let location = (other.cluster.as_str(), other.namespace.as_str());
         match self.complete(None, connection, location, kinds).await {
-            Err(error) if !other.cluster.is_empty() => {
-                Ok(Err(one_line(&error.of_cluster(&other.cluster))))
-            }
+            Err(error) if !other.cluster.is_empty() => Ok(Err(with_causes(
+                &error.of_cluster(&other.cluster),
+            )
+            .to_string())),
             found => Ok(Ok(found?)),
         }
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chain_diagnostic::Diagnose;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -34,7 +35,7 @@ pub enum WaitCondition {
 }
 
 /// Why waiting failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum WaitError {
     /// The request is malformed.
     #[error(

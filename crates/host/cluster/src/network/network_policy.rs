@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_diagnostic::{Suggestion, text};
 use chain_model::finding::{Code, Finding};
 use chain_model::object::{list, text};
-use chain_process::suggestion::Suggestion;
 use serde_json::Value;
 
 use crate::apply::ApplyPlan;
@@ -141,7 +141,7 @@ async fn check<'a>(
             let delete = Suggestion::kubectl(["delete", "networkpolicy"])
                 .with(names)
                 .in_namespace(namespace);
-            findings.push(Code::NetworkPolicy.error(message, format!("Prometheus does not need the policy; remove it from your manifests, and run: {delete}")));
+            findings.push(Code::NetworkPolicy.error(message).hint(text!("Prometheus does not need the policy; remove it from your manifests, and run: {delete}")));
         }
     }
     Ok(findings)

@@ -69,9 +69,7 @@ pub(crate) async fn check_installed(
                     }
                     _ => "install the Gateway API CRDs; TLSRoute requires version 1.5 or later",
                 };
-                return Ok(Some(
-                    Code::Platform.error(error.to_string(), hint.to_owned()),
-                ));
+                return Ok(Some(Code::Platform.error(error.to_string()).hint(hint)));
             }
             Err(error) => return Err(error),
         }

@@ -13,6 +13,7 @@ mod down_reasons;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use chain_diagnostic::diagnostic;
 use futures::stream::{self, StreamExt as _};
 use serde_json::Value;
 use tokio::sync::watch;
@@ -278,7 +279,7 @@ async fn update_group<H: Hooks>(
                     .todo
                     .first()
                     .map_or_else(|| "completion".to_owned(), |next| show_object(&next.id)),
-                reason: format!(
+                reason: diagnostic!(
                     "{} was updated but did not become ready within {} s: {}",
                     show_object(id),
                     timeout.as_secs(),
@@ -332,7 +333,7 @@ async fn update_group<H: Hooks>(
                 return Err(ClusterError::GroupStopped {
                     group: update.name,
                     member: show_object(&next.id),
-                    reason,
+                    reason: reason.into(),
                 });
             }
             applier.hooks.waiting(&next.id, &reason);

@@ -4,7 +4,7 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use chain_process::text::HINT;
+use chain_diagnostic::Diagnose;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
@@ -18,7 +18,7 @@ use crate::volume_stream::VolumeDownload;
 pub(crate) const CHUNK: usize = 64 * 1024;
 
 /// An error while copying files.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum CopyError {
     /// The command could not be run to completion.
@@ -42,11 +42,8 @@ pub enum CopyError {
         stderr: String,
     },
     /// No data was transferred for too long.
-    #[error(
-        "tar in {at} transferred no data for {} s{}{HINT}check that the volume is not full, or increase --timeout",
-        after.as_secs(),
-        after_colon(stderr)
-    )]
+    #[error("tar in {at} transferred no data for {} s{}", after.as_secs(), after_colon(stderr))]
+    #[hint("check that the volume is not full, or increase --timeout")]
     Stalled {
         /// The container, as `pod/container`.
         at: String,

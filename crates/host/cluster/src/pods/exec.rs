@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chain_diagnostic::Diagnose;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use kube::Api;
@@ -42,7 +43,7 @@ pub struct ExecOutput {
 }
 
 /// An error that prevented a command from running to completion.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ExecError {
     /// The API server refused the request, or the pod or container does not exist.

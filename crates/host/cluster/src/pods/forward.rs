@@ -11,6 +11,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use chain_diagnostic::Diagnose;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::Pod;
@@ -48,7 +49,7 @@ fn kubelets_reason(message: &str) -> &str {
 }
 
 /// An error in a forwarded stream, or in an HTTP request over it.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ForwardError {
     /// The API server refused the request, or the pod does not exist.

@@ -15,11 +15,11 @@ use crate::error::ClusterError;
 use crate::labels::{HEAD, HOME_REFERENCE, RECORD, UID, head_name, label, meta};
 use crate::store::backend;
 use crate::{ClusterStore, state::head_object, state::home_reference_object};
+use chain_diagnostic::{Suggestion, suggest};
 use chain_model::state::store::check_home_reference;
 use chain_model::state::{
     ClusterNamespace, Head, HomeLocation, HomeReference, Phase, Store as _, StoreError,
 };
-use chain_process::suggestion::{Suggestion, suggest};
 
 /// The maximum number of namespaces that are read or written concurrently.
 const MAX_CONCURRENT: usize = 16;
@@ -290,11 +290,11 @@ impl ClusterStore {
         };
         let hint = format!("give this chain another name, or, {remedy}");
         StoreError::NamespaceTaken {
+            hint,
             chain: chain.clone(),
             place: location.to_string(),
             name,
             whose,
-            hint,
             is_orphaned,
         }
     }
@@ -359,19 +359,10 @@ pub async fn home_of(
 /// Returns the cause of a store error if the cause is an RBAC denial. Any other error is returned as `Err`.
 fn forbidden_cause(error: StoreError) -> Result<Box<ClusterError>, ClusterError> {
     match error {
-        StoreError::Backend {
-            action,
-            source,
-            hint,
-        } => match source.downcast::<ClusterError>() {
+        StoreError::Backend { action, source } => match source.downcast::<ClusterError>() {
             Ok(error) if error.is_forbidden() => Ok(error),
             Ok(error) => Err(*error),
-            Err(source) => Err(StoreError::Backend {
-                action,
-                source,
-                hint,
-            }
-            .into()),
+            Err(source) => Err(StoreError::Backend { action, source }.into()),
         },
         error => Err(error.into()),
     }

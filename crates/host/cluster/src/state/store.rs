@@ -123,7 +123,7 @@ pub(crate) fn backend(action: String, error: ClusterError) -> StoreError {
         ClusterError::Store(error) => error,
         error => StoreError::Backend {
             action,
-            hint: error.hint(),
+
             source: Box::new(error),
         },
     }
@@ -272,14 +272,11 @@ impl Store for ClusterStore {
         vault: &VaultRef,
     ) -> Result<Vault, StoreError> {
         let place = location.to_string();
-        let unreadable = |hint: Option<String>, source: Box<dyn Error + Send + Sync>| {
-            StoreError::VaultUnreadable {
-                subject: subject.to_owned(),
-                name: vault.name.clone(),
-                place: place.clone(),
-                source,
-                hint,
-            }
+        let unreadable = |source: Box<dyn Error + Send + Sync>| StoreError::VaultUnreadable {
+            subject: subject.to_owned(),
+            name: vault.name.clone(),
+            place: place.clone(),
+            source,
         };
         let connection = self.of(location)?;
         let found = match connection
@@ -287,7 +284,7 @@ impl Store for ClusterStore {
             .await
         {
             Ok(Some(object)) => {
-                vault_object::from_object(&object).map_err(|e| unreadable(e.hint(), Box::new(e)))?
+                vault_object::from_object(&object).map_err(|e| unreadable(Box::new(e)))?
             }
             Ok(None) => {
                 return Err(StoreError::VaultMissing {
@@ -296,7 +293,7 @@ impl Store for ClusterStore {
                     place,
                 });
             }
-            Err(error) => return Err(unreadable(error.hint(), Box::new(error))),
+            Err(error) => return Err(unreadable(Box::new(error))),
         };
         check_vault(&found, subject, vault, &place)?;
         Ok(found)

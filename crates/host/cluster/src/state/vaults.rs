@@ -15,8 +15,8 @@ use crate::labels::{CHAIN, DIGEST, annotation, meta};
 use crate::live::is_terminating;
 use crate::object_api::ApiKind;
 use crate::request::ListQuery;
+use chain_diagnostic::{Suggestion, suggest};
 use chain_model::state::{ClusterNamespace, Head, SubjectRecord, VaultRef};
-use chain_process::suggestion::{Suggestion, suggest};
 
 /// A key Secret that is missing, or differs from the record in the chain's state.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -13,6 +13,7 @@ use age::secrecy::{ExposeSecret as _, SecretString};
 use age::stream::{StreamReader, StreamWriter};
 use age::{DecryptError, EncryptError};
 use age_core::format::{FileKey, Stanza};
+use chain_diagnostic::Diagnose;
 
 pub use keys::{
     Identity, KeyError, Recipient, parse_identities, parse_recipient, parse_recipients,
@@ -96,7 +97,7 @@ impl age::Identity for Unlock {
 }
 
 /// Why a backup cannot be encrypted or decrypted. Each message continues a sentence that starts with the file name.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum AgeError {
     /// The file is empty or has another format.
     #[error("is not a backup: it has no age header")]

@@ -15,11 +15,12 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::{Context as _, Result};
 use chain_cluster::request::tolerating_outages;
+use chain_diagnostic::suggest;
 use chain_model::state::Phase;
 use chain_model::state::head::name_of_id;
 use chain_process::log_target::STEP;
-use chain_process::suggestion::suggest;
 
 use self::copying::Copier;
 use self::nodes::{Method, Node};
@@ -38,7 +39,7 @@ use crate::run_inputs::draw;
 use crate::stored::ChainContext;
 use crate::stored::other_copies::place_of;
 use crate::transaction::{exclusive, fence};
-use crate::{Engine, ErrorContext as _, Interrupt, Progress, Result};
+use crate::{Engine, Interrupt, Progress};
 use chain_model::state::journal::Journal;
 
 /// How to back up a chain.
@@ -282,11 +283,15 @@ async fn attempt(
     let contents = serde_json::to_vec(&contents)?;
     archive
         .add("backup.json", &contents)
-        .context(&not_written)?;
-    records.save(&mut archive).context(&not_written)?;
+        .with_context(|| not_written.clone())?;
+    records
+        .save(&mut archive)
+        .with_context(|| not_written.clone())?;
     if !order.replicas.is_empty() {
         let list = serde_json::to_vec(&order.replicas)?;
-        archive.add(replicas::FILE, &list).context(&not_written)?;
+        archive
+            .add(replicas::FILE, &list)
+            .with_context(|| not_written.clone())?;
     }
     let mut copier = Copier {
         request,
@@ -333,7 +338,9 @@ async fn attempt(
     };
     interrupt.check()?;
     let heights = serde_json::to_vec(&copier.order.heights)?;
-    archive.add(HEIGHTS, &heights).context(&not_written)?;
+    archive
+        .add(HEIGHTS, &heights)
+        .with_context(|| not_written.clone())?;
     let target = archive.finish().context(not_written)?;
     // Check that this command still holds the lock. If another command has taken the lock, a node may have run while it was being copied.
     fence().await?;

@@ -34,9 +34,9 @@ pub enum BackupEvent<'a> {
     /// A minimal backup has found no node that it can skip.
     NothingSkipped,
     /// The data stream from this node was interrupted, so the node's volume is read again.
-    Retrying(&'a str, &'a crate::Error),
+    Retrying(&'a str, &'a anyhow::Error),
     /// The snapshots of this node failed, so the node is stopped for the copy.
-    SnapshotFailed(&'a str, &'a crate::Error),
+    SnapshotFailed(&'a str, &'a anyhow::Error),
     /// This node keeps running, so the snapshots of its volumes are taken at different moments.
     SeparateSnapshots(&'a str),
     /// A cluster-scoped Kubernetes object (`object`) may remain after the backup, and may keep an unencrypted copy of the PVC

@@ -1,11 +1,10 @@
 //! Describes what an incomplete backup lacks. External keys and `--volumes none` are the user's choice, and leave no gap.
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 
+use chain_diagnostic::{Diagnose, Diagnostic, indented, text};
 use chain_model::state::Head;
 use chain_model::state::head::name_of_id;
-use chain_process::text::LINE;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -49,16 +48,20 @@ impl Gaps {
     }
 }
 
-/// Lists the gaps, each on a new, indented line.
-impl fmt::Display for Gaps {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (owner, secret) in &self.keys {
-            write!(f, "{LINE}  the keys of {owner} (secret/{secret})")?;
-        }
-        for UnsavedVolume { subject, reason } in &self.volumes {
-            write!(f, "{LINE}  the data of {}: {reason}", name_of_id(subject))?;
-        }
-        Ok(())
+impl Diagnose for Gaps {
+    fn diagnose(&self) -> Diagnostic {
+        let keys = self
+            .keys
+            .iter()
+            .map(|(owner, secret)| text!("the keys of {owner} (secret/{secret})"));
+        let volumes = self.volumes.iter().map(|volume| {
+            text!(
+                "the data of {}: {}",
+                name_of_id(&volume.subject),
+                volume.reason
+            )
+        });
+        indented(keys.chain(volumes))
     }
 }
 

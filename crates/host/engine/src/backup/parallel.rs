@@ -2,9 +2,10 @@
 
 use std::cell::OnceCell;
 
+use anyhow::{Error, Result};
 use futures::stream::{self, StreamExt as _};
 
-use crate::{Error, Interrupt, Result};
+use crate::Interrupt;
 
 /// The maximum number of nodes that are copied at the same time. This value is part of the backup format, because it limits how many
 /// nodes' data can be interleaved in an archive.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
+use chain_diagnostic::Diagnose;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -21,7 +22,7 @@ use chain_transaction::{CommitError, Transaction};
 const MAX_CONCURRENT: usize = 16;
 
 /// An error from saving or restoring a chain's records.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum RecordsError {
     /// The store cannot read or write a record.
     #[error(transparent)]
@@ -107,7 +108,7 @@ impl Records {
 
     /// Adds the chain's third-party plugin builds to the records, taking them from this computer. This is needed because earlier
     /// releases did not store the builds with the chain.
-    pub(crate) fn add_builds(&mut self, resolved: &chain_render::Resolved) -> crate::Result<()> {
+    pub(crate) fn add_builds(&mut self, resolved: &chain_render::Resolved) -> anyhow::Result<()> {
         for plugin in chain_render::resolve::outside::plugins(resolved) {
             if let Some(address) = stored_address(&plugin.digest)
                 .filter(|address| !self.folders.contains_key(*address))
@@ -232,7 +233,7 @@ impl Records {
         &self,
         transaction: &Transaction,
         store: &S,
-    ) -> crate::Result<()> {
+    ) -> anyhow::Result<()> {
         let folders: Vec<&[u8]> = self.folders.values().map(Vec::as_slice).collect();
         let (public, revisions): (Vec<_>, Vec<_>) = (
             self.public.values().collect(),
@@ -250,7 +251,7 @@ impl Records {
         store: &S,
         head: &Head,
         names: &BTreeSet<String>,
-    ) -> crate::Result<()> {
+    ) -> anyhow::Result<()> {
         let vaults = names.iter().filter_map(|name| {
             let vault = self.vaults.get(name)?;
             Some(NewVault {

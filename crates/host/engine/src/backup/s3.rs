@@ -11,8 +11,8 @@ use std::io::{self, Cursor, Read, Write};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
+use chain_diagnostic::Diagnose;
 use chain_process::log_target::STEP;
-use chain_process::text::HINT;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, Checksum};
 use object_store::client::HttpError;
 use object_store::multipart::{MultipartStore as _, PartId};
@@ -41,7 +41,7 @@ const RETRY_FOR: Duration = Duration::from_mins(5);
 const ABORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why S3 cannot be used.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub(super) enum S3Error {
     #[error("invalid URL: expected s3://BUCKET/KEY")]
     Url,
@@ -49,8 +49,9 @@ pub(super) enum S3Error {
     Endpoint,
     #[error("{0} contains invalid characters")]
     Characters(String),
-    #[error(
-        "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY{HINT}AWS_PROFILE and ~/.aws are not read; to use a \
+    #[error("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")]
+    #[hint(
+        "AWS_PROFILE and ~/.aws are not read; to use a \
         profile, run: eval \"$(aws configure export-credentials --format env)\""
     )]
     NoCredentials,
@@ -58,13 +59,14 @@ pub(super) enum S3Error {
     NotFound,
     #[error("cannot read AWS_CA_BUNDLE {0}: {1}")]
     CaBundle(String, io::Error),
-    #[error(
-        "the backup may need {gib} GiB, but the limit for S3 is {limit} GiB; no node was stopped{HINT}write the backup to a file",
-        limit = (PLANNED_PARTS * MAX_PART) >> 30
-    )]
+    #[error("the backup may need {gib} GiB, but the limit for S3 is {} GiB; no node was stopped", (PLANNED_PARTS * MAX_PART) >> 30)]
+    #[hint("write the backup to a file")]
     TooLarge { gib: u64 },
     #[error(
-        "the backup is larger than expected, and exceeds the {MAX_PARTS} parts that S3 accepts{HINT}check that no volume \
+        "the backup is larger than expected, and exceeds the {MAX_PARTS} parts that S3 accepts"
+    )]
+    #[hint(
+        "check that no volume \
         holds more data than the size of its PVC"
     )]
     TooManyParts,
@@ -73,7 +75,7 @@ pub(super) enum S3Error {
     #[error("cannot run the S3 client: {0}")]
     Runtime(io::Error),
     /// A request failed. The S3 client's error message already includes most of the underlying causes.
-    #[error("{0}{cause}", cause = root_cause(.0))]
+    #[error("{}{}", .0, root_cause(.0))]
     Request(object_store::Error),
 }
 
@@ -112,7 +114,7 @@ fn wait<T: Send>(
     let runtime = RUNTIME
         .as_ref()
         .map_err(|error| S3Error::Runtime(io::Error::other(error)))?;
-    let request = async move { Ok::<_, crate::Error>(request.await) };
+    let request = async move { Ok::<_, anyhow::Error>(request.await) };
     let run = move || runtime.block_on(interrupt.during(request)).ok();
     match std::thread::scope(|scope| scope.spawn(run).join()) {
         Ok(Some(Ok(value))) => Ok(value),

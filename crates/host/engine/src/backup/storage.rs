@@ -4,10 +4,12 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::Path;
 
+use anyhow::{Context as _, Result};
+use chain_diagnostic::diagnostic;
+
 use super::target_file::Stream;
 use super::{TargetFile, s3};
-use crate::{ErrorContext as _, Interrupt, Result};
-use chain_process::text::{HINT, compose};
+use crate::Interrupt;
 
 /// Returns the URL of an object, or `None` for a file. Fails for the URL of any other storage.
 pub fn s3_url(path: &Path) -> io::Result<Option<&str>> {
@@ -15,10 +17,8 @@ pub fn s3_url(path: &Path) -> io::Result<Option<&str>> {
     match text.split_once("://") {
         Some(("s3", _)) => Ok(Some(text)),
         Some((scheme, _)) if !scheme.contains(std::path::is_separator) => {
-            Err(io::Error::other(compose!(
-                "`{scheme}://` is not supported: expected a file or s3://BUCKET/KEY{HINT}for storage with an S3 API, use s3:// \
-                 and set AWS_ENDPOINT_URL; otherwise use a local file, and copy it with your provider's tool"
-            )))
+            Err(io::Error::other(diagnostic!("`{scheme}://` is not supported: expected a file or s3://BUCKET/KEY").hint("for storage with an S3 API, use s3:// \
+                 and set AWS_ENDPOINT_URL; otherwise use a local file, and copy it with your provider's tool")))
         }
         _ => Ok(None),
     }
@@ -124,7 +124,10 @@ mod tests {
                 .err()
                 .unwrap();
             let read = open(Path::new(url), &interrupt).err().unwrap();
-            for message in [crate::with_causes(&written), read.to_string()] {
+            for message in [
+                chain_diagnostic::with_causes(&written).to_string(),
+                read.to_string(),
+            ] {
                 assert!(message.contains("expected a file or s3://"), "{message}");
             }
         }

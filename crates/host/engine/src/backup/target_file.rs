@@ -5,8 +5,10 @@ use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use chain_diagnostic::Diagnose;
+
 /// An error from creating or committing a [`TargetFile`].
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum TargetError {
     /// Another run is writing the file.
     #[error("{} is being written by another command", .0.display())]

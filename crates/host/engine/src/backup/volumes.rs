@@ -5,6 +5,7 @@ use std::error::Error as StdError;
 use std::path::Path;
 use std::time::Duration;
 
+use anyhow::{Error, Result};
 use chain_cluster::copy::CopyError;
 use chain_cluster::live::{LiveObjects, is_of_chain, is_terminating};
 use chain_cluster::object_api::ApiKind;
@@ -17,9 +18,9 @@ use chain_runtime::contract::Subject;
 use serde_json::Value;
 
 use super::{BackupError, SavedVolume, UnsavedVolume, shared_folder};
+use crate::Interrupt;
 use crate::journal;
 use crate::stored::ChainContext;
-use crate::{Error, Interrupt, Result};
 use chain_cluster::exec::ExecRequest;
 
 /// The exit code that a shell returns for a missing program.
@@ -128,7 +129,7 @@ impl NodeVolumes {
             };
             let pod = tokio::select! {
                 started = volume_pod::start(&self.connection, pod, timeout) => started?,
-                () = interrupted => return Err(Error::Interrupted),
+                () = interrupted => return Err(crate::Interrupted.into()),
             };
             crate::transaction::fence().await?;
             work(&pod).await
@@ -143,14 +144,13 @@ impl NodeVolumes {
 /// Adds a hint to the error of a copy if the node's image lacks a suitable program.
 pub fn explain(error: Error, node: &str) -> Error {
     let node = node.to_owned();
-    let mut causes = std::iter::successors(error.source(), |&cause| cause.source());
-    match causes.find_map(<dyn StdError>::downcast_ref::<CopyError>) {
+    match error
+        .chain()
+        .find_map(<dyn StdError>::downcast_ref::<CopyError>)
+    {
         Some(CopyError::Failed {
             code: NO_PROGRAM, ..
-        }) => {
-            let error = Box::new(error);
-            BackupError::NoTar { node, error }.into()
-        }
+        }) => BackupError::NoTar { node, error }.into(),
         Some(CopyError::Failed { said, .. }) if said.contains(SPARSE_UNSUPPORTED) => {
             BackupError::SparseFiles(node).into()
         }
@@ -160,18 +160,15 @@ pub fn explain(error: Error, node: &str) -> Error {
 
 /// Whether the copying process or its pod was killed.
 pub(crate) fn is_killed(error: &Error) -> bool {
-    let mut causes = std::iter::successors(Some(error as &dyn StdError), |&cause| cause.source());
-    let is_killed = |error: &CopyError| {
+    error.chain().any(|cause| {
         matches!(
-            error,
-            CopyError::Failed {
+            cause.downcast_ref(),
+            Some(CopyError::Failed {
                 code: 137 | 143,
                 ..
-            }
+            })
         )
-    };
-    matches!(error, Error::Copy(error) if is_killed(error))
-        || causes.any(|cause| cause.downcast_ref().is_some_and(is_killed))
+    })
 }
 
 /// Deletes the temporary copy pods that a killed command has left behind, so that the given `nodes` can use their volumes and start.

@@ -1,5 +1,6 @@
 //! Calls the hook `before-apply`, with which plugins keep the ledger consistent with the spec.
 
+use anyhow::{Context as _, Result};
 use chain_model::state::Phase;
 use chain_operate::operate::{BEFORE_APPLY, hooks};
 use chain_operate::subject_changes;
@@ -10,12 +11,11 @@ use serde_json::{Value, json};
 
 use super::disruption::workload;
 use super::{ChangeEvent, Plan, Summary};
-use crate::ErrorContext as _;
 use crate::guard::{Confirmation, Step};
 use crate::operate::hooks::due;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
-use crate::{Engine, Error, Event, Progress, Result, transaction};
+use crate::{Engine, Event, Progress, transaction};
 
 impl Plan {
     /// Reads the chain as it is before this change. Returns `None` if the plugin hook `before-apply`, which needs this data, will
@@ -33,7 +33,12 @@ impl Plan {
             return Ok(None);
         };
         match ChainContext::quietly(engine, &self.chain.primary, stored.head.clone()).await {
-            Err(error @ (Error::Cluster(_) | Error::Store(_))) => Err(error),
+            Err(error)
+                if error.is::<chain_cluster::ClusterError>()
+                    || error.is::<chain_model::state::StoreError>() =>
+            {
+                Err(error)
+            }
             // Ignore an invalid stored spec, because this request may be the fix.
             chain => Ok(chain.ok().map(Box::new)),
         }
@@ -172,7 +177,7 @@ impl Plan {
             for note in &report.notes {
                 progress.emit(Event::PluginNote {
                     plugin: service.plugin.name(),
-                    note,
+                    note: note.clone().into(),
                 });
             }
             reports.push(report);

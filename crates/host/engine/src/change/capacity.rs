@@ -1,9 +1,9 @@
 //! Warns if a new chain does not fit into its cluster, and suggests a smaller chain.
 
 use chain_cluster::capacity;
+use chain_diagnostic::{Suggestion, suggest};
 use chain_model::finding::{Code, Finding};
 use chain_model::spec::Nodes;
-use chain_process::suggestion::{Suggestion, suggest};
 
 use super::Plan;
 use super::disruption::workload;
@@ -28,7 +28,9 @@ impl Plan {
                 message = format!("cluster {:?}: {message}", part.cluster);
             }
             return Some(
-                Code::Capacity.warning(message, self.capacity_hint(shortage.fitting_nodes)),
+                Code::Capacity
+                    .warning(message)
+                    .hint(self.capacity_hint(shortage.fitting_nodes)),
             );
         }
         None

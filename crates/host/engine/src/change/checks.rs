@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
+use anyhow::Result;
 use chain_cluster::preflight::{self, ClaimChecks, Finding, NamespaceState, Severity};
 use chain_cluster::{ClusterError, Connection, network_policy, platform};
+use chain_diagnostic::{Diagnose, Diagnostic, text};
 use chain_model::finding::Code;
 use chain_model::state::{Head, Phase};
-use chain_process::text::compose;
 use chain_render::chain_update::Prepared;
 use chain_render::exclusive::is_node_port;
 use chain_render::options::properties;
@@ -19,8 +20,8 @@ use tokio::task::JoinHandle;
 use super::free_values::Replacement;
 use super::part::Part;
 use super::{ChangeError, ChangeEvent, Plan};
+use crate::Progress;
 use crate::operate::hooks::pod_rights;
-use crate::{Progress, Result};
 
 /// A background task that reads the state of the chain's primary namespace.
 pub(super) type NamespaceTask = JoinHandle<Result<NamespaceState, ClusterError>>;
@@ -139,28 +140,26 @@ impl<'a> ClusterChecks<'a> {
     /// Handles the findings of one cluster. Prints the warnings. Saves the conflicts that can be resolved by choosing another value,
     /// such as another node port. Fails if any other error remains.
     pub async fn report(&mut self, cluster: &str, findings: Vec<Finding>) -> Result<()> {
-        let (mut problems, mut hints) = (Vec::new(), Vec::new());
-        if findings
-            .iter()
-            .any(|finding| finding.code == Code::Permissions && finding.severity == Severity::Error)
-        {
-            let flag = self.plan.single_namespace_flag();
-            hints.extend(
-                flag.map(|flag| {
-                    format!("if you have permissions in one namespace only, add {flag}")
-                }),
-            );
-        }
+        let mut problems = Vec::new();
+        let is_denied = |finding: &Finding| {
+            finding.code == Code::Permissions && finding.severity == Severity::Error
+        };
+        let flag = self
+            .plan
+            .single_namespace_flag()
+            .filter(|_| findings.iter().any(is_denied));
+        let narrowing =
+            flag.map(|flag| text!("if you have permissions in one namespace only, add {flag}"));
         for mut finding in findings {
             if self.plan.may_replace(&finding) {
                 self.replaceable.push(finding);
                 continue;
             }
             if let (Some(claim), Severity::Error) = (&finding.claim, finding.severity) {
-                finding.hint = Some(self.plan.conflict_hint(claim).await?);
+                finding.hints = vec![self.plan.conflict_hint(claim).await?.into()];
             }
             if !cluster.is_empty() {
-                finding.message = compose!("cluster {cluster:?}: {}", finding.message);
+                finding.message = text!("cluster {cluster:?}: {}", finding.message);
             }
             match finding.severity {
                 Severity::Warning if self.plan.request.attempts.is_new_warning(&finding) => {
@@ -169,18 +168,17 @@ impl<'a> ClusterChecks<'a> {
                 // These findings do not block the change. In particular, the user is allowed to set a value that a deleted chain has
                 // reserved.
                 Severity::Reserved | Severity::Warning => {}
-                Severity::Error => {
-                    problems.push(finding.message);
-                    // Add each hint only once, because several errors may have the same hint.
-                    let hint = finding.hint.filter(|hint| !hints.contains(hint));
-                    hints.extend(hint);
-                }
+                Severity::Error => problems.push(
+                    Diagnostic::from(finding.message)
+                        .hint(&narrowing)
+                        .hint(finding.hints),
+                ),
             }
         }
         if problems.is_empty() {
             return Ok(());
         }
-        Err(ChangeError::Preflight { problems, hints }.into())
+        Err(ChangeError::Preflight(problems).into())
     }
 }
 
@@ -258,8 +256,7 @@ pub(super) async fn check_permissions(connection: &Connection, prepared: &Prepar
     else {
         return Ok(());
     };
-    let (problems, hints) = (vec![error.message], vec![error.hint.unwrap_or_default()]);
-    Err(ChangeError::Preflight { problems, hints }.into())
+    Err(ChangeError::Preflight(vec![error.diagnose()]).into())
 }
 
 /// Returns the values that the plan newly reserves for this chain (its claims), such as node ports. Values that the chain already

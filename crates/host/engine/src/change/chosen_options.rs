@@ -1,5 +1,6 @@
 //! Lets plugins set options whose values depend on the running chain, such as the time of an upgrade.
 
+use anyhow::Result;
 use chain_model::state::marks::OldDefaultsAnswer;
 use chain_model::state::{Head, Store};
 use chain_operate::operate::{CHOOSE_OPTIONS, ChosenOptions, StepExecutor, about};
@@ -15,7 +16,7 @@ use chain_render::{ResolvedService, main_container};
 use serde_json::{Value, json};
 
 use super::{ChangeError, OptionHooks, Plan, ResolvedRequest};
-use crate::{Progress, Result};
+use crate::Progress;
 
 impl ResolvedRequest {
     /// Prepares the request to be applied a second time, as a new revision, if a plugin hook has asked for that. A request is never applied

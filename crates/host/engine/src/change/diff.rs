@@ -1,5 +1,6 @@
 //! Compares a plan with the live objects, field by field.
 
+use anyhow::Result;
 use chain_cluster::apply::{self, Outcome};
 use chain_cluster::difference::ObjectChange;
 use chain_cluster::object_api::{ApiKind, identify};
@@ -15,7 +16,6 @@ use serde_json::Value;
 use super::Plan;
 use super::part::Part;
 use super::wait::name_of;
-use crate::Result;
 
 /// The maximum number of pod template differences to list as the reason for a restart.
 const MAX_NAMED: usize = 2;

@@ -2,13 +2,14 @@
 //!
 //! A chain that has lost its state finds its keys in the Secrets, which do not record that their subject was removed.
 
+use anyhow::Result;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::Preconditions;
 use chain_model::state::{Head, SubjectRecord};
 use serde::Deserialize;
 
 use super::Plan;
-use crate::{Result, transaction};
+use crate::transaction;
 
 /// The part of a subject's `extra` that this module reads.
 #[derive(Default, Deserialize)]

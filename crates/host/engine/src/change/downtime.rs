@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_cluster::readiness::readiness;
 use chain_model::object::text;
 use chain_model::state::ObjectId;
@@ -12,10 +13,10 @@ use chain_verdict::Change;
 
 use super::disruption::workload;
 use super::{ChangeEvent, Plan, with_descendants};
+use crate::Progress;
 use crate::network_view::{NetworkView, Nodes};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
-use crate::{Progress, Result};
 
 /// Describes a period in which the network cannot commit transactions, because some nodes are stopped or restarting.
 #[derive(Debug, Default)]

@@ -1,15 +1,14 @@
 //! The reasons for which a change is refused or fails.
 
+use anyhow::Error;
+use chain_diagnostic::{Diagnose, Diagnostic, Suggestion, Text, suggest, text};
 use chain_model::state::ObjectId;
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_process::text::{HINT, LINE};
 
 use super::quorum::OVERRIDE_FLAG;
 use super::{FailedRevision, RemovedVoter};
-use crate::Error;
 
 /// Why a change was refused or failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum ChangeError {
@@ -21,7 +20,10 @@ pub enum ChangeError {
     NothingToRestart,
     #[error(
         "namespace `{namespace}` has objects of another chain named `{chain}`, which is managed from \
-         {primary}{HINT}choose another name or namespace for the new chain; to change the existing chain, \
+         {primary}"
+    )]
+    #[hint(
+        "choose another name or namespace for the new chain; to change the existing chain, \
          run: {command}"
     )]
     ManagedElsewhere {
@@ -30,105 +32,100 @@ pub enum ChangeError {
         primary: String,
         command: String,
     },
-    #[error(
-        "the chain would store private keys in {}, which it did not create{HINT}choose other names{}{HINT}if you trust everyone who can \
-         read Secrets there, add --adopt",
-        places.join(", "),
-        alternative.as_ref().map(|flag| format!(", or add {flag}")).unwrap_or_default()
+    #[error("the chain would store private keys in {}, which it did not create", places.join(", "))]
+    #[hint("choose other names{}", alternative.as_ref().map(|flag| format!(", or add {flag}")).unwrap_or_default())]
+    #[hint(
+        "if you trust everyone who can \
+         read Secrets there, add --adopt"
     )]
     ForeignNamespaces {
         places: Vec<String>,
         alternative: Option<String>,
     },
-    #[error(
-        "chain `{chain}` still has {object} in namespace `{}`, but its state and keys are missing{HINT}to bring them back from a backup and keep the \
-         surviving nodes, run: {}{HINT}for a new chain, choose another name",
-        object.namespace, suggest!("restore", "FILE", "-i", "KEY_FILE")
-    )]
+    #[error("chain `{chain}` still has {object} in namespace `{}`, but its state and keys are missing", object.namespace)]
+    #[hint("to bring them back from a backup and keep the \
+         surviving nodes, run: {}", suggest!("restore", "FILE", "-i", "KEY_FILE"))]
+    #[hint("for a new chain, choose another name")]
     KeysAndStateLost { chain: String, object: ObjectId },
     #[error(
-        "the spec of chain `{chain}` was restored, and this command would revert the surviving objects to it{HINT}{hint}"
+        "the spec of chain `{chain}` was restored, and this command would revert the surviving objects to it"
     )]
-    SpecOutdated { chain: String, hint: String },
+    #[hint(hint)]
+    SpecOutdated { chain: String, hint: Text },
     /// Preflight checks failed. Each problem and each hint is one line.
-    #[error("{}{}", LINE.join(problems), HINT.before_each("", (!hints.is_empty()).then(|| LINE.join(hints))))]
-    Preflight {
-        problems: Vec<String>,
-        hints: Vec<String>,
-    },
-    #[error("{}{HINT}change the value in one of the two chains, or delete the other chain", LINE.join(.0))]
+    #[error("{}", chain_diagnostic::lines(.0))]
+    Preflight(Vec<Diagnostic>),
+    #[error("{}", chain_diagnostic::lines(.0))]
+    #[hint("change the value in one of the two chains, or delete the other chain")]
     ReplacementRefused(Vec<String>),
-    #[error(
-        "{}{HINT}the conflict remains with a different value; check whether `patches` in the chain file sets the old value",
-        LINE.join(.0)
+    #[error("{}", chain_diagnostic::lines(.0))]
+    #[hint(
+        "the conflict remains with a different value; check whether `patches` in the chain file sets the old value"
     )]
     ConflictRemains(Vec<String>),
     #[error(
-        "found key Secrets of {count} different chains named `{chain}`, but no state ConfigMap{HINT}delete the \
-         Secrets that you do not need, or choose another name; to list them, run: {}",
-        Suggestion::kubectl(["get", "secrets", "-L", "chain.dev/uid", "-l"]).with([format!("chain.dev/chain={chain}")])
+        "found key Secrets of {count} different chains named `{chain}`, but no state ConfigMap"
     )]
+    #[hint("delete the \
+         Secrets that you do not need, or choose another name; to list them, run: {}", Suggestion::kubectl(["get", "secrets", "-L", "chain.dev/uid", "-l"]).with([format!("chain.dev/chain={chain}")]))]
     KeysOfSeveralChains { chain: String, count: usize },
-    #[error(
-        "found key Secrets of chain `{chain}` but no state ConfigMap, and the keys of {} are missing{HINT}to \
-         bring back the state and those keys from a backup, run: {}{HINT}if the chain never had those nodes, specify only the nodes \
-         that it had; you can add nodes afterward",
-        subjects.join(", "), suggest!("restore", "FILE", "-i", "KEY_FILE")
+    #[error("found key Secrets of chain `{chain}` but no state ConfigMap, and the keys of {} are missing", subjects.join(", "))]
+    #[hint("to \
+         bring back the state and those keys from a backup, run: {}", suggest!("restore", "FILE", "-i", "KEY_FILE"))]
+    #[hint(
+        "if the chain never had those nodes, specify only the nodes \
+         that it had; you can add nodes afterward"
     )]
     KeysIncomplete {
         chain: String,
         subjects: Vec<String>,
     },
-    #[error(
-        "found key Secrets of chain `{0}` but no state ConfigMap{HINT}to recreate the chain with these keys, run \
+    #[error("found key Secrets of chain `{0}` but no state ConfigMap")]
+    #[hint(
+        "to recreate the chain with these keys, run \
          the `create` or `apply` command without --dry-run"
     )]
     StateLost(String),
-    #[error(
-        "{workload} is still running, and a node of the chain uses the same key and volume{HINT}to stop that \
-         workload and start the node, run: {}",
-        suggest!("take-over", chain)
-    )]
+    #[error("{workload} is still running, and a node of the chain uses the same key and volume")]
+    #[hint("to stop that \
+         workload and start the node, run: {}", suggest!("take-over", chain))]
     PredecessorRunning { chain: String, workload: String },
-    #[error(
-        "revision {number} of chain `{chain}` {}, and this command would roll it out{HINT}{}{}",
-        if undo.is_some() { "has failed" } else { "is not completely applied" },
-        review_and_apply(chain),
-        HINT.before_each("", undo)
-    )]
+    #[error("revision {number} of chain `{chain}` {}, and this command would roll it out", if undo.is_some() { "has failed" } else { "is not completely applied" })]
+    #[hint(review_and_apply(chain))]
+    #[hint(undo)]
     RevisionPending {
         chain: String,
         number: u32,
         undo: Option<String>,
     },
     #[error(
-        "this version of kubectl-chain renders chain `{0}` differently, and this command would roll that out{HINT}{hint}",
-        hint = review_and_apply(.0)
+        "this version of kubectl-chain renders chain `{0}` differently, and this command would roll that out"
     )]
+    #[hint(review_and_apply(.0))]
     UpgradePending(String),
-    #[error(
-        "{node} cannot start because its workload is missing{HINT}{}",
-        review_and_apply(chain)
-    )]
+    #[error("{node} cannot start because its workload is missing")]
+    #[hint(review_and_apply(chain))]
     NoWorkload { node: String, chain: String },
     /// The change would leave too few running voters for a quorum. The message gives the number of voters, and explains how to
     /// proceed.
     #[error("{0}")]
-    QuorumLoss(String),
-    #[error("{voter}{HINT}{advice}{HINT}to remove the node anyway, pass {OVERRIDE_FLAG}")]
-    StillVoter { voter: RemovedVoter, advice: String },
-    #[error(
-        "nodes in other clusters cannot reach {}: no external address{HINT}expose the chain with --expose-type \
-         NodePort or LoadBalancer, or set `host` for the node or its cluster",
-        .0.join(", ")
+    QuorumLoss(Diagnostic),
+    #[error("{voter}")]
+    #[hint(advice)]
+    #[hint("to remove the node anyway, pass {OVERRIDE_FLAG}")]
+    StillVoter {
+        voter: RemovedVoter,
+        advice: Vec<Text>,
+    },
+    #[error("nodes in other clusters cannot reach {}: no external address", .0.join(", "))]
+    #[hint(
+        "expose the chain with --expose-type \
+         NodePort or LoadBalancer, or set `host` for the node or its cluster"
     )]
     NoExternalAddress(Vec<String>),
-    #[error(
-        "timed out after {seconds} s waiting for a load balancer address for {}{HINT}check the events with `{}`, \
-         then run the same command again to resume",
-        ports.join(", "),
-        Suggestion::kubectl(["describe", "service"])
-    )]
+    #[error("timed out after {seconds} s waiting for a load balancer address for {}", ports.join(", "))]
+    #[hint("check the events with `{}`, \
+         then run the same command again to resume", Suggestion::kubectl(["describe", "service"]))]
     AddressTimeout { seconds: u64, ports: Vec<String> },
     /// The hook `choose-options` returned a value that the plugin's own schema does not allow.
     #[error(
@@ -143,31 +140,34 @@ pub enum ChangeError {
     /// The change would downgrade a node's software, and the older version cannot read data that the newer version has written. The
     /// message includes the suggested fixes.
     #[error("{0}")]
-    Downgrade(String),
+    Downgrade(Diagnostic),
+    /// The rollout failed, and the older version cannot read the data that the newer version has written.
+    #[error("{revision}")]
+    #[hint(advice)]
+    Irreversible {
+        revision: FailedRevision,
+        advice: Vec<Text>,
+        source: Error,
+    },
     /// The rollout failed, and a rollback can undo it.
     #[error("{revision}")]
+    #[hint(revision.undo_hint())]
+    #[hint(chain_cluster::error::RESUME)]
     RevisionFailed {
         revision: FailedRevision,
-        source: Box<Error>,
+        source: Error,
     },
 }
 
-pub(super) fn review_and_apply(chain: &str) -> String {
-    format!(
+pub(super) fn review_and_apply(chain: &str) -> Text {
+    text!(
         "review the changes with `{}`, then run: {}",
         suggest!("diff", chain),
         suggest!("apply", chain)
     )
 }
 
-/// Returns the inner error of type `T`, if `error` directly wraps such an error. Skips wrappers that only add context, such as
-/// `Error::Step`. Does not search deeper causes.
-pub(super) fn wrapped<T: std::error::Error + 'static>(error: &Error) -> Option<&T> {
-    match error {
-        Error::Change(ChangeError::RevisionFailed { source, .. }) => wrapped(source),
-        Error::Step { source, .. } => source
-            .downcast_ref()
-            .or_else(|| wrapped(source.downcast_ref()?)),
-        _ => std::error::Error::source(error)?.downcast_ref(),
-    }
+/// Returns whether a change was refused because too few voters would run.
+pub fn is_quorum_loss(error: &Error) -> bool {
+    matches!(error.downcast_ref(), Some(ChangeError::QuorumLoss(_)))
 }

@@ -6,7 +6,7 @@ use chain_cluster::status::Fault;
 use chain_model::reasons::Reason;
 use chain_model::state::{Head, ObjectId};
 use chain_plugin_sdk::descriptor::Descriptor;
-use chain_runtime::contract::Diagnostic;
+use chain_runtime::Note;
 
 use super::{Choice, RemovedVoter, Summary, UnpulledImage};
 
@@ -24,7 +24,7 @@ pub enum ChangeEvent<'a> {
     /// plugin. `new_plugins` lists the chain's plugins if the chain is new, and is empty otherwise.
     PluginNotes {
         new_plugins: Vec<&'a Descriptor>,
-        notes: &'a [(String, Diagnostic)],
+        notes: &'a [(String, Note)],
         adds_no_node: bool,
     },
     /// A deleted chain is recreated with its keys and volumes.
@@ -78,7 +78,7 @@ pub enum ChangeEvent<'a> {
     /// Nodes did not become ready, because the cluster cannot pull this image.
     ImageNotPulled(&'a UnpulledImage<'a>),
     /// The objects were applied, but this error prevented the command from marking the revision as applied.
-    FinishNotRecorded(&'a dyn std::error::Error),
+    FinishNotRecorded(&'a anyhow::Error),
     /// This chain is ready and healthy.
     Ready(&'a str),
 }

@@ -2,8 +2,8 @@
 
 use chain_cluster::preflight::{self, Finding, Severity};
 use chain_cluster::{ClusterError, capacity};
+use chain_diagnostic::{suggest, text, with_causes};
 use chain_model::spec::changes;
-use chain_process::suggestion::suggest;
 
 use super::Plan;
 use super::checks::{check_claims, namespace_states};
@@ -26,13 +26,11 @@ impl Plan {
                 Ok(findings) => findings,
                 // Convert the error into a finding, and continue. An unreachable cluster must not hide the findings of the other
                 // clusters.
-                Err(error) => vec![
-                    Code::CheckFailed.error(chain_cluster::error::one_line(&error), error.hint()),
-                ],
+                Err(error) => vec![Code::CheckFailed.error(with_causes(&error))],
             };
             if !part.cluster.is_empty() {
                 for finding in &mut findings {
-                    finding.message = format!("{} in {}", finding.message, part.cluster);
+                    finding.message = text!("{} in {}", finding.message, part.cluster);
                 }
             }
             found.extend(findings);
@@ -111,7 +109,7 @@ impl Plan {
             };
             findings.push(Finding {
                 remedy,
-                ..Code::Drift.warning(message, hint.clone())
+                ..Code::Drift.warning(message).hint(hint.clone())
             });
         }
         Ok(findings)

@@ -1,6 +1,8 @@
 //! Keeps this party's addresses stable once other parties know them. Reports when the other parties need a newly exported bundle.
 
+use anyhow::Result;
 use chain_cluster::assigned_ports::{self, external_ports};
+use chain_diagnostic::Diagnostic;
 use chain_model::state::labels::select_same_pods;
 
 use super::{ChangeError, ChangeEvent, Plan};
@@ -8,7 +10,7 @@ use crate::export::hosts;
 use crate::export::ports::{self, NodePorts, Services};
 use crate::export::record::{self, Record};
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result, transaction};
+use crate::{Engine, Progress, transaction};
 
 impl Plan {
     /// Returns the chain's Services twice: as they are in the cluster, and as they are planned. Returns `None` if no other party
@@ -90,11 +92,7 @@ impl Plan {
             parties.join(", ")
         );
         let hint = "keep the current `expose` settings; to change the addresses anyway, add --allow-quorum-loss, and then send each party a new bundle";
-        Err(ChangeError::Preflight {
-            problems: vec![problem],
-            hints: vec![hint.to_owned()],
-        }
-        .into())
+        Err(ChangeError::Preflight(vec![Diagnostic::from(problem).hint(hint)]).into())
     }
 
     /// Makes each Service keep the node ports that other parties know from an earlier `export`. Requests each of these ports from

@@ -2,17 +2,15 @@
 
 use std::fmt;
 
+use anyhow::Result;
 use chain_cluster::ClusterError;
+use chain_diagnostic::{Suggestion, Text, suggest, text};
 use chain_model::state::{Head, Store as _, StoreError};
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_process::text::{HINT, compose};
 
-use super::error::wrapped;
 use super::{ChangeError, Plan};
 use crate::guard::one_way::Versions;
 use crate::revision::previous_configuration;
 use crate::transaction::edit_head;
-use crate::{Result, with_causes};
 
 /// The commands that `rollback` can undo after a failure. Plugin operations are not listed, because they may also have changed the
 /// ledger. A failed operation must be run again instead.
@@ -38,6 +36,11 @@ impl FailedRevision {
             Some(ChangeError::RevisionFailed { revision, .. }) => Some(revision),
             _ => Self::of(error.source()?),
         }
+    }
+
+    /// Returns the hint that undoes the change.
+    pub fn undo_hint(&self) -> Text {
+        text!("to undo the change, run: {}", self.rollback_command())
     }
 
     /// The command that undoes the change.
@@ -83,7 +86,7 @@ impl Plan {
         let is_reversible = command.is_some_and(|name| REVERSIBLE.contains(&name));
         // Decide whether the nodes caused the failure. Any error that is not a `ClusterError` counts as a node failure, because it
         // comes from a plugin hook or the health check.
-        let blames_nodes = wrapped(&error).is_none_or(is_about_nodes);
+        let blames_nodes = error.downcast_ref().is_none_or(is_about_nodes);
         if !is_reversible || !blames_nodes {
             return Err(error);
         }
@@ -109,11 +112,18 @@ impl Plan {
                     // advice to the user.
                     let _ =
                         edit_head(&self.chain.store, |head| head.mark_irreversible(number)).await;
-                    let message = compose!("{revision}: {}{HINT}{advice}", with_causes(&error));
-                    return Err(ChangeError::Downgrade(message).into());
+                    return Err(ChangeError::Irreversible {
+                        revision,
+                        advice,
+                        source: error,
+                    }
+                    .into());
                 }
-                let source = Box::new(error);
-                Err(ChangeError::RevisionFailed { revision, source }.into())
+                Err(ChangeError::RevisionFailed {
+                    revision,
+                    source: error,
+                }
+                .into())
             }
             Ok(None) | Err(_) => Err(error),
         }

@@ -7,16 +7,17 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
+use anyhow::{Error, Result};
 use chain_cluster::ClusterError;
 use chain_cluster::preflight::{Finding, NodePortBlock, find_free_node_ports, fixed_node_ports};
+use chain_diagnostic::Diagnostic;
 use chain_model::state::Head;
 use chain_render::chain_update::{ChainUpdateError, Verb};
 use chain_render::exclusive::{FIRST_PORT, Source, is_node_port, is_settled};
 use serde_json::Value;
 
-use super::error::wrapped;
 use super::{ChangeError, ChangeEvent, Plan, ResolvedRequest};
-use crate::{Error, Progress, Result};
+use crate::Progress;
 
 /// The maximum number of conflicting values to replace in one request.
 const MAX_REPLACED: usize = 16;
@@ -46,6 +47,8 @@ pub(super) struct Replacement {
 /// Data that is carried over when the same request is planned again, for example after a port conflict.
 #[derive(Default)]
 pub(super) struct Attempts {
+    /// What the attempts have seen of the chain.
+    pub liveness: super::Liveness,
     pub has_reported_notes: bool,
     pub has_chosen_options: bool,
     /// True if a plugin has set temporary option values for this rollout. A second revision must then set the final values.
@@ -78,13 +81,13 @@ impl Attempts {
     pub(crate) fn is_new_warning(&self, warning: &Finding) -> bool {
         self.reported_warnings
             .borrow_mut()
-            .insert(warning.message.clone())
+            .insert(warning.message.to_string())
     }
 
     /// Improves the error if a plugin has rejected a value that the command chose automatically. The user never set that value, so
     /// the new error instead describes the original conflict with another chain. Other errors are returned unchanged.
     pub fn explain(&self, error: Error) -> Error {
-        if matches!(wrapped(&error), Some(ChainUpdateError::Pipeline(_)))
+        if matches!(error.downcast_ref(), Some(ChainUpdateError::Pipeline(_)))
             && !self.conflicts.is_empty()
         {
             return ChangeError::ReplacementRefused(self.conflicts.clone()).into();
@@ -97,7 +100,9 @@ impl ResolvedRequest {
     /// Prepares the request for a retry if `error` is a conflict with another chain, such as a node port that is now in use. Returns
     /// any other error to the caller.
     pub(super) fn prepare_retry(&mut self, error: Error) -> Result<()> {
-        if wrapped(&error).is_some_and(ClusterError::is_about_node_ports)
+        if error
+            .downcast_ref()
+            .is_some_and(ClusterError::is_about_node_ports)
             && self.attempts.refusals < MAX_REFUSALS
         {
             // Retry with `Verb::Apply` instead of `Verb::Create`. The failed attempt has already stored the chain's state, so the
@@ -106,7 +111,10 @@ impl ResolvedRequest {
             self.options.verb = Verb::Apply;
             return Ok(());
         }
-        match wrapped(&error).and_then(|error| self.replacement_for(error)) {
+        match error
+            .downcast_ref()
+            .and_then(|error| self.replacement_for(error))
+        {
             Some(replacement) => self.use_replacement(replacement),
             None => Err(self.attempts.explain(error)),
         }
@@ -235,10 +243,10 @@ impl Plan {
             } else {
                 self.request.resolved.another(claim)
             };
-            let conflict = finding.message.clone();
+            let conflict = finding.message.to_string();
             let Some(value) = value else {
-                let (problems, hints) = (vec![conflict], vec![self.conflict_hint(claim).await?]);
-                return Err(ChangeError::Preflight { problems, hints }.into());
+                let problem = Diagnostic::from(conflict).hint(self.conflict_hint(claim).await?);
+                return Err(ChangeError::Preflight(vec![problem]).into());
             };
             replacement.choices.push(Choice {
                 place: source.place,

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::Plan;
 use super::disruption::workload;
 use crate::operate::hooks::due;
-use crate::{Progress, Result, transaction};
+use crate::{Progress, transaction};
+use anyhow::Result;
 use chain_model::state::ObjectId;
 use chain_runtime::contract::Subject;
 

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::io;
 
+use anyhow::{Context as _, Result};
 use chain_cluster::vaults::KnownSecrets;
 use chain_cluster::{ClusterError, ClusterStore, Clusters, Connection, preflight};
+use chain_diagnostic::suggest;
+use chain_diagnostic::suggestion::Scope;
 use chain_model::spec::LoadedSpec;
 use chain_model::state::{ClusterRecord, Head, Store as _, StoreError, StoredHead};
 use chain_process::log_target::STEP;
-use chain_process::suggestion::{Scope, suggest};
 use chain_render::chain_update::{ChainUpdateError, Prepared, Verb, differs};
 use futures::future::join;
 
@@ -18,7 +20,7 @@ use super::request::resolve;
 use super::{ChangeError, PrepareOptions, ResolvedRequest};
 use crate::stored::key_check;
 use crate::stored::stored_spec::file_of;
-use crate::{Engine, ErrorContext as _, Progress, Result};
+use crate::{Engine, Progress};
 
 /// The connections to a chain's clusters, and the store of its state.
 pub(super) struct ConnectedChain {
@@ -230,7 +232,7 @@ impl ResolvedRequest {
         };
         overlay
             .apply(&mut loaded, &mut engine.catalog.clone())
-            .context(&exists)?;
+            .with_context(|| exists.clone())?;
         let mut asked = resolve_file(loaded.file, loaded.flags).context(exists)?;
         differs(head, &stored, &asked)?;
         for (place, value) in &self.resolved.chosen {

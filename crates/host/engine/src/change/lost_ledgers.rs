@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
+use anyhow::Result;
 use chain_cluster::apply;
 use chain_model::state::ObjectId;
 use chain_render::arguments::MisplacedLedger;
@@ -13,7 +14,6 @@ use chain_runtime::contract::Subject;
 use super::disruption::workload;
 use super::part::Part;
 use super::{Plan, Updates};
-use crate::Result;
 use crate::guard::off_volume::{self, Exposed};
 use crate::guard::{Holders, Step};
 use crate::stored::ChainContext;

@@ -3,13 +3,14 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_cluster::ClusterError;
 use chain_cluster::lost_record::{FoundVault, adopt, find, find_objects, places_of};
 use chain_model::state::{Head, HeadVersion, Phase, Store as _, StoredHead};
 use chain_render::chain_update::{ChainUpdateError, Verb};
 
 use super::{ChangeError, ChangeEvent, Plan};
-use crate::{Progress, Result};
+use crate::Progress;
 
 impl Plan {
     /// Searches for leftover key Secrets that belong to a chain with this name. Searches only if the chain has no state ConfigMap.

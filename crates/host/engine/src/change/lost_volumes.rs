@@ -1,5 +1,6 @@
 //! Records which nodes have lost their PVC. The record is written before the empty replacement PVC is created.
 
+use anyhow::Result;
 use chain_cluster::status::Fault;
 use chain_model::state::Store as _;
 use chain_runtime::contract::Subject;
@@ -10,11 +11,11 @@ use super::disruption::workload;
 use super::{ChangeEvent, Plan};
 use super::{Options, Request};
 use crate::Engine;
+use crate::Progress;
 use crate::backup::volumes::object_id;
 use crate::stored::ChainContext;
 use crate::stored::lost_volumes::{find, needs_repair};
 use crate::transaction::edit_head;
-use crate::{Progress, Result};
 use chain_cluster::object_api::identify;
 use chain_model::state::store::digest_of;
 

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use anyhow::Result;
 use chain_cluster::ClusterError;
 use chain_cluster::addresses::Reach;
 use chain_cluster::apply::{self, Hooks, Outcome};
@@ -13,7 +14,6 @@ use serde_json::Value;
 use super::part::parts;
 use super::rollout::Rollout;
 use super::{ChangeError, ChangeEvent, Plan};
-use crate::Result;
 use crate::stored::address_finder::AddressFinder;
 use crate::transaction::edit_head;
 

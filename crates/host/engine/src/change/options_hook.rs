@@ -1,5 +1,6 @@
 //! Calls the plugin hooks that run when a plugin's options change: `choose-options` and `before-change`.
 
+use anyhow::Result;
 use chain_operate::operate::{
     BEFORE_CHANGE, OperationCall, OperationScope, StepExecutor, about, hooks, run_operation,
 };
@@ -14,7 +15,7 @@ use chain_runtime::contract::operate::Report;
 use serde_json::{Value, json};
 
 use super::{ChangeEvent, ResolvedRequest};
-use crate::{Event, Progress, Result};
+use crate::{Event, Progress};
 
 /// Runs the hooks for a planned change.
 pub(crate) struct OptionHooks<'a, E> {
@@ -91,7 +92,10 @@ impl<'a, E: StepExecutor> OptionHooks<'a, E> {
             .emit(ChangeEvent::OptionsChanging(&report.text));
         let plugin = service.plugin.name();
         for note in &report.notes {
-            self.progress.emit(Event::PluginNote { plugin, note });
+            self.progress.emit(Event::PluginNote {
+                plugin,
+                note: note.clone().into(),
+            });
         }
         Ok(report)
     }

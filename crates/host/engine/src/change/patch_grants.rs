@@ -5,13 +5,14 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_cluster::Connection;
 use chain_cluster::object_api::ApiKind;
 use chain_render::Resolved;
 use chain_render::manifest::{PATCHES, Problem, uses_permission};
 
+use crate::Engine;
 use crate::stored::ChainContext;
-use crate::{Engine, Result};
 
 /// Checks whether `problems` only report permissions that the chain's patches already use. If so, returns these permissions. A
 /// permission is already in use if the patches are unchanged and a live object already has the patched field.

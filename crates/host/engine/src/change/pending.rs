@@ -1,13 +1,14 @@
 //! Detects pending changes, which only `apply` and `rollback` may roll out. A change is pending if a revision has failed or is unfinished,
 //! or if this binary renders the chain differently.
 
+use anyhow::Result;
 use serde_json::Value;
 
 use super::{ChangeError, ChangeEvent, Diff, Options, Plan, Request};
 use crate::journal::conflicts;
 use crate::stored::ChainContext;
 use crate::stored::stored_spec::file_of;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 use chain_cluster::{ClusterStore, Connection};
 use chain_model::state::{Head, ObjectId, Revision, Store as _};
 use chain_operate::operate::ROTATE;
@@ -77,7 +78,11 @@ impl<'a> Latest<'a> {
                 head.chain.clone(),
                 head.outdated_spec_hint(&self.home.namespace),
             );
-            return Err(ChangeError::SpecOutdated { chain, hint }.into());
+            return Err(ChangeError::SpecOutdated {
+                chain,
+                hint: hint.into(),
+            }
+            .into());
         }
         let is_own = revision
             .command

@@ -1,10 +1,12 @@
 //! A rendered chain together with the state of its clusters.
 
+use anyhow::Result;
 use chain_cluster::ClusterStore;
 use chain_cluster::apply::{ApplyOptions, ApplyPlan, DisruptionGroup};
 use chain_cluster::lost_record::FoundVault;
 use chain_cluster::prune::PrunePlan;
 use chain_cluster::stop_order::StopOrder;
+use chain_diagnostic::Text;
 use chain_model::state::{Phase, PublicData};
 use chain_operate::operate::OperationScope;
 use chain_render::Resolved;
@@ -23,7 +25,7 @@ use super::{ChangeEvent, ResolvedRequest};
 use crate::operate::cluster_executor::ClusterExecutor;
 use crate::operate::hooks::HookRun;
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// What a request would change, and what the clusters contain now.
 pub struct Plan {
@@ -78,7 +80,7 @@ impl ResolvedRequest {
         self,
         engine: &Engine,
         progress: &Progress,
-    ) -> Result<(Plan, Option<crate::Error>)> {
+    ) -> Result<(Plan, Option<anyhow::Error>)> {
         let (mut plan, _) = Box::pin(Plan::read(self, engine, progress)).await?;
         let chosen = Box::pin(plan.choose_options(progress)).await;
         if matches!(chosen, Ok(true)) {
@@ -121,7 +123,8 @@ impl Plan {
         progress: &Progress,
     ) -> Result<(Self, NamespaceTask)> {
         let mut state = Box::pin(request.read_initial_state(engine, progress)).await;
-        if let Err(crate::Error::Update(ChainUpdateError::Objects { problems, .. })) = &state
+        if let Err(error) = &state
+            && let Some(ChainUpdateError::Objects { problems, .. }) = error.downcast_ref()
             && let Ok(Some(permissions)) =
                 Box::pin(patch_grants::in_use(engine, &request.resolved, problems)).await
         {
@@ -163,9 +166,9 @@ impl Plan {
     /// Removes the hints that suggest `kubectl chain run` if the chain is halted, because that command cannot work then. The user
     /// gets advice on fixing the halt instead.
     pub(super) async fn omit_futile_hints(&mut self, engine: &Engine) {
-        let advises_operation = |hint: &String| hint.contains("kubectl chain run ");
+        let advises_operation = |hint: &Text| hint.suggests("run");
         let notes = &mut self.prepared.outcome.notes;
-        let mut hints = notes.iter().filter_map(|(_, note)| note.hint.as_ref());
+        let mut hints = notes.iter().flat_map(|(_, note)| &note.hints);
         if self.prepared.head.applied > 0
             && !self.request.options.dry_run
             && !self.request.attempts.has_reported_notes
@@ -174,8 +177,9 @@ impl Plan {
                 .is_halted(&self.chain.primary, &self.prepared.head.chain)
                 .await
         {
+            self.request.attempts.liveness = super::Liveness::Doubtful;
             for (_, note) in notes {
-                note.hint.take_if(|hint| advises_operation(hint));
+                note.hints.retain(|hint| !advises_operation(hint));
             }
         }
     }

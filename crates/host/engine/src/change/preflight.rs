@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Instant;
 
+use anyhow::Result;
 use chain_cluster::apply;
 use chain_cluster::preflight::NamespaceState;
 use chain_model::finding::Finding;
@@ -13,12 +14,11 @@ use chain_render::parties::rules;
 use futures::future::join3;
 
 use super::checks::{ClusterChecks, NamespaceTask};
-use super::error::wrapped;
 use super::free_values::Replacement;
 use super::plan::Status;
 use super::{ChangeEvent, Plan, hosts};
 use crate::stored::other_copies::{CopySearch, is_down};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// The results of the preflight checks. Namespaces are given as (cluster, name).
 #[derive(Default)]
@@ -75,7 +75,10 @@ impl Plan {
         let keys = keys?;
         // Handle key Secrets that exist without a state ConfigMap. Skip this if the namespace belongs to another chain with the same
         // name. The Secrets then belong to that chain, which stores its state in another namespace.
-        let store_error = checked.as_ref().err().and_then(wrapped::<StoreError>);
+        let store_error = checked
+            .as_ref()
+            .err()
+            .and_then(anyhow::Error::downcast_ref::<StoreError>);
         let is_taken = matches!(
             store_error,
             Some(StoreError::NamespaceTaken {

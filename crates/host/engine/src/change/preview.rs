@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::Result;
 use chain_cluster::apply::{self, Outcome};
 use chain_cluster::prune;
 use chain_model::state::ObjectId;
 
 use super::{ChangeEvent, Plan};
-use crate::{Progress, Result};
+use crate::Progress;
 use chain_cluster::object_api::identify;
 
 /// The method for comparing the objects of a dry run with the live objects.

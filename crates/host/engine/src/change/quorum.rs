@@ -9,17 +9,19 @@ pub(super) mod restarts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::labels::{KIND, NODE};
 use chain_cluster::live::{LiveObjects, is_terminating};
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::readiness::readiness;
 use chain_cluster::{ClusterError, Clusters};
+use chain_diagnostic::{Diagnostic, diagnostic, text};
 use chain_operate::chain_hook::call;
 use chain_operate::operate::{OperateError, QUORUM, hooks, serves};
-use chain_process::text::{HINT, compose};
 use chain_render::expand::topology;
 use chain_render::quorum::NodeChanges;
-use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 use tokio::time::Instant;
 
 use self::messages::QuorumMessages;
@@ -29,7 +31,7 @@ use super::{ChangeError, ChangeEvent, Plan};
 use crate::connect::ready_pod::ready_pod;
 use crate::network_view::{Liveness, NetworkView, Nodes};
 use crate::operate::OperationEvent;
-use crate::{Event, Progress, Result};
+use crate::{Event, Progress};
 
 /// How long a node may take to become ready and to connect before it counts as down.
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -121,7 +123,7 @@ impl Plan {
                 .iter()
                 .filter(|node| node.foreign && quorum.voters.contains(&node.id));
             for node in foreign {
-                let doctor = chain_process::suggestion::suggest!("doctor", chain)
+                let doctor = chain_diagnostic::suggest!("doctor", chain)
                     .in_namespace(&self.request.resolved.namespace);
                 let message = format!(
                     "{} keeps its vote, and now counts as permanently down; for the command that removes the vote, run: {doctor}",
@@ -141,8 +143,8 @@ impl Plan {
                 voters: quorum.voters.len(),
                 called: quorum.called.clone(),
             };
-            if let Some(advice) = messages::removal_advice(chain, quorum, &leaving.name, is_stopped)
-            {
+            let advice = messages::removal_advice(chain, quorum, &leaving.name, is_stopped);
+            if !advice.is_empty() {
                 return Err(ChangeError::StillVoter { voter, advice }.into());
             }
             progress.emit(ChangeEvent::VoterRemoved(&voter));
@@ -156,7 +158,7 @@ impl Plan {
     async fn observe_until_allowed(
         &self,
         changes: &NodeChanges,
-        refusal: impl Fn(&NetworkView, &Nodes) -> Option<String>,
+        refusal: impl Fn(&NetworkView, &Nodes) -> Option<Diagnostic>,
         progress: &Progress,
     ) -> Result<NetworkView> {
         let planned = &self.prepared.changes;
@@ -178,7 +180,10 @@ impl Plan {
                 continue;
             }
             for (plugin, note) in &view.notes {
-                progress.emit(Event::PluginNote { plugin, note });
+                progress.emit(Event::PluginNote {
+                    plugin,
+                    note: note.clone().into(),
+                });
             }
             if view.is_blind {
                 warn(
@@ -223,9 +228,7 @@ impl Plan {
             return Ok(());
         };
         connection.check_port_forwarding(&node.namespace, &pod).await.map_err(|reason| {
-            ChangeError::QuorumLoss(compose!(
-                "cannot check the quorum, because port forwarding to pod {pod} fails: {reason}{HINT}to proceed without the check, use {OVERRIDE_FLAG}"
-            ))
+            ChangeError::QuorumLoss(diagnostic!("cannot check the quorum, because port forwarding to pod {pod} fails: {reason}").hint(text!("to proceed without the check, use {OVERRIDE_FLAG}")))
             .into()
         })
     }
@@ -287,13 +290,9 @@ impl Plan {
 }
 
 fn warn(message: String, progress: &Progress) {
-    progress.emit(OperationEvent::HealthWarning(Diagnostic {
-        severity: Severity::Warning,
-        code: "quorum".to_owned(),
-        path: String::new(),
-        message,
-        hint: None,
-    }));
+    progress.emit(OperationEvent::HealthWarning(Note::warning(
+        "quorum", message,
+    )));
 }
 
 /// Returns the IDs of the `subjects` whose pods are ready and not about to stop. Sends one list request for each namespace and kind.

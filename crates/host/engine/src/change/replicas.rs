@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use anyhow::Result;
 use serde_json::{Value, json};
 
 use super::checks::ClusterChecks;
@@ -19,7 +20,7 @@ use super::{ChangeError, ChangeEvent, Options, Plan, Request, Summary, Updates};
 use crate::journal::edit_journal;
 use crate::stored::ChainContext;
 use crate::transaction::{self, edit_head};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 use chain_cluster::compare::git_managers::is_applied_from_git;
 use chain_cluster::compare::{applied_fields, is_unchanged};
 use chain_cluster::object_api::{ApiKind, identify};

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use chain_cluster::apply::{DownLimit, Hooks, Outcome};
 use chain_cluster::{ClusterError, ClusterStore, live_files};
+use chain_diagnostic::with_causes;
 use chain_model::state::ObjectId;
 use chain_process::log_target::STEP;
 use serde_json::Value;
@@ -138,13 +139,14 @@ impl Hooks for ApplyReporter<'_> {
                 let lost = Box::pin(plan.lost_by_restart(|id| id == member)).await?;
                 lost.map_or(Ok(()), |step| plan.request.consent.check_copies(&step))
             };
-            turn.await.map_err(|error| match error {
-                crate::Error::Cluster(error) => error,
-                error => ClusterError::GroupStopped {
-                    group: group.to_owned(),
-                    member: node.name.clone(),
-                    reason: crate::with_causes(&error),
-                },
+            turn.await.map_err(|error| {
+                error
+                    .downcast()
+                    .unwrap_or_else(|error| ClusterError::GroupStopped {
+                        group: group.to_owned(),
+                        member: node.name.clone(),
+                        reason: with_causes(error.as_ref()),
+                    })
             })?;
         }
         Ok(self.hooks.record_restart(member).await?)

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::namespace_of;
 use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_model::state::{ClusterRecord, RevisionCommand, Store, StoredHead};
@@ -22,7 +23,7 @@ use super::free_values::Attempts;
 use crate::grants::{self, Grants};
 use crate::run_inputs::{RunEntropy, draw};
 use crate::stored::given_by_path;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// The chain that should exist, and how to apply it.
 pub struct Request {
@@ -131,11 +132,7 @@ pub trait SpecOverlay: Send + Sync {
     fn names_stack(&self) -> bool;
 
     /// Writes the settings into `spec`.
-    fn apply(
-        &self,
-        spec: &mut LoadedSpec,
-        catalog: &mut Catalog,
-    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>>;
+    fn apply(&self, spec: &mut LoadedSpec, catalog: &mut Catalog) -> Result<()>;
 }
 
 /// A request together with everything that is needed to render its objects: the plugins, their permissions and a random seed.

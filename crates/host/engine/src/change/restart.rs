@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_cluster::apply;
 use chain_cluster::object_api::identify;
 use chain_model::state::ObjectId;
@@ -12,7 +13,6 @@ use super::disruption::workload;
 use super::reporter::ApplyReporter;
 use super::rollout::Rollout;
 use super::{ChangeError, ChangeEvent};
-use crate::Result;
 
 impl Rollout<'_> {
     /// Restarts the pods of the subjects with these IDs.

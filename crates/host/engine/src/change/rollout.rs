@@ -1,7 +1,6 @@
 //! Applies a checked plan. The order of the writes lets the same request complete the work after a crash at any point.
 
-use std::sync::atomic::Ordering;
-
+use anyhow::Result;
 use chain_cluster::apply;
 use chain_cluster::preflight::ensure_namespace;
 use chain_cluster::prune::prune;
@@ -12,10 +11,9 @@ use chain_render::chain_update::{self, Verb};
 use chain_render::growing_volumes;
 use chain_render::run::Renewal;
 
-use super::error::wrapped;
 use super::preflight::namespace_uid;
 use super::reporter::ApplyReporter;
-use super::{ChangeEvent, Plan, PrepareOptions, is_about_nodes};
+use super::{ChangeEvent, Liveness, Plan, PrepareOptions};
 use crate::journal::edit_journal;
 use crate::operate::health;
 use crate::operate::test_transaction;
@@ -24,7 +22,7 @@ use crate::status::survey::MAX_QUICKLY_ASKED;
 use crate::status::volumes::wait_for_expansion;
 use crate::stored::ChainContext;
 use crate::transaction;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 use chain_model::state::Phase;
 use chain_transaction::{Commit, CommitError, Transaction};
 
@@ -66,7 +64,10 @@ impl<'a> Rollout<'a> {
         self.write_state().await?;
         let result = Box::pin(self.apply_revision(engine, has_new_state)).await;
 
-        self.record_signs(engine, &result, applied);
+        if self.leaves_unverified(applied) {
+            let seen = &mut self.plan.request.attempts.liveness;
+            *seen = Liveness::Unverified.max(*seen);
+        }
         let (current, result) = match result {
             Ok(current) => (current, Ok(())),
             Err(error) => (None, Err(error)),
@@ -95,32 +96,20 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
-    /// Records signs that the chain may have halted, such as a timeout while waiting for nodes. [`Engine::explain_halt`] reads them
-    /// later. `applied` is the last revision that was applied before this command.
-    fn record_signs<T>(&self, engine: &Engine, result: &Result<T>, applied: u32) {
+    /// Returns whether the rollout changes a running chain without verifying that it still commits. Returns false if a halt is expected:
+    /// nodes are still starting, or the user has allowed a loss of quorum. `applied` is the revision before this command.
+    fn leaves_unverified(&self, applied: u32) -> bool {
         let (prepared, options) = (&self.plan.prepared, &self.plan.request.options);
         let nodes = self
             .plan
             .own_subjects()
             .filter(|node| node.workload.is_some());
-        match result {
-            Err(error) if wrapped(error).is_some_and(is_about_nodes) => {
-                engine.signs.has_timed_out.store(true, Ordering::Relaxed);
-            }
-            // The change has succeeded, but nothing has verified that the chain still commits blocks. Request that check for later.
-            // Skip it if a halt is expected: nodes are still starting, or the user has allowed a loss of quorum.
-            Ok(_)
-                if applied > 0
-                    && prepared.changed
-                    && !(options.wait || options.only_stops || options.allow_quorum_loss)
-                    && prepared.changes.added.is_empty()
-                    && prepared.changes.starting.is_empty()
-                    && nodes.count() <= MAX_QUICKLY_ASKED =>
-            {
-                engine.signs.is_unverified.store(true, Ordering::Relaxed);
-            }
-            _ => {}
-        }
+        applied > 0
+            && prepared.changed
+            && !(options.wait || options.only_stops || options.allow_quorum_loss)
+            && prepared.changes.added.is_empty()
+            && prepared.changes.starting.is_empty()
+            && nodes.count() <= MAX_QUICKLY_ASKED
     }
 
     /// Creates the missing namespaces. This is the first write.

@@ -1,15 +1,15 @@
 //! The checks that protect a running network. They run after planning and before the first write.
 
+use anyhow::Result;
 use chain_cluster::predecessor::{Predecessor, Running};
 use chain_operate::operate::{BEFORE_CHANGE, StepExecutor, hooks};
 use chain_process::log_target::STEP;
-use chain_process::text::{HINT, compose};
 use chain_runtime::contract::Subject;
 use std::collections::BTreeSet;
 
 use super::{ChangeError, OptionHooks, Plan};
+use crate::Progress;
 use crate::guard::{Step, one_way};
-use crate::{Progress, Result};
 use chain_cluster::live::LiveObjects;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::{network_policy, spread};
@@ -67,9 +67,7 @@ impl Plan {
         )
         .await?;
         match moves.downgrade {
-            Some((message, hints)) => {
-                Err(ChangeError::Downgrade(compose!("{message}{HINT}{hints}")).into())
-            }
+            Some(refusal) => Err(ChangeError::Downgrade(refusal).into()),
             None => Ok(moves.upgrade),
         }
     }

@@ -1,19 +1,19 @@
 //! Protects the objects that have survived the loss of a chain's state. The rebuilt state comes from a backup or from the user's original
 //! command, so these objects may be newer than its spec.
 
+use anyhow::Result;
 use chain_cluster::apply;
 use chain_cluster::live::{is_of_chain, is_terminating};
 use chain_cluster::lost_record::{find_objects, places_of};
 use chain_cluster::object_api::identify;
 use chain_cluster::readiness::readiness;
+use chain_diagnostic::{suggest, with_causes};
 use chain_model::spec::changes;
-use chain_process::suggestion::suggest;
 use serde_json::Value;
 
 use super::Plan;
 use super::replicas::rescaled;
 use crate::guard::Step;
-use crate::{Result, with_causes};
 
 /// The maximum number of fields that are named for one object.
 const MAX_FIELDS: usize = 2;
@@ -70,7 +70,7 @@ impl Plan {
                     Some(format!("{id} in {}: {fields}", id.namespace))
                 })),
                 // The API server refuses some older values, such as a smaller volume.
-                Err(error) if !error.is_fatal() => lines.push(with_causes(&error)),
+                Err(error) if !error.is_fatal() => lines.push(with_causes(&error).to_string()),
                 Err(error) => return Err(error.into()),
             }
         }

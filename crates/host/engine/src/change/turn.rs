@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_model::state::ObjectId;
 
 use super::Plan;
 use super::disruption::workload;
-use crate::{Progress, Result};
+use crate::Progress;
 
 impl Plan {
     /// Returns the ID of the next node to stop, chosen from the IDs in `waiting`. If `returned` is given, it is the ID of a node

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::{ClusterError, watch};
+use chain_diagnostic::{text, with_causes};
 use chain_model::state::ObjectId;
 use chain_render::chain_update::draining::is_draining;
 use chain_render::expand::topology;
@@ -15,7 +17,7 @@ use super::images::unpulled_images;
 use super::{ChangeEvent, Plan};
 use crate::operate::hooks::subject_of;
 use crate::operate::network_hooks::{Heights, observed_heights};
-use crate::{Error, Progress, Result, catch_up, with_causes};
+use crate::{Progress, catch_up};
 
 /// How long to wait before checking for nodes that are catching up.
 const SHOW_AFTER: Duration = Duration::from_secs(45);
@@ -119,8 +121,9 @@ impl Plan {
             never = Box::pin(showing) => never,
         };
         match result {
-            Err(Error::Cluster(error))
-                if is_late(&error) && Box::pin(self.follow_catch_up(is_wanted, progress)).await =>
+            Err(error)
+                if error.downcast_ref().is_some_and(is_late)
+                    && Box::pin(self.follow_catch_up(is_wanted, progress)).await =>
             {
                 Box::pin(self.wait_with_timeout(is_wanted, progress)).await
             }
@@ -186,15 +189,15 @@ impl Plan {
         let result = try_join_all(waits).await;
         drop(guard);
         if let Err(error) = &result {
-            let reasons = with_causes(error);
+            let reasons = with_causes(error).to_string();
             for image in &unpulled_images(&outcome.services, &reasons) {
                 progress.emit(ChangeEvent::ImageNotPulled(image));
             }
             if let Some(shortage) = &self.preflight.shortage
-                && reasons.contains("Insufficient")
+                && reasons.to_string().contains("Insufficient")
             {
                 let mut warning = shortage.clone();
-                warning.message = format!("the new chain does not fit: {}", warning.message);
+                warning.message = text!("the new chain does not fit: {}", warning.message);
                 progress.emit(ChangeEvent::PreflightWarning(&warning));
             }
         }

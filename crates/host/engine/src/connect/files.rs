@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use anyhow::{Context as _, Result};
 use chain_model::output_folder::{File, write_files};
 use chain_plugin_sdk::connect::Answer;
 use tempfile::TempDir;
 
 use super::ConnectError;
-use crate::{ErrorContext as _, Result};
-use chain_process::suggestion::quote;
+use chain_diagnostic::suggestion::quote;
 use chain_render::connect::ENV_FILE;
 
 /// The first line of [`ENV_FILE`]. If a folder has a file with this line, a later run may replace the files in that folder.

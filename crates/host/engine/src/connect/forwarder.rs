@@ -7,6 +7,7 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
+use anyhow::{Context as _, Result};
 use chain_plugin_sdk::connect::Endpoint;
 use futures::stream::{self, StreamExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -14,8 +15,8 @@ use tokio::time::{Instant, sleep};
 
 use super::ready_pod::ready_pod;
 use super::{ConnectError, ConnectEvent};
+use crate::Progress;
 use crate::stored::ChainContext;
-use crate::{ErrorContext as _, Progress, Result};
 use chain_cluster::forward::{ForwardStream, PodPort};
 use chain_runtime::contract::Subject;
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_cluster::delete::purge_object;
 use chain_cluster::labels::{annotation, label};
 use chain_cluster::object_api::{ApiKind, identify};
@@ -17,14 +18,14 @@ use super::{DeleteError, DeleteEvent, Request};
 use crate::guard::Step;
 use crate::stored::chain_context::connect_clusters;
 use crate::transaction::{edit_head, exclusive};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// Builds the confirmation step for purging an add-on's data. Pass the result to [`Consent::guard`](crate::Consent::guard). `objects`
 /// is the result of [`Engine::addon_data`].
 pub fn addon_purge(addon: &str, objects: &[ObjectId]) -> Step {
     let effects = objects.iter().map(|id| format!("deletes {id}"));
     Step {
-        question: "PERMANENTLY delete these objects? Type the add-on's name to confirm:".to_owned(),
+        question: "PERMANENTLY delete these objects? Type the add-on's name to confirm:".into(),
         name: Some(addon.to_owned()),
         ..Step::deletion(format!("the purge of add-on {addon}"), effects.collect())
     }

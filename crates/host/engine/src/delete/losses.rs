@@ -3,19 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use anyhow::Result;
 use chain_cluster::apply::Outcome;
+use chain_diagnostic::{Suggestion, Text, with_causes};
 use chain_model::reasons::list;
 use chain_model::spec::ChainSpec;
 use chain_model::state::head::name_of_id;
 use chain_model::state::{Head, Store as _};
-use chain_process::suggestion::Suggestion;
-use chain_process::text::LINE;
 use serde_json::json;
 
 use super::Plan;
+use crate::Engine;
 use crate::guard::{Copies, Holders, Step, off_volume};
 use crate::stored::{ChainContext, key_check};
-use crate::{Engine, Result, with_causes};
 
 /// A shell script that deletes a chain's folders below the directory `$0`. It deletes a folder only if the folder's marker file contains
 /// the chain UID `$1`. It never deletes the root of the volume.
@@ -58,7 +58,7 @@ impl Engine {
             Box::pin(loss_of_pods(chain)).await.unwrap_or_else(|error| {
                 let effect = format!(
                     "deletes pods that could not be checked for keys and ledgers: {}",
-                    with_causes(&error)
+                    with_causes(error.as_ref())
                 );
                 let mut step = Step::deletion("", vec![effect]);
                 step.copies
@@ -129,7 +129,7 @@ async fn loss_of_pods(chain: &ChainContext) -> Result<Option<Step>> {
     Ok(Some(off_volume::step(&exposed, copies)))
 }
 
-fn question(plan: &Plan, purges: bool) -> String {
+fn question(plan: &Plan, purges: bool) -> Text {
     let (home, head) = (&plan.home, &plan.head);
     let mut lines = vec![
         format!("context:   {}", home.context_name),
@@ -147,7 +147,7 @@ fn question(plan: &Plan, purges: bool) -> String {
         head.chain,
         nodes.count()
     ));
-    LINE.join(lines)
+    chain_diagnostic::lines(lines).message
 }
 
 /// Returns the folders that a purge leaves on user-provided PVCs, including the folders of removed nodes.

@@ -1,17 +1,18 @@
 //! Prevents a party from deleting its chain while other parties still need its voting nodes or its keys.
 
+use anyhow::Result;
 use chain_cluster::ClusterStore;
+use chain_diagnostic::{Diagnostic, diagnostic, with_causes};
 use chain_model::state::{Store as _, StoreError};
-use chain_process::text::{HINT, compose};
 
 use chain_verdict::Change;
 
 use super::Plan;
+use crate::Engine;
 use crate::change::ChangeError;
 use crate::network_view::Nodes;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
-use crate::{Engine, Result, with_causes};
 
 impl Engine {
     /// Refuses a deletion that would halt the network for other parties. [`Engine::delete`] repeats this check.
@@ -27,22 +28,22 @@ impl Engine {
         let problem = match self.halt_by_deletion(plan, targets.request.purge).await {
             Ok(Some(problem)) => problem,
             Err(error) if may_have_parties(&targets.store, plan.head.revision).await => {
-                format!(
+                diagnostic!(
                     "cannot check whether the other parties keep their quorum without chain `{chain}`: {}",
-                    with_causes(&error)
+                    with_causes(error.as_ref())
                 )
             }
             // Allow the deletion. A chain that belongs to one party must be deletable even if its plugins are missing or its state is
             // damaged.
             Ok(None) | Err(_) => return Ok(()),
         };
-        Err(ChangeError::QuorumLoss(compose!(
-            "{problem}{HINT}to delete the chain anyway, pass --allow-quorum-loss"
-        ))
+        Err(ChangeError::QuorumLoss(
+            diagnostic!("{problem}").hint("to delete the chain anyway, pass --allow-quorum-loss"),
+        )
         .into())
     }
 
-    async fn halt_by_deletion(&self, plan: &Plan, purges: bool) -> Result<Option<String>> {
+    async fn halt_by_deletion(&self, plan: &Plan, purges: bool) -> Result<Option<Diagnostic>> {
         let chain = ChainContext::quietly(self, &plan.home, plan.head.clone()).await?;
         let hooks = NetworkHooks::new(&chain)?;
         let recorded = hooks.view(&[]).await?;
@@ -64,14 +65,17 @@ impl Engine {
         }
         let name = &plan.head.chain;
         if let Some(shortage) = view.judge(&change).refusal() {
-            return Ok(Some(compose!(
-                "the other parties would lose quorum without chain `{name}`: {}{HINT}first remove this party's nodes from the voters",
-                view.describe(&shortage)
-            )));
+            return Ok(Some(
+                diagnostic!(
+                    "the other parties would lose quorum without chain `{name}`: {}",
+                    view.describe(&shortage)
+                )
+                .hint("first remove this party's nodes from the voters"),
+            ));
         }
         Ok(view.vetoes.first().filter(|_| purges).map(|veto| {
-            let hints = HINT.before_each("", veto.hint.lines());
-            compose!("the other parties would be locked out forever without the keys of chain `{name}`: {}{hints}", veto.reason)
+
+            diagnostic!("the other parties would be locked out forever without the keys of chain `{name}`: {}", veto.reason).hint(veto.hint.lines().collect::<Vec<_>>())
         }))
     }
 }

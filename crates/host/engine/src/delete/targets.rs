@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{DeleteError, Request};
-use crate::Result;
+use anyhow::Result;
 use chain_cluster::apply::Outcome;
 use chain_cluster::delete::{self, DeletePlan};
 use chain_cluster::stop_order::StopOrder;

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use chain_diagnostic::AsHints;
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 
 /// Sorts findings by severity, and puts root causes (such as a blocking `NetworkPolicy`) before their symptoms. If the suggested fix
@@ -30,7 +31,7 @@ pub(super) fn put_first(findings: &mut [Finding]) {
             .iter_mut()
             .filter(|finding| finding.code == Code::Drift)
         {
-            (finding.hint, finding.remedy) = (cause.hint.clone(), cause.remedy.clone());
+            (finding.hints, finding.remedy) = (cause.hints.clone(), cause.remedy.clone());
         }
     }
     let has = |code| {
@@ -60,7 +61,7 @@ pub(super) fn put_first(findings: &mut [Finding]) {
         } else {
             continue;
         };
-        (finding.hint, finding.remedy) = (Some(hint.to_owned()), Remedy::Manual);
+        (finding.hints, finding.remedy) = (hint.to_hints(), Remedy::Manual);
     }
 }
 
@@ -71,14 +72,14 @@ mod tests {
     #[test]
     fn a_pending_health_check_follows_the_halt_that_blocks_it() {
         let codes = [Code::HealthCheckPending, Code::NoQuorum];
-        let mut findings = codes.map(|code| code.error(String::new(), None));
+        let mut findings = codes.map(|code| code.error(String::new()));
         put_first(&mut findings);
         assert_eq!(findings[0].code, Code::NoQuorum);
     }
 
     #[test]
     fn no_restart_is_advised_while_a_policy_isolates_the_nodes() {
-        let error = |code: Code, hint: &str| code.error(String::new(), hint.to_owned());
+        let error = |code: Code, hint: &str| code.error(String::new()).hint(hint);
         let restart = Remedy::Restart {
             nodes: vec!["node0".to_owned()],
         };

@@ -94,7 +94,7 @@ fn findings(clocks: &[(String, Ahead)]) -> Vec<Finding> {
     let (Some((first, ahead)), Some((last, behind))) = (first, last) else {
         return Vec::new();
     };
-    let warning = |message: String, hint: &str| Code::ClockSkew.warning(message, hint.to_owned());
+    let warning = |message: String, hint: &str| Code::ClockSkew.warning(message).hint(hint);
     let apart = ahead.least - behind.most;
     if apart > TOLERATED {
         return vec![warning(
@@ -128,7 +128,10 @@ mod tests {
                 ((*host).to_owned(), Ahead { least, most })
             });
             let found = findings(&clocks.collect::<Vec<_>>());
-            let told: Vec<String> = found.into_iter().map(|finding| finding.message).collect();
+            let told: Vec<String> = found
+                .into_iter()
+                .map(|finding| finding.message.to_string())
+                .collect();
             told.join("\n")
         };
         assert_eq!(clocks(&[]), "");

@@ -15,6 +15,6 @@ pub(super) fn check(chain: &ChainContext) -> impl Iterator<Item = Finding> {
             names.join("; ")
         );
         let hint = "`plugin check` shows the plugin's author what to add";
-        (!names.is_empty()).then(|| Code::PluginLimits.warning(message, hint.to_owned()))
+        (!names.is_empty()).then(|| Code::PluginLimits.warning(message).hint(hint))
     })
 }

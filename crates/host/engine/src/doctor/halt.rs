@@ -1,28 +1,24 @@
 //! Explains why a chain is halted after a successful or failed change. The hints that the change itself prints are not enough in
 //! that case. They address only a symptom, and the suggested commands may not work on a halted chain.
 
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use anyhow::{Error, Result};
 use chain_cluster::Connection;
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 use chain_operate::operate::OperateError;
 
 use super::Request;
-use crate::change::{ChangeError, is_about_nodes};
+use crate::change::{ChangeError, Liveness, is_about_nodes};
 use crate::status::{CommitState, Selection};
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// How long to wait for a halted chain to resume after a successful change. The change may have fixed the cause of the halt.
 const RESUME_WITHIN: Duration = Duration::from_secs(15);
 
 /// The timeout for diagnosing a halt. It limits how long the user waits for the result of a command.
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(90);
-
-/// An operation that fails after this time has probably waited for the chain. An earlier failure is usually a refusal.
-const LONG_WAIT: Duration = Duration::from_secs(20);
 
 /// The findings that the failed change reports itself, or that name no cause.
 const SYMPTOMS: [Code; 5] = [
@@ -32,20 +28,6 @@ const SYMPTOMS: [Code; 5] = [
     Code::NodeNotReady,
     Code::RevisionUnfinished,
 ];
-
-/// Evidence that the chain may be halted, which the engine collects while it applies changes. The evidence cannot be passed in the
-/// error, because a plugin operation replaces the error of a failed rollout with its own error.
-#[derive(Default)]
-pub(crate) struct Signs {
-    /// The primary namespace and the name of the locked chain, and when the engine took the lock.
-    pub chain: OnceLock<(Connection, String, Instant)>,
-    /// Whether a rollout has ended without waiting for a healthy network.
-    pub is_unverified: AtomicBool,
-    /// Whether the chain was halted before the change.
-    pub was_halted: AtomicBool,
-    /// Whether a rollout has given up waiting for a node.
-    pub has_timed_out: AtomicBool,
-}
 
 /// Why a chain cannot commit.
 pub struct Halt {
@@ -59,29 +41,22 @@ pub struct Halt {
 }
 
 impl Engine {
-    /// Explains why the chain is halted after a command has changed it. Call this after the command has ended, and pass the
-    /// command's error, if any. Returns `None` if the chain can commit transactions, or if that is unknown.
-    pub async fn explain_halt(
-        &mut self,
-        error: Option<&(dyn std::error::Error + 'static)>,
-    ) -> Option<Halt> {
-        let (home, chain, locked) = self.signs.chain.get()?.clone();
-        let errors = || std::iter::successors(error, |error| error.source());
-        let has_timed_out = error.is_some()
-            && (self.signs.has_timed_out.load(Ordering::Relaxed) || errors().any(is_timeout));
-        let is_possible = match error {
-            None => self.signs.is_unverified.load(Ordering::Relaxed),
-            Some(_) => errors().any(may_follow_from_halt),
-        };
-        let is_likely = has_timed_out
-            || self.signs.was_halted.load(Ordering::Relaxed)
-            || (error.is_some() && is_possible && locked.elapsed() >= LONG_WAIT);
-        if !is_likely && !is_possible {
+    /// Explains why the chain is halted after a command has changed it. `result` is what the change has seen of the chain, or the
+    /// command's error. Returns `None` if the chain can commit transactions, or if that is unknown.
+    pub async fn explain_halt(&mut self, result: Result<Liveness, &Error>) -> Option<Halt> {
+        let (home, chain) = self.locked_chain.get()?.clone();
+        let causes = || result.err().into_iter().flat_map(Error::chain);
+        let liveness =
+            result.unwrap_or_else(|_| causes().map(liveness_after).max().unwrap_or_default());
+        if liveness == Liveness::Expected {
             return None;
         }
+        let is_likely = liveness >= Liveness::Doubtful;
+        let is_irreversible = causes()
+            .any(|cause| matches!(cause.downcast_ref(), Some(ChangeError::Irreversible { .. })));
         let explaining = async {
             let mut causes = self.causes_of_halt(&home, &chain, is_likely).await?;
-            if error.is_none() && !causes.is_empty() {
+            if result.is_ok() && !causes.is_empty() {
                 tokio::time::sleep(RESUME_WITHIN).await;
                 causes = self.causes_of_halt(&home, &chain, is_likely).await?;
             }
@@ -92,9 +67,7 @@ impl Engine {
         Some(Halt {
             chain,
             causes,
-            replaces_hints: has_timed_out
-                && !errors()
-                    .any(|error| matches!(error.downcast_ref(), Some(ChangeError::Downgrade(_)))),
+            replaces_hints: liveness == Liveness::TimedOut && !is_irreversible,
         })
     }
 
@@ -153,20 +126,26 @@ impl Engine {
             let (_, survey) = self.probe_and_survey(&chain, &status, &quiet).await?;
             Result::<_>::Ok(survey.commits.state == CommitState::No)
         };
-        let is_halted = Box::pin(probing).await.unwrap_or(false);
-        self.signs.was_halted.store(is_halted, Ordering::Relaxed);
-        is_halted
+        Box::pin(probing).await.unwrap_or(false)
     }
 }
 
-/// Whether the command has given up waiting for a node or for a plugin's health check.
-fn is_timeout(error: &(dyn std::error::Error + 'static)) -> bool {
-    error.downcast_ref().is_some_and(is_about_nodes)
-        || matches!(error.downcast_ref(), Some(OperateError::Timeout { .. }))
-}
-
-/// Whether a halted chain can cause this error, although the error may have another cause.
-fn may_follow_from_halt(error: &(dyn std::error::Error + 'static)) -> bool {
-    matches!(error.downcast_ref(), Some(ChangeError::QuorumLoss(_)))
-        || matches!(error.downcast_ref(), Some(OperateError::Failed { .. }))
+/// Returns what an error says about the chain.
+fn liveness_after(error: &(dyn std::error::Error + 'static)) -> Liveness {
+    if error.downcast_ref().is_some_and(is_about_nodes) {
+        return Liveness::TimedOut;
+    }
+    match (error.downcast_ref(), error.downcast_ref()) {
+        (Some(OperateError::Timeout { .. }), _) => Liveness::TimedOut,
+        (
+            Some(OperateError::Failed {
+                has_waited: true, ..
+            }),
+            _,
+        ) => Liveness::Doubtful,
+        (Some(OperateError::Failed { .. }), _) | (_, Some(ChangeError::QuorumLoss(_))) => {
+            Liveness::Unverified
+        }
+        _ => Liveness::Expected,
+    }
 }

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use chain_cluster::status::ChainStatus;
 use chain_cluster::{ClusterError, Connection, heads};
+use chain_diagnostic::{Suggestion, suggest, text};
 use chain_model::finding::{Code, Finding};
 use chain_model::state::{Head, Phase};
-use chain_process::suggestion::{Suggestion, suggest};
 
 /// Returns findings about nodes with several pods, and about copies of the chain in other namespaces, such as restored backups. Copies
 /// are found only if the user may list chains in all namespaces.
@@ -32,18 +32,16 @@ fn copies(home: &str, head: &Head, all: &[(String, Head)]) -> Vec<Finding> {
         is_other && runs(other.phase) && runs(head.phase)
     };
     let copies = all.iter().filter(is_copy);
-    let findings = copies.map(|(namespace, other)| {
-        Code::DuplicateIdentity.error(
-            format!(
+    let findings =
+        copies.map(|(namespace, other)| {
+            Code::DuplicateIdentity.error(format!(
                 "chain {} in namespace {namespace} has the same keys, and both chains are running",
                 other.chain
-            ),
-            Some(format!(
+            )).hint(text!(
                 "if that chain is the copy, stop it: {}",
                 suggest!("stop", other.chain, "--all").in_namespace(namespace)
-            )),
-        )
-    });
+            ))
+        });
     findings.collect()
 }
 
@@ -58,18 +56,17 @@ fn twins(chain: &ChainStatus) -> Vec<Finding> {
     }
     let twice = pods.into_iter().filter(|(_, pods)| pods.len() > 1);
     let findings = twice.map(|((_, node), pods)| {
-        Code::DuplicateIdentity.error(
-            format!(
+        Code::DuplicateIdentity
+            .error(format!(
                 "{node} is running in more than one pod: {}",
                 pods.join(", ")
-            ),
-            Some(format!(
+            ))
+            .hint(text!(
                 "delete the pod that no StatefulSet owns; to see the pods, run: {}",
                 Suggestion::kubectl(["get", "pods"])
                     .with(pods.iter().copied())
                     .with(["-o", "wide"])
-            )),
-        )
+            ))
     });
     findings.collect()
 }
@@ -97,7 +94,11 @@ mod tests {
         ];
         let found = copies("home", &head("u", "formed"), &all);
         assert_eq!(found.len(), 1);
-        assert!(found[0].message.contains("namespace copy"), "{}", found[0]);
+        assert!(
+            found[0].message.to_string().contains("namespace copy"),
+            "{}",
+            found[0]
+        );
         assert!(copies("home", &head("u", "stopped"), &all).is_empty());
     }
 }

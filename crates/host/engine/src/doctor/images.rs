@@ -1,8 +1,8 @@
 //! Warns about images that are outdated or have known vulnerabilities.
 
 use crate::stored::ChainContext;
+use chain_diagnostic::{Suggestion, suggest};
 use chain_model::finding::{Code, Finding};
-use chain_process::suggestion::{Suggestion, suggest};
 use chain_render::{advisories, settings};
 
 /// Returns a warning for each image with known vulnerabilities. Also warns if the chain uses an old default image, and this version
@@ -46,12 +46,12 @@ pub(super) fn check(chain: &ChainContext) -> Vec<Finding> {
                 "{image} has known vulnerabilities: {}",
                 affected.advisories.join(", ")
             );
-            findings.push(Code::VulnerableImage.warning(message, hint));
+            findings.push(Code::VulnerableImage.warning(message).hint(hint));
         }
     }
     findings.extend(outdated.iter().map(|(plugin, old, new)| {
         let message = format!("{plugin} uses {old}, but its default image is now {new}");
-        Code::ImageUpdate.warning(message, accept(plugin))
+        Code::ImageUpdate.warning(message).hint(accept(plugin))
     }));
     findings
 }

@@ -1,15 +1,14 @@
 //! Checks a chain against the access rules of its stack, and against a profile, which is a named set of recommended settings. For the profile `production`, also checks that
 //! backups and certificate renewals are scheduled.
 
+use anyhow::Result;
+use chain_diagnostic::{Text, suggest, text};
 use chain_model::finding::{Code, Finding};
-use chain_process::suggestion::suggest;
-use chain_process::text::{LINE, compose};
 use chain_render::Resolved;
 use chain_render::profile::access::Access;
 use chain_render::profile::{self, Fix};
 use chain_render::schedules::{PUBLISHED_IMAGE, is_renewal};
 
-use crate::Result;
 use crate::stored::ChainContext;
 
 /// The name of the profile for production use. Stack plugins define the rules of all profiles. For this profile only, the engine
@@ -17,17 +16,17 @@ use crate::stored::ChainContext;
 const PRODUCTION: &str = "production";
 
 /// Returns the commands that change a setting to the value of a rule of `profile`.
-fn remedy(resolved: &Resolved, fix: Fix, profile: &str) -> String {
+fn remedy(resolved: &Resolved, fix: Fix, profile: &str) -> Text {
     let apply = suggest!("apply", resolved.chain).in_namespace(&resolved.namespace);
     match fix {
-        Fix::Flag(flag) => apply.with([flag]).to_string(),
-        Fix::Profile => apply.with(["--profile", profile]).to_string(),
-        Fix::Edit(change) => compose!(
-            "{} > exported-chain.yaml{LINE}# edit exported-chain.yaml: {change}{LINE}{}",
+        Fix::Flag(flag) => apply.with([flag]).into(),
+        Fix::Profile => apply.with(["--profile", profile]).into(),
+        Fix::Edit(change) => text!(
+            "{} > exported-chain.yaml\n# edit exported-chain.yaml: {change}\n{}",
             suggest!("get", resolved.chain, "-o", "yaml").in_namespace(&resolved.namespace),
-            apply.with(["-f", "exported-chain.yaml"]),
+            apply.with(["-f", "exported-chain.yaml"])
         ),
-        Fix::Manual(advice) => advice,
+        Fix::Manual(advice) => advice.into(),
     }
 }
 
@@ -47,7 +46,9 @@ pub(super) fn open_ports(chain: &ChainContext) -> Result<Vec<Finding>> {
                 _ if old.iter().any(|value| value.path == open.path) => close(),
                 fix => fix,
             };
-            Code::OpenPort.error(message, remedy(resolved, fix, PRODUCTION))
+            Code::OpenPort
+                .error(message)
+                .hint(remedy(resolved, fix, PRODUCTION))
         });
     Ok(findings.collect())
 }
@@ -66,14 +67,13 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
             stack.stack
         );
         findings.push(if name == PRODUCTION {
-            Code::CheckFailed.warning(message, None)
+            Code::CheckFailed.warning(message)
         } else {
             let known = profiles.keys().next().map_or(PRODUCTION, String::as_str);
             let command = suggest!("doctor", resolved.chain, "--profile", known);
-            Code::CheckFailed.error(
-                message,
-                command.in_namespace(&resolved.namespace).to_string(),
-            )
+            Code::CheckFailed
+                .error(message)
+                .hint(command.in_namespace(&resolved.namespace).to_string())
         });
     }
     let mut rules = profiles.remove(name).unwrap_or_default();
@@ -87,7 +87,7 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
         &chain.topology.subjects,
     ) {
         let hint = remedy(resolved, deviation.fix, name);
-        findings.push(Code::Profile.warning(deviation.message, hint));
+        findings.push(Code::Profile.warning(deviation.message).hint(hint));
     }
     if name != PRODUCTION {
         return Ok(findings);
@@ -118,9 +118,13 @@ pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
             ))
         } else {
             "a schedule cannot reach several clusters, so run this task from your own scheduler"
-                .to_owned()
+                .into()
         };
-        findings.push(Code::Profile.warning(format!("no active schedule {task}"), hint));
+        findings.push(
+            Code::Profile
+                .warning(format!("no active schedule {task}"))
+                .hint(hint),
+        );
     };
     if !active().any(|schedule| {
         schedule

@@ -2,11 +2,11 @@
 
 use chain_cluster::Connection;
 use chain_cluster::status::{ChainStatus, ScheduleState, ScheduleStatus};
+use chain_diagnostic::{Suggestion, text};
 use chain_model::finding::{Code, Finding};
 use chain_model::spec::schedule::{
     LABEL, PUBLISHED_HINT, PUBLISHED_REASON, Schedules, object_name, with_published_recipient,
 };
-use chain_process::suggestion::Suggestion;
 
 /// Returns an error for each schedule that does not run as planned.
 pub(super) fn of_status(chain: &ChainStatus) -> impl Iterator<Item = Finding> {
@@ -21,7 +21,7 @@ pub(super) fn published_recipients(schedules: &Schedules) -> impl Iterator<Item 
     with_published_recipient(schedules).map(|name| {
         let message = format!("schedules.{name}.backup.recipients: {PUBLISHED_REASON}");
         let hint = format!("delete these backups, rotate the chain's keys, and {PUBLISHED_HINT}");
-        Code::Schedule.error(message, hint)
+        Code::Schedule.error(message).hint(hint)
     })
 }
 
@@ -39,10 +39,11 @@ fn finding(chain: &ChainStatus, schedule: &ScheduleStatus) -> Option<Finding> {
         None => "it has never succeeded".to_owned(),
     };
     let command = Suggestion::kubectl(words).in_namespace(&chain.namespace);
-    Some(Code::Schedule.error(
-        format!("schedule {name} {problem}; {history}"),
-        format!("to see why, run: {command}"),
-    ))
+    Some(
+        Code::Schedule
+            .error(format!("schedule {name} {problem}; {history}"))
+            .hint(text!("to see why, run: {command}")),
+    )
 }
 
 /// Returns an error for each missing Secret or PVC. Objects that the user cannot read are skipped.
@@ -59,10 +60,13 @@ pub(super) async fn missing_objects(home: &Connection, schedules: &Schedules) ->
             if let (Some(name), Ok(api)) = (name, home.kind_of("v1", kind).await)
                 && let Ok(None) = home.get(&api, &home.namespace, name).await
             {
-                findings.push(Code::Schedule.error(
-                    format!("schedule {schedule} cannot run: {kind} {name} is missing"),
-                    format!("create the {kind} in namespace {}", home.namespace),
-                ));
+                findings.push(
+                    Code::Schedule
+                        .error(format!(
+                            "schedule {schedule} cannot run: {kind} {name} is missing"
+                        ))
+                        .hint(text!("create the {kind} in namespace {}", home.namespace)),
+                );
             }
         }
     }

@@ -1,18 +1,17 @@
 //! Advice that depends on which nodes are stopped, or were stopped during a change.
 
-use chain_process::text::{LINE, compose};
+use anyhow::Result;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use crate::Result;
 use crate::network_graph::id_of;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::status::ChainStatus;
 use crate::stored::ChainContext;
+use chain_diagnostic::{suggest, text};
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 use chain_model::spec::Stopped;
 use chain_model::state::{Phase, Store as _};
-use chain_process::suggestion::suggest;
 use chain_render::stopped::stopped;
 
 /// Adds advice about stopped nodes to the suggested fixes of `findings`.
@@ -22,21 +21,17 @@ pub(super) async fn advise(
     findings: &mut [Finding],
 ) -> Result<()> {
     let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
-    let starts = |finding: &Finding| {
-        finding
-            .hint
-            .as_ref()
-            .is_some_and(|hint| hint.contains("chain start "))
-    };
+    let starts = |finding: &Finding| finding.hints.iter().any(|hint| hint.suggests("start"));
     if findings.iter().any(starts) && Box::pin(crate::take_over::is_under_way(chain)).await? {
         for finding in findings.iter_mut().filter(|finding| starts(finding)) {
-            finding.message.push_str(
-                "; this does not count the nodes that still run in their original workloads",
+            finding.message = text!(
+                "{}; this does not count the nodes that still run in their original workloads",
+                finding.message
             );
-            finding.hint = Some(format!(
+            finding.hints = vec![text!(
                 "to continue the takeover, run: {}",
                 suggest!("take-over", name)
-            ));
+            )];
             finding.remedy = Remedy::Manual;
         }
     }
@@ -49,13 +44,11 @@ pub(super) async fn advise(
         && let revision @ Some(_) = before_unchecked_image(chain, status).await?
     {
         let lead = "an image changed while the node was stopped; if that is the cause, run";
-        finding.hint = Some(compose!(
-            "{}{LINE}{lead}",
-            finding.hint.take().unwrap_or_default()
-        ));
-        *finding = finding
-            .clone()
-            .resolved_by(Remedy::Rollback { revision }, name, home);
+        *finding =
+            finding
+                .clone()
+                .hint(lead)
+                .resolved_by(Remedy::Rollback { revision }, name, home);
     }
     let restarts = |finding: &&mut Finding| {
         finding.severity == Severity::Error
@@ -86,14 +79,16 @@ pub(super) async fn advise(
         if !nodes.is_empty()
             && let Some(start) = (Remedy::Start { nodes }).command(name, home)
         {
-            let hint = finding.hint.take().unwrap_or_default();
-            finding.hint = Some(if starts_first {
-                compose!(
-                    "the next command may need the stopped nodes, so first run: {start}{LINE}{hint}"
-                )
+            if starts_first {
+                finding.hints.insert(
+                    0,
+                    text!("the next command may need the stopped nodes, so first run: {start}"),
+                );
             } else {
-                compose!("{hint}{LINE}if that command needs the stopped nodes, first run: {start}")
-            });
+                finding.hints.push(text!(
+                    "if that command needs the stopped nodes, first run: {start}"
+                ));
+            }
         }
     }
     Ok(())

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use chain_cluster::addresses::Reach;
+use chain_diagnostic::suggest;
 use chain_model::finding::{Code, Finding};
-use chain_process::suggestion::suggest;
 use chain_render::options::properties;
 use chain_runtime::contract::Subject;
 
@@ -79,7 +79,7 @@ pub(super) fn check(
                 if addresses.all(|address| host_of(address) == Some(host)) {
                     hint = format!("{hint}; if {host} does lead to {name}, as with NAT, run: {export} > bundle.yaml");
                 }
-                Code::AddressMismatch.warning(message, hint)
+                Code::AddressMismatch.warning(message).hint(hint)
             }));
         } else if kind.is_some_and(|kind| kind != "ClusterIP")
             && finder
@@ -96,7 +96,7 @@ pub(super) fn check(
         let message = format!(
             "no Service publishes the peer port of {names}, because the option for peers-only exposure is off"
         );
-        findings.push(Code::AddressMismatch.warning(message, hint));
+        findings.push(Code::AddressMismatch.warning(message).hint(hint));
     }
     findings
 }

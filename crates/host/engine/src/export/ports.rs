@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::Result;
 use chain_cluster::Clusters;
 use chain_cluster::assigned_ports::{ExternalPorts, external_ports};
 use chain_cluster::live::LiveObjects;
@@ -11,8 +12,6 @@ use chain_render::Resolved;
 use chain_render::cluster_addresses::is_for_peers;
 use chain_runtime::contract::Subject;
 use serde_json::{Value, json};
-
-use crate::Result;
 
 /// The name of the entry that stores [`NodePorts`] in the chain's state.
 const MARK: &str = "chain.dev/exported-ports";

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::Result;
+use chain_diagnostic::suggest;
 use chain_model::finding::{Code, Finding};
 use chain_model::state::store::digest_of;
 use chain_model::state::{Head, PublicData};
-use chain_process::suggestion::suggest;
 use chain_render::parties::rules;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{Settings, hosts, own_subjects, ports, stack_facts};
-use crate::Result;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 
@@ -179,6 +179,6 @@ fn outdated(chain: &ChainContext, finder: &AddressFinder<'_>, last: &Record) -> 
         let message = format!("the other parties need a new bundle: since the last export, this party has {}", changes.join(", and "));
         let export = suggest!("export", chain.head.chain).in_namespace(&chain.resolved.namespace);
         let hint = format!("each party passes the bundle to `join -f`; to write the bundle, run: {export} > bundle.yaml");
-        Code::BundleOutdated.warning(message, hint)
+        Code::BundleOutdated.warning(message).hint(hint)
     })
 }

@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::Result;
 use chain_model::reasons::list;
 use chain_operate::observe::{is_observed, observe};
 use chain_plugin_sdk::observe::{Answer, Arguments, Node};
 use chain_runtime::addon::addon_of;
 use chain_runtime::contract::Subject;
 
-use crate::Result;
 use crate::network_view::{Liveness, Member};
 use crate::operate::network_hooks::{Heights, NetworkHooks, raise};
 use crate::stored::ChainContext;

@@ -1,9 +1,11 @@
 //! Finds nodes that store their ledger in the container's file system instead of on a volume, because of a command-line argument.
 //! Such a node loses its ledger when its pod is deleted.
 
+use anyhow::Result;
 use chain_cluster::Clusters;
 use chain_cluster::live::{LiveObjects, is_terminating};
 use chain_cluster::object_api::ApiKind;
+use chain_diagnostic::Text;
 use chain_model::finding::{Code, Finding};
 use chain_model::object::{list, text};
 use chain_model::reasons;
@@ -14,7 +16,6 @@ use chain_runtime::contract::Subject;
 use serde_json::Value;
 
 use super::{Copies, Step};
-use crate::Result;
 use crate::backup::volumes::workload_id;
 
 /// A node whose ledger is outside its volumes.
@@ -23,7 +24,7 @@ pub(crate) struct Exposed {
     /// Where the ledger is.
     place: String,
     /// How to move the ledger.
-    steps: String,
+    steps: Vec<Text>,
 }
 
 impl Exposed {
@@ -86,7 +87,7 @@ pub(crate) fn finding(exposed: &[Exposed]) -> Option<Finding> {
         reasons::list(&names),
         first.place
     );
-    Some(Code::VolumeLost.warning(message, first.steps.clone()))
+    Some(Code::VolumeLost.warning(message).hint(first.steps.clone()))
 }
 
 /// Builds the confirmation step for deleting the pods of these nodes, which also deletes their ledgers.
@@ -97,6 +98,6 @@ pub(crate) fn step(exposed: &[Exposed], copies: Copies) -> Step {
         .map(|finding| format!("deletes ledgers with their pods: {}", finding.message));
     let mut step = Step::deletion("stopping these nodes", effect.collect());
     step.remedies
-        .extend(finding.and_then(|finding| finding.hint));
+        .extend(finding.into_iter().flat_map(|finding| finding.hints));
     Step { copies, ..step }
 }

@@ -3,16 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::Result;
 use chain_cluster::live::LiveObjects;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::{Clusters, readiness};
+use chain_diagnostic::{Diagnostic, Text, diagnostic, suggest, text};
 use chain_model::finding::Remedy;
 use chain_model::object::{list, text};
 use chain_model::reasons;
 use chain_model::spec::image::versions;
 use chain_model::state::{Head, Revision, Store};
-use chain_process::suggestion::suggest;
-use chain_process::text::{HINT, compose};
 use chain_render::chain_update::Prepared;
 use chain_render::node_history::{NodeService, NodeSpecs};
 use chain_render::run::node_of;
@@ -22,7 +22,6 @@ use chain_runtime::flags::{image_flag, kebab};
 use serde_json::Value;
 
 use super::Step;
-use crate::Result;
 use crate::backup::volumes::workload_id;
 use crate::stored::ChainContext;
 
@@ -40,7 +39,7 @@ const KEYWORD: &str = "x-chain-one-way";
 pub(crate) struct Moves {
     pub upgrade: Option<Step>,
     /// The message and the hints of a downgrade.
-    pub downgrade: Option<(String, String)>,
+    pub downgrade: Option<Diagnostic>,
 }
 
 /// The data that is needed to compare a chain's software versions across its revisions.
@@ -191,7 +190,7 @@ pub(crate) async fn of_change<S: Store>(
 
 /// Checks whether a rollback is impossible, because the failed revision has already upgraded a node. If so, returns the advice to
 /// show instead of [`Remedy::Rollback`].
-pub(crate) async fn instead_of_rollback(chain: &ChainContext) -> Option<String> {
+pub(crate) async fn instead_of_rollback(chain: &ChainContext) -> Option<Vec<Text>> {
     let versions = Versions {
         resolved: &chain.resolved,
         head: &chain.head,
@@ -202,23 +201,26 @@ pub(crate) async fn instead_of_rollback(chain: &ChainContext) -> Option<String> 
     Box::pin(versions.refusal_of_rollback(chain.head.rollback_target()?)).await
 }
 
-/// If `remedy` suggests a rollback, replaces `hint` with `advice`, and marks the problem as needing a manual fix.
-pub(crate) fn replace_rollback(advice: &str, hint: &mut Option<String>, remedy: &mut Remedy) {
+/// If `remedy` suggests a rollback, replaces `hints` with `advice`, and marks the problem as needing a manual fix.
+pub(crate) fn replace_rollback(advice: &[Text], hints: &mut Vec<Text>, remedy: &mut Remedy) {
     if matches!(remedy, Remedy::Rollback { .. }) {
-        (*hint, *remedy) = (Some(advice.to_owned()), Remedy::Manual);
+        (*hints, *remedy) = (advice.to_vec(), Remedy::Manual);
     }
 }
 
 impl<S: Store> Versions<'_, S> {
     /// Checks whether a rollback to revision `target` would be refused because it downgrades a node. If so, returns the error
     /// message with hints. Also returns `None` if the cluster cannot be read. That is safe, because the rollback repeats this check.
-    pub(crate) async fn refusal_of_rollback(&self, target: u32) -> Option<String> {
+    pub(crate) async fn refusal_of_rollback(&self, target: u32) -> Option<Vec<Text>> {
         services(self.resolved).next()?;
         let target = self.store.read_revision(target).await.ok()?;
-        let (message, hints) = self.compare(target).await.ok()?.downgrade?;
-        Some(compose!(
-            "a rollback is not possible: {message}{HINT}{hints}"
-        ))
+        let refusal = self.compare(target).await.ok()?.downgrade?;
+        Some(
+            [text!("a rollback is not possible: {refusal}")]
+                .into_iter()
+                .chain(refusal.hints)
+                .collect(),
+        )
     }
 
     async fn compare(&self, planned: Revision) -> Result<Moves> {
@@ -283,10 +285,8 @@ impl<S: Store> Versions<'_, S> {
             }),
             downgrade: first.map(|(from, to, hints)| {
                 let nodes = reasons::list(&refused);
-                (
-                    format!("{to} would not start on {nodes}, because {from} has opened the data"),
-                    hints,
-                )
+                diagnostic!("{to} would not start on {nodes}, because {from} has opened the data")
+                    .hint(hints)
             }),
         })
     }
@@ -335,7 +335,7 @@ impl<S: Store> Versions<'_, S> {
         [newer, older]: [&str; 2],
         is_own: bool,
         barrier: Option<&str>,
-    ) -> String {
+    ) -> Vec<Text> {
         let (role, option, argument) = (
             &service.role,
             rule(service, "option"),
@@ -352,10 +352,10 @@ impl<S: Store> Versions<'_, S> {
         };
         let (keep, allow) = if is_own {
             (
-                format!(
+                text!(
                     "set `nodes[].services.{role}.image` of these nodes to {newer} in the chain file"
                 ),
-                format!(
+                text!(
                     "add {argument} to `nodes[].services.{role}.options.{option}` of these nodes"
                 ),
             )
@@ -365,24 +365,26 @@ impl<S: Store> Versions<'_, S> {
             let flags =
                 all.map(|argument| format!("--{}-{}={argument}", kebab(role), kebab(option)));
             (
-                format!("run: {}", apply(newer)),
-                format!("run: {}", apply(older).with(flags)),
+                text!("run: {}", apply(newer)),
+                text!("run: {}", apply(older).with(flags)),
             )
         };
-        let keep = format!("to keep the newer version, fix the cause of any failure, and {keep}");
+        let keep = text!("to keep the newer version, fix the cause of any failure, and {keep}");
         if option.is_empty() || barrier.is_some() {
             let revert = barrier.map(|remedy| {
                 let advice = format!("{newer} has converted the data, which {older} cannot read unless you first {remedy}");
-                compose!("{HINT}{}", service.plugin.attribute(&advice))
+                service.plugin.attribute(&advice).into()
             });
-            return compose!(
-                "{keep}{HINT}to return to the older version, restore a backup from before the upgrade{}",
-                revert.unwrap_or_default()
-            );
+            let restore =
+                text!("to return to the older version, restore a backup from before the upgrade");
+            return [keep, restore].into_iter().chain(revert).collect();
         }
-        compose!(
-            "{keep}{HINT}to run the older version on the newer data, back up the chain, and {allow}\
-             {HINT}if a node then cannot read its data, `repair` downloads its blocks from the other nodes"
-        )
+        vec![
+            keep,
+            text!("to run the older version on the newer data, back up the chain, and {allow}"),
+            text!(
+                "if a node then cannot read its data, `repair` downloads its blocks from the other nodes"
+            ),
+        ]
     }
 }

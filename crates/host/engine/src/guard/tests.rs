@@ -5,8 +5,8 @@ use chain_runtime::contract::Subject;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::Event;
 use crate::network_view::tests::view_of;
-use crate::{Error, Event};
 
 fn consent(yes: bool, allow_data_loss: bool, answer: Option<Answer>) -> Consent {
     let confirm = answer.map(|answer| -> crate::consent::Confirm { Arc::new(move |_| Ok(answer)) });
@@ -25,10 +25,12 @@ fn step() -> Step {
 async fn result(consent: &Consent, step: Step) -> &'static str {
     match consent.guard(step, &Progress::default()).await {
         Ok(()) => "proceeds",
-        Err(Error::Guard(Refusal::LastCopy(_))) => "last copy",
-        Err(Error::Guard(Refusal::Unconfirmed(_))) => "unconfirmed",
-        Err(Error::Guard(Refusal::Declined(_))) => "declined",
-        Err(error) => panic!("{error}"),
+        Err(error) => match error.downcast_ref() {
+            Some(Refusal::LastCopy(_)) => "last copy",
+            Some(Refusal::Unconfirmed(_)) => "unconfirmed",
+            Some(Refusal::Declined(_)) => "declined",
+            _ => panic!("{error}"),
+        },
     }
 }
 
@@ -87,7 +89,14 @@ async fn the_last_copy_needs_its_own_flag_and_harmless_remedies_come_first() {
     });
     let allowed = consent(false, true, None);
     allowed.guard(last(), &progress).await.unwrap();
-    assert_eq!(*warnings.lock().unwrap(), [last().to_string()]);
+    assert_eq!(
+        *warnings.lock().unwrap(),
+        [format!(
+            "{} cannot be undone:{}",
+            last().action,
+            last().details()
+        )]
+    );
 }
 
 fn holders(ready: &str, answer: Option<Value>) -> Holders {

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use chain_diagnostic::{Diagnose, Suggestion, suggest};
 use chain_model::finding::rotate_command;
 use chain_model::spec::schedule::RENEW_OPERATION;
 use chain_model::state::head::name_of_id;
@@ -12,8 +13,6 @@ use chain_model::state::journal::Restore;
 use chain_model::state::rotation::Rotation;
 use chain_model::state::{Head, Revision};
 use chain_plugin_sdk::descriptor::Changes;
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_process::text::HINT;
 use serde_json::Value;
 
 use crate::operate::Request;
@@ -24,26 +23,29 @@ use crate::stored::ChainContext;
 const MIN_IDENTITY: usize = 32;
 
 /// The work that must finish before a command can run.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum UnfinishedError {
     #[error(
-        "the key rotation of {name} is unfinished, and this command could bring the old key back{HINT}first run: {resume}"
+        "the key rotation of {name} is unfinished, and this command could bring the old key back"
     )]
+    #[hint("first run: {resume}")]
     Rotation {
         name: String,
         resume: Box<Suggestion>,
     },
-    #[error(
-        "chain `{chain}` is being restored{HINT}to finish the restore with the same backup file, run: {resume}"
-    )]
+    #[error("chain `{chain}` is being restored")]
+    #[hint("to finish the restore with the same backup file, run: {resume}")]
     Restore {
         chain: String,
         resume: Box<Suggestion>,
     },
     #[error(
-        "{node} cannot start, because it could fork the ledger if another party is ahead of the restored backup{HINT}to compare \
+        "{node} cannot start, because it could fork the ledger if another party is ahead of the restored backup"
+    )]
+    #[hint(
+        "to compare \
          the heights, finish the restore with the same backup file: {resume}"
     )]
     Unconfirmed {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use anyhow::Result;
 use chain_model::output_folder::{Changes, OutputFolder, Part};
 use chain_model::state::directory::DirectoryStore;
 use chain_model::state::{Store, SubjectRecord, Vault};
@@ -17,8 +18,8 @@ use chain_transaction::Transaction;
 use serde_json::json;
 
 use super::{FolderError, folder_guards, gitops, key_secret};
+use crate::Progress;
 use crate::change::{PrepareOptions, ResolvedRequest};
-use crate::{Progress, Result};
 
 /// An output folder. It stores a chain's state, keys and manifests on disk instead of in a cluster.
 #[derive(Debug, Clone)]

@@ -1,16 +1,17 @@
 //! The checks of a change that goes to an output folder. They assume that the folder's last output was applied, because a GitOps tool
 //! applies the next output without any check.
 
+use anyhow::Result;
+use chain_diagnostic::{diagnostic, with_causes};
 use chain_model::state::Store;
 use chain_operate::refusing::{NOT_ASKED, Refusing};
-use chain_process::text::{HINT, compose};
 use chain_render::chain_update::{Prepared, Verb};
 use chain_render::quorum::broken_quorums;
 
 use super::FolderError;
+use crate::Progress;
 use crate::change::{OptionHooks, ResolvedRequest};
 use crate::guard::one_way;
-use crate::{Progress, Result, with_causes};
 
 fn hooks<'a>(
     request: &'a ResolvedRequest,
@@ -34,7 +35,7 @@ fn hooks<'a>(
 fn unless_allowed<T: Default>(request: &ResolvedRequest, result: Result<T>) -> Result<T> {
     match result {
         Err(_) if request.options.allow_quorum_loss => Ok(T::default()),
-        result => result.map_err(|error| FolderError::Unsafe(with_causes(&error)).into()),
+        result => result.map_err(|error| FolderError::Unsafe(with_causes(error.as_ref())).into()),
     }
 }
 
@@ -69,17 +70,17 @@ pub(super) async fn check(
     if request.options.allow_quorum_loss {
         return Ok(());
     }
-    let downgrade = moves
-        .downgrade
-        .map(|(message, hints)| compose!("{message}{HINT}{hints}"));
+
     let broken = broken_quorums(resolved, prepared, &request.runtime).await?;
     let halt = broken.first().map(|problem| {
-        compose!(
-            "chain `{}` would lose quorum and halt: {problem}{HINT}keep the nodes, or first remove their votes from the running chain",
+        diagnostic!(
+            "chain `{}` would lose quorum and halt: {problem}",
             resolved.chain
         )
+        .hint("keep the nodes, or first remove their votes from the running chain")
     });
-    downgrade
+    moves
+        .downgrade
         .or(halt)
         .map_or(Ok(()), |reason| Err(FolderError::Unsafe(reason).into()))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_cluster::record_manifests;
 use chain_model::output_folder::{Changes, Part};
 use chain_model::state::Store;
@@ -12,7 +13,6 @@ use chain_render::manifest::Object;
 use chain_render::output_dir::borrowed;
 
 use super::Folder;
-use crate::Result;
 
 /// Writes the folders that Argo CD and Flux apply. The chain's state and revision are read from `store` instead of from `prepared`.
 /// That way, a run without changes produces identical files.

@@ -22,7 +22,9 @@ pub(crate) struct LostQuorum {
 
 impl LostQuorum {
     pub fn error(&self, hint: Option<&str>) -> Finding {
-        Code::NoQuorum.error(self.message.clone(), hint.map(str::to_owned))
+        Code::NoQuorum
+            .error(self.message.clone())
+            .hint(hint.map(str::to_owned))
     }
 }
 
@@ -102,14 +104,18 @@ impl NetworkView {
                 let message = format!(
                     "the quorum of {required} was not checked, because it depends on nodes that cannot be observed"
                 );
-                findings.push(Code::CheckFailed.warning(message, None));
+                findings.push(Code::CheckFailed.warning(message));
             }
         }
         for member in &self.parties.members {
             if member.state == Liveness::Down {
-                findings.push(Code::PartyNodeDown.warning(member.absence(member), HINT.to_owned()));
+                findings.push(
+                    Code::PartyNodeDown
+                        .warning(member.absence(member))
+                        .hint(HINT),
+                );
             } else if member.votes && member.state != Liveness::Alive {
-                findings.push(Code::CheckFailed.warning(member.absence(member), None));
+                findings.push(Code::CheckFailed.warning(member.absence(member)));
             }
         }
         findings.extend(self.parties.wait_findings());
@@ -123,10 +129,9 @@ impl super::OtherParties {
         self.waits.iter().map(|wait| {
             let hint = (!wait.command.is_empty())
                 .then(|| format!("{} must run: {}", wait.party, wait.command));
-            Code::WaitingForParty.warning(
-                format!("waiting for {} to {}", wait.party, wait.action),
-                hint,
-            )
+            Code::WaitingForParty
+                .warning(format!("waiting for {} to {}", wait.party, wait.action))
+                .hint(hint)
         })
     }
 }

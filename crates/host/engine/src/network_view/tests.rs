@@ -97,7 +97,7 @@ fn a_lost_quorum_is_reported_if_a_broken_node_causes_it() {
     let message = "no quorum: 2 of 3 voters must run; b is down (no peers)";
     assert_eq!(
         errors,
-        [Code::NoQuorum.error(message.to_owned(), "run doctor".to_owned())]
+        [Code::NoQuorum.error(message.to_owned()).hint("run doctor")]
     );
 }
 

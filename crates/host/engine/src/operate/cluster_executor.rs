@@ -1,7 +1,10 @@
 //! Executes the steps of operations in a chain's clusters.
 
+use std::cell::Cell;
 use std::time::Duration;
 
+use anyhow::Result;
+use chain_diagnostic::with_causes;
 use chain_plugin_sdk::repair::{
     DISCARD_DATA, DISCARD_TAIL, DiscardData, DiscardTail, START_NODE, STOP_NODE,
 };
@@ -9,8 +12,8 @@ use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
 use super::OperationEvent;
+use crate::Progress;
 use crate::transaction;
-use crate::{Progress, Result, with_causes};
 use chain_cluster::attach::{Terminal, attach};
 use chain_cluster::exec::{ExecRequest, exec};
 use chain_cluster::forward::{HttpRequest, PodPort, TlsSettings};
@@ -74,6 +77,8 @@ pub struct ClusterExecutor<'a, S> {
     pub amend: Option<&'a dyn Amend>,
     /// The user's terminal. `None` in a hook, which may not use the terminal.
     pub terminal: Option<&'a dyn Terminal>,
+    /// Why the last requested change failed. The plugin receives only the message.
+    pub(super) refusal: Cell<Option<anyhow::Error>>,
 }
 
 impl<'a, S> ClusterExecutor<'a, S> {
@@ -85,6 +90,7 @@ impl<'a, S> ClusterExecutor<'a, S> {
             progress,
             amend: None,
             terminal: None,
+            refusal: Cell::default(),
         }
     }
 
@@ -104,7 +110,7 @@ impl<'a, S> ClusterExecutor<'a, S> {
             Some(("statefulset", name)) => format!("{name}-0"),
             Some(("deployment", name)) => ready_pod(self.connection(on)?, &on.namespace, name)
                 .await
-                .map_err(|error| failure("refused", with_causes(&error)))?
+                .map_err(|error| failure("refused", with_causes(&error).to_string()))?
                 .ok_or_else(|| missing("ready pod"))?,
             _ => return Err(missing("pod")),
         };
@@ -116,19 +122,29 @@ impl<'a, S> ClusterExecutor<'a, S> {
             let reason = "a hook cannot change the chain: only an operation that a user runs can";
             return Err(failure("unsupported", reason));
         };
-        let result = amend.amend(amendment).await;
-        result.map_err(|error| failure("refused", with_causes(&error)))?;
-        Ok(done())
+        self.refusal.take();
+        let Err(error) = amend.amend(amendment).await else {
+            return Ok(done());
+        };
+        let refused = failure("refused", with_causes(error.as_ref()).to_string());
+        self.refusal.set(Some(error));
+        Err(refused)
     }
 }
 
 async fn fence() -> Result<(), Failure> {
     transaction::fence()
         .await
-        .map_err(|error| failure("refused", with_causes(&error)))
+        .map_err(|error| failure("refused", with_causes(&error).to_string()))
 }
 
 impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
+    fn take_refusal(&self) -> Option<Box<dyn std::error::Error + Send + Sync>> {
+        self.refusal
+            .take()
+            .map(anyhow::Error::reallocate_into_boxed_dyn_error_without_backtrace)
+    }
+
     async fn credentials(
         &self,
         scope: &OperationScope<'_>,

@@ -88,7 +88,7 @@ impl<'a> FileNames<'a> {
             let permission = format!("{FILE_PERMISSION}{}", name.replace('*', "_"));
             report
                 .notes
-                .push(warning(self.plugin, permission, &effect).1);
+                .push(warning(self.plugin, permission, &effect).1.into());
             file.name
                 .replace_range(file.name.len() - name.len().., &safe);
         }

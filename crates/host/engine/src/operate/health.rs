@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
+use anyhow::Result;
+use chain_diagnostic::{Diagnose, Diagnostic};
 use chain_plugin_sdk::health::PERMANENT;
-use chain_process::text::{HINT, LINE, compose};
 use tokio::time::Instant;
 
 use super::network_hooks::NetworkHooks;
 use super::{OperationError, OperationEvent};
+use crate::Progress;
 use crate::stored::ChainContext;
-use crate::{Progress, Result};
 use chain_cluster::status::Fault;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
+use chain_runtime::contract::Severity;
 
 /// The shortest and the longest pause between two checks. Within these limits, the pause is a tenth of the elapsed time.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
@@ -35,10 +37,10 @@ pub async fn wait(chain: &ChainContext, timeout: Duration, progress: &Progress) 
     }
     let hooks = NetworkHooks::new(chain)?;
     let start = Instant::now();
-    let mut reported = String::new();
+    let mut reported = chain_diagnostic::Text::default();
     loop {
         let notes = hooks.health(&running).await.into_iter();
-        let (errors, warnings): (Vec<Diagnostic>, Vec<Diagnostic>) =
+        let (errors, warnings): (Vec<Note>, Vec<Note>) =
             notes.partition(|note| note.severity == Severity::Error);
         let Some(first) = errors.first() else {
             for warning in warnings {
@@ -58,27 +60,15 @@ pub async fn wait(chain: &ChainContext, timeout: Duration, progress: &Progress) 
 }
 
 /// Converts a diagnostic of a plugin to a health problem.
-pub fn fault(note: Diagnostic) -> Fault {
+pub fn fault(note: Note) -> Fault {
     let code = chain_model::finding::Code::of_plugin(&note.code);
     match note.severity {
-        Severity::Error => code.error(note.message, note.hint),
-        _ => code.warning(note.message, note.hint),
+        Severity::Error => code.error(note.diagnose()),
+        _ => code.warning(note.diagnose()),
     }
 }
 
-/// Formats health problems as one error message. The message lists all problems first, followed by their hints without duplicates.
-pub(super) fn describe(faults: &[Fault]) -> String {
-    let messages: Vec<&str> = faults.iter().map(|fault| fault.message.as_str()).collect();
-    let mut hints: Vec<&str> = Vec::new();
-    for hint in faults.iter().filter_map(|fault| fault.hint.as_deref()) {
-        if !hints.contains(&hint) {
-            hints.push(hint);
-        }
-    }
-    let problems = LINE.join(messages);
-    if hints.is_empty() {
-        problems
-    } else {
-        compose!("{problems}{HINT}{}", LINE.join(hints))
-    }
+/// Lists the problems, with their hints.
+pub(super) fn describe(faults: &[Fault]) -> Diagnostic {
+    chain_diagnostic::lines(faults.iter().map(Diagnose::diagnose))
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_operate::operate::ROTATE;
 use chain_plugin_sdk::descriptor::Operation;
 use futures::future::{join_all, try_join_all};
@@ -17,7 +18,7 @@ use super::OperationEvent;
 use super::cluster_executor::ClusterExecutor;
 use crate::grants::Grants;
 use crate::transaction::edit_head;
-use crate::{Event, Progress, Result};
+use crate::{Event, Progress};
 use chain_cluster::Clusters;
 use chain_cluster::rights::Right;
 use chain_model::state::{Head, ObjectId, Store, StoreError};
@@ -363,7 +364,10 @@ impl<S: Store> HookRun<'_, S> {
                 })??;
         for note in &report.notes {
             let plugin = service.plugin.name();
-            self.progress.emit(Event::PluginNote { plugin, note });
+            self.progress.emit(Event::PluginNote {
+                plugin,
+                note: note.clone().into(),
+            });
         }
         Ok(report)
     }

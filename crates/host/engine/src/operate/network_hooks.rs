@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use anyhow::Result;
+use chain_diagnostic::{diagnostic, with_causes};
 use chain_plugin_sdk::quorum::Group;
 use chain_plugin_sdk::{backup, health, observe};
 use serde_json::{Value, json};
@@ -10,11 +12,11 @@ use serde_json::{Value, json};
 use super::ServiceOperation;
 use super::cluster_executor::{Amend, ClusterExecutor};
 use super::file_names::FileNames;
+use crate::Progress;
 use crate::grants::{Grants, consents, permissions, read};
 use crate::network_view::NetworkView;
 use crate::run_inputs::draw;
 use crate::stored::ChainContext;
-use crate::{Progress, Result, with_causes};
 use chain_cluster::ClusterStore;
 use chain_model::state::StoreError;
 use chain_operate::chain_hook::call_with_secrets;
@@ -23,8 +25,9 @@ use chain_operate::operate::{
     run_operation,
 };
 use chain_operate::secrets::{Consents, Secrets, SecretsUser};
+use chain_runtime::Note;
+use chain_runtime::contract::Severity;
 use chain_runtime::contract::operate::Report;
-use chain_runtime::contract::{Diagnostic, Severity};
 
 /// Block heights by ledger. The only ledger of a chain has the name "".
 pub type Heights = BTreeMap<String, u64>;
@@ -33,7 +36,7 @@ pub type Heights = BTreeMap<String, u64>;
 #[derive(Debug, Default)]
 pub(crate) struct Health {
     /// The errors and warnings.
-    pub notes: Vec<Diagnostic>,
+    pub notes: Vec<Note>,
     /// The messages of the errors that keep the chain from committing.
     pub outages: Vec<String>,
     /// Whether the health check was complete. If this is true and `outages` is empty, the chain can commit transactions.
@@ -128,7 +131,7 @@ impl<'a> NetworkHooks<'a> {
     }
 
     /// The errors and warnings of all `health` hooks. A hook that fails counts as an error, since the health is then unknown.
-    pub async fn health(&self, running: &BTreeSet<String>) -> Vec<Diagnostic> {
+    pub async fn health(&self, running: &BTreeSet<String>) -> Vec<Note> {
         self.check_health(running, true).await.notes
     }
 
@@ -156,19 +159,20 @@ impl<'a> NetworkHooks<'a> {
                 }
                 let call = self.call(hook, &subject.id, args.clone(), secrets, &executor);
                 let (table, notes) = match call.await {
-                    Ok(report) => (report.table, report.notes),
+                    Ok(report) => (
+                        report.table,
+                        report.notes.into_iter().map(Note::from).collect(),
+                    ),
                     Err(error) => (
                         String::new(),
-                        vec![Diagnostic {
-                            severity: Severity::Error,
-                            code: HEALTH.to_owned(),
-                            path: String::new(),
-                            message: format!(
+                        vec![Note::new(
+                            Severity::Error,
+                            HEALTH,
+                            diagnostic!(
                                 "cannot check the health of the network: {}",
-                                with_causes(&error)
+                                with_causes(error.as_ref())
                             ),
-                            hint: None,
-                        }],
+                        )],
                     ),
                 };
                 let answer: health::Answer = serde_json::from_str(&table).unwrap_or_default();
@@ -268,7 +272,7 @@ impl<'a> NetworkHooks<'a> {
                 .notes
                 .into_iter()
                 .filter(|note| note.severity != Severity::Info);
-            risks.extend(warnings.map(|note| note.message));
+            risks.extend(warnings.map(|note| note.message.to_string()));
             let table = answer.table;
             rules.minimal |= table.minimal;
             rules.replicas.extend(table.replicas);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_plugin_sdk::{connect, observe, transactions};
 
 use super::cluster_executor::ClusterExecutor;
@@ -14,7 +15,7 @@ use crate::placement::Layout;
 use crate::status::survey::Observation;
 use crate::status::{Examination, Survey};
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 use chain_cluster::Connection;
 use chain_cluster::status::ChainStatus;
 use chain_model::finding::Code;

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 
+use anyhow::Result;
 use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
@@ -10,14 +11,13 @@ use super::cluster_executor::{Amend, Amendment};
 use super::file_names::FileNames;
 use super::network_hooks::NetworkHooks;
 use super::{OperationError, OperationEvent, ServiceOperation};
-use crate::Error;
 use crate::change::{ChangeError, Options};
 use crate::guard::Step;
 use crate::run_inputs::draw;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
 use crate::transaction::{self, exclusive};
-use crate::{Engine, Interrupt, Progress, Result, change};
+use crate::{Engine, Interrupt, Progress, change};
 use chain_cluster::attach::Terminal;
 use chain_model::spec::LoadedSpec;
 use chain_model::state::Store as _;
@@ -300,9 +300,12 @@ impl Amender<'_> {
             return Ok(());
         }
         match self.amend(Amendment::Spec(json!({}))).await {
-            Err(Error::Change(
-                ChangeError::RevisionPending { .. } | ChangeError::UpgradePending(_),
-            )) => {
+            Err(error)
+                if matches!(
+                    error.downcast_ref(),
+                    Some(ChangeError::RevisionPending { .. } | ChangeError::UpgradePending(_))
+                ) =>
+            {
                 // Update the disruption budgets without applying the pending change. `resume` does only that when its list of nodes is
                 // empty.
                 engine

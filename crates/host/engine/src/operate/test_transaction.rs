@@ -2,18 +2,20 @@
 
 use std::time::Duration;
 
+use anyhow::{Context as _, Result};
 use chain_operate::operate::{TEST, about, hooks};
 use chain_plugin_sdk::test_transaction::Arguments;
 pub use chain_plugin_sdk::test_transaction::Commit;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
+use chain_runtime::contract::Severity;
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::health::fault;
 use super::network_hooks::NetworkHooks;
 use super::{OperationError, OperationEvent};
+use crate::Progress;
 use crate::stored::ChainContext;
-use crate::{ErrorContext as _, Progress, Result};
 
 /// How long [`wait`] waits for a test transaction to be committed before it sends a new transaction.
 const ATTEMPT: Duration = Duration::from_mins(1);
@@ -29,9 +31,9 @@ pub struct Outcome {
     /// One entry for each ledger that committed its transaction.
     pub commits: Vec<Commit>,
     /// Why a ledger did not commit its transaction.
-    pub errors: Vec<Diagnostic>,
+    pub errors: Vec<Note>,
     /// Why a ledger was not tested.
-    pub warnings: Vec<Diagnostic>,
+    pub warnings: Vec<Note>,
 }
 
 impl Outcome {
@@ -119,8 +121,8 @@ async fn call_hooks(chain: &ChainContext, timeout: Duration) -> Result<Outcome> 
             outcome.commits.extend(commits);
             for note in report.notes {
                 match note.severity {
-                    Severity::Error => outcome.errors.push(note),
-                    Severity::Warning => outcome.warnings.push(note),
+                    Severity::Error => outcome.errors.push(note.into()),
+                    Severity::Warning => outcome.warnings.push(note.into()),
                     Severity::Info => {}
                 }
             }

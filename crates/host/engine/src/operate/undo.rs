@@ -1,6 +1,7 @@
 //! Undoes an operation that has failed or was interrupted, so that it cannot take effect later, when nobody checks it. The journal lists the
 //! operation while it runs, so that the next command undoes it after a kill.
 
+use anyhow::Result;
 use chain_model::state::journal::Undo;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_runtime::contract::operate::Report;
@@ -10,7 +11,7 @@ use super::run::Request;
 use crate::journal::edit_journal;
 use crate::stored::ChainContext;
 use crate::transaction::{TransactionEvent, report_cleanup};
-use crate::{Engine, Event, Progress, Result};
+use crate::{Engine, Event, Progress};
 
 /// The keyword in an operation's `args` by which it accepts the argument `undo`.
 pub const KEYWORD: &str = "x-chain-undo";
@@ -75,7 +76,10 @@ impl Engine {
             }
             let plugin = operation.0.plugin.name();
             for note in &report.notes {
-                progress.emit(Event::PluginNote { plugin, note });
+                progress.emit(Event::PluginNote {
+                    plugin,
+                    note: note.clone().into(),
+                });
             }
         }
         forget(chain, entry).await

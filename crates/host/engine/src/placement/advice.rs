@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use chain_cluster::labels::meta;
 use chain_cluster::reasons::list;
 use chain_cluster::status::repair_command;
+use chain_diagnostic::{Suggestion, Text, suggest, text};
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 use chain_model::state::head::name_of_id;
 use chain_plugin_sdk::quorum::{Group, Rule};
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_process::text::compose;
 use chain_render::quorum::{Need, Needs};
 
 use super::layout::{Freedom, Layout, Level};
@@ -61,10 +60,11 @@ pub(crate) fn stopped_nodes(
     } else {
         "one more failure would break"
     };
-    let mut finding = Code::FaultTolerance.warning(
-        format!("{effect} {}; stopped: {}", names(&weakened), list(&nodes)),
-        None,
-    );
+    let mut finding = Code::FaultTolerance.warning(format!(
+        "{effect} {}; stopped: {}",
+        names(&weakened),
+        list(&nodes)
+    ));
     // Report an error if the chain cannot commit although some nodes are running. If all nodes are stopped, keep the warning, because
     // nobody expects such a chain to commit.
     if halts && layout.members.keys().any(|id| !stopped.contains(id)) {
@@ -79,7 +79,7 @@ pub(crate) fn stopped_nodes(
 pub(crate) fn too_few_voters(
     needs: &Needs,
     has_shrunk: bool,
-    hint: impl FnOnce(&Group) -> String,
+    hint: impl FnOnce(&Group) -> Text,
 ) -> Option<Finding> {
     let quorums = needs.quorums.iter().filter(|quorum| {
         let need = Need::Quorum(quorum);
@@ -95,7 +95,7 @@ pub(crate) fn too_few_voters(
         "the fault tolerance is 0: one failure would break {}",
         names(&quorums)
     );
-    Some(Code::FaultTolerance.warning(message, hint))
+    Some(Code::FaultTolerance.warning(message).hint(hint))
 }
 
 /// Returns how many more voters `quorum` needs to tolerate one failure. Returns `None` if the number of voters does not decide that.
@@ -111,7 +111,7 @@ pub(crate) fn missing_voters(quorum: &Group) -> Option<u128> {
 }
 
 /// Returns the hint for a quorum that tolerates no failure.
-pub(crate) fn add_voters(chain: &ChainContext, quorum: &Group) -> String {
+pub(crate) fn add_voters(chain: &ChainContext, quorum: &Group) -> Text {
     let (name, home, called) = (&chain.head.chain, &chain.resolved.namespace, &quorum.called);
     let missing = missing_voters(quorum);
     let goal = match missing {
@@ -119,11 +119,11 @@ pub(crate) fn add_voters(chain: &ChainContext, quorum: &Group) -> String {
         None => format!("you need more {called}, or more even weights"),
     };
     let operations = suggest!("run", "--chain", name).in_namespace(home);
-    let voting = compose!("find the operation that adds {called} with: {operations}");
+    let voting = text!("find the operation that adds {called} with: {operations}");
     match missing.and_then(|count| scale_command(chain, quorum, count)) {
-        Some(scale) if quorum.follows => compose!("{goal}; run: {scale}"),
-        Some(scale) => compose!("{goal}; run `{scale}`; if the new nodes do not vote, {voting}"),
-        None => compose!("{goal}; {voting}"),
+        Some(scale) if quorum.follows => text!("{goal}; run: {scale}"),
+        Some(scale) => text!("{goal}; run `{scale}`; if the new nodes do not vote, {voting}"),
+        None => text!("{goal}; {voting}"),
     }
 }
 
@@ -232,7 +232,8 @@ pub fn placement(
             names(&needs)
         );
         Code::Placement
-            .warning(message, lead)
+            .warning(message)
+            .hint(lead)
             .resolved_by(remedy, chain, home)
     });
     findings.collect()

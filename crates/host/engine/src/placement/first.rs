@@ -95,13 +95,14 @@ impl FirstPlacement<'_> {
         }
     }
 
-    fn warn(&self, cause: &str) {
+    fn warn(&self, cause: impl std::fmt::Display) {
         let hint = format!(
             "when the nodes run, check what the chain survives: {}",
-            chain_process::suggestion::suggest!("status")
+            chain_diagnostic::suggest!("status")
         );
-        let warning =
-            Code::Placement.warning(format!("the nodes may not spread evenly: {cause}"), hint);
+        let warning = Code::Placement
+            .warning(format!("the nodes may not spread evenly: {cause}"))
+            .hint(hint);
         self.progress.emit(ChangeEvent::PreflightWarning(&warning));
     }
 
@@ -148,7 +149,7 @@ impl FirstPlacement<'_> {
         };
         let result = self
             .interrupt
-            .during(async { crate::Result::<_>::Ok(Box::pin(placing).await) })
+            .during(async { anyhow::Result::<_>::Ok(Box::pin(placing).await) })
             .await;
         delete_temporary(self.clusters, self.uid, &pods, self.timeout).await?;
         forget_temporary(self.store, &pods).await?;

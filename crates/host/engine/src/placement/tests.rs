@@ -46,7 +46,8 @@ fn assert_advice(layout: &Layout, needs: &Needs, message: &str, hint: &str) {
     let findings = advice::placement(layout, needs, "c", "ns", false);
     assert_eq!(findings.len(), 1, "{findings:?}");
     assert!(
-        findings[0].message.contains(message) && findings[0].hint.as_ref().unwrap().contains(hint),
+        findings[0].message.to_string().contains(message)
+            && findings[0].hints[0].to_string().contains(hint),
         "{findings:?}"
     );
 }
@@ -137,7 +138,7 @@ fn endorsement_counts_like_a_quorum() {
     let warning = advice::stopped_nodes(&layout, &needs, &layout.down, "c", "ns").unwrap();
     assert_eq!(
         warning.message,
-        "one more failure would break endorsement of kv; stopped: n1"
+        "one more failure would break endorsement of kv; stopped: n1".into()
     );
 }
 
@@ -149,7 +150,8 @@ fn a_quorum_without_a_spare_voter_is_reported() {
         (2, false, true),
         (3, true, false),
     ] {
-        let finding = advice::too_few_voters(&majority(voters), has_shrunk, |_| String::new());
+        let finding =
+            advice::too_few_voters(&majority(voters), has_shrunk, |_| String::new().into());
         assert_eq!(finding.is_some(), is_reported, "{voters}: {finding:?}");
     }
 }

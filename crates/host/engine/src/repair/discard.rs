@@ -2,14 +2,13 @@
 
 use std::io;
 
+use anyhow::{Context as _, Result};
 use chain_cluster::exec::{ExecRequest, exec};
-use chain_process::suggestion::suggest;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{diagnostic, suggest, text};
 
 use super::RepairError;
 use crate::backup::size;
 use crate::stored::ChainContext;
-use crate::{ErrorContext as _, Result};
 
 /// A shell script that prints two sizes in KiB. The first is the size of the data to discard, which the node must download again. The
 /// second is the free space that the volume will have. The script takes the same arguments as [`DISCARD`].
@@ -87,13 +86,7 @@ impl Volume<'_> {
         let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
         let repair = suggest!("repair", self.node, "--chain", name).in_namespace(home);
         let apply = suggest!("apply", name).in_namespace(home);
-        let reason = compose!(
-            "the node will fetch about {} again, but only {} are free; the node stays stopped\
-             {HINT}to keep the old data, pass a larger size to `{apply} --storage-size`; then run: {repair}\
-             {HINT}to delete the old data permanently instead, run: {repair} --allow-data-loss",
-            size(needed),
-            size(free),
-        );
+        let reason = diagnostic!("the node will fetch about {} again, but only {} are free; the node stays stopped", size(needed), size(free)).hint(text!("to keep the old data, pass a larger size to `{apply} --storage-size`; then run: {repair}")).hint(text!("to delete the old data permanently instead, run: {repair} --allow-data-loss"));
         Err(io::Error::other(reason)).context(format!(
             "PVC {} has no room for a second ledger",
             self.claim

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use anyhow::{Context as _, Result};
 use chain_cluster::labels::{label, meta};
 use chain_cluster::outage::{Advice, HostState, Outage, host_of, repair_command};
 use chain_cluster::request::Preconditions;
@@ -24,7 +25,7 @@ use crate::operate::OperationError;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
-use crate::{Engine, Error, ErrorContext as _, Progress, Result};
+use crate::{Engine, Progress};
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
@@ -104,10 +105,10 @@ async fn review(
     step.command = Some(command.clone());
     if !lost.is_empty() {
         step.copies = Holders::observe(chain).await?.without(&lost);
-        step.remedies.push(advice.wait_for_host(&found));
+        step.remedies.push(advice.wait_for_host(&found).into());
     }
     if !step.copies.unseen().is_empty() {
-        step.remedies.push("if another node has the ledger, start that node first; if the volumes are lost for good, restore a backup".to_owned());
+        step.remedies.push("if another node has the ledger, start that node first; if the volumes are lost for good, restore a backup".into());
     }
     let lacks_consent = |outage: &&Outage| {
         let mut claims = outage.unreachable_claims.iter();
@@ -132,7 +133,9 @@ async fn review(
             continue;
         };
         let mut reviewed = Box::pin(repair.review_replacement(node, outage)).await;
-        if let Err(Error::Repair(RepairError::NotApproved { command: own, .. })) = &mut reviewed {
+        if let Err(error) = &mut reviewed
+            && let Some(RepairError::NotApproved { command: own, .. }) = error.downcast_mut()
+        {
             own.clone_from(&command);
         }
         reviewed?;

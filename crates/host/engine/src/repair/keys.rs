@@ -5,26 +5,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::Result;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_cluster::labels::{CHAIN, NODE, label, meta};
 use chain_cluster::request::ListQuery;
 use chain_cluster::vaults::{LostVault, VaultState};
 use chain_cluster::{Connection, mounted_keys};
+use chain_diagnostic::{Diagnose, Suggestion, suggest};
 use chain_model::state::store::NewVault;
 use chain_model::state::vault::ItemKey;
 use chain_model::state::{KeptItem, PublicData, Store as _, SubjectRecord, Vault};
 use chain_operate::service::split_key;
 use chain_plugin_sdk::repair::Plan;
 use chain_plugin_sdk::rotate::STAGED;
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_process::text::HINT;
 use serde_json::Value;
 
 use super::NodeRepair;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::{ChainContext, key_check};
-use crate::{Result, transaction};
+use crate::transaction;
 
 /// The maximum number of combinations of contents and media types to try for one Secret.
 const MAX_GUESSES: usize = 20_000;
@@ -33,8 +33,10 @@ const PRIVATE_KEY_LENGTH: usize = 32;
 const BINARY: &str = "application/octet-stream";
 
 /// A key Secret cannot be recreated.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot recreate secret/{}: {reason}{HINT}if you have a backup, run: {}{HINT}{remedy}", .lost.name, suggest!("restore", "FILE", "-i", "KEY_FILE"))]
+#[derive(Debug, thiserror::Error, Diagnose)]
+#[error("cannot recreate secret/{}: {reason}", .lost.name)]
+#[hint("if you have a backup, run: {}", suggest!("restore", "FILE", "-i", "KEY_FILE"))]
+#[hint(remedy)]
 pub struct Unrecoverable {
     lost: Box<LostVault>,
     reason: String,

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::Result;
 use chain_cluster::exec::ExecRequest;
 use chain_cluster::volume_pod;
 use chain_render::manifest::names::check_relative_path;
@@ -19,7 +20,7 @@ use crate::operate::cluster_executor::{Amend, Amendment, NodeStep};
 use crate::stop::changed;
 use crate::stored::ChainContext;
 use crate::transaction::edit_head;
-use crate::{Engine, Progress, Result, change};
+use crate::{Engine, Progress, change};
 use chain_operate::operate::{GATE, about, hooks};
 
 /// Tracks whether a repair changes the rendered objects. Most repairs do not. But a plugin hook may store state that the node needs in its
@@ -237,7 +238,7 @@ impl NodeSteps<'_> {
             step.confirmation = Confirmation::Required;
             step.remedies.push(
                 "if another node has the ledger, start that node first; otherwise take a backup"
-                    .to_owned(),
+                    .into(),
             );
         }
         step.needs_no_copy = volumes.values().flatten().all(|path| path != ".");

@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::{ClusterError, ClusterStore, Clusters, home_of};
+use chain_diagnostic::suggest;
 use chain_model::finding::Finding;
 use chain_model::spec::{ChainSpec, Nodes};
 use chain_model::state::{
     ClusterNamespace, Head, HeadVersion, Phase, Store as _, StoreError, SubjectRecord,
 };
-use chain_process::suggestion::suggest;
 
 use super::RestoreError;
-use crate::Result;
 use crate::acceptance::Builds;
 use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_model::state::Revision;
@@ -56,7 +56,7 @@ pub(super) async fn name(
             Err(RestoreError::Exists { chain, home })
         }
         None if existing.is_being_rebuilt() => Err(RestoreError::Rebuilding(
-            existing.unfinished_finding(&home).hint.unwrap_or_default(),
+            existing.unfinished_finding(&home).hints,
         )),
         None if existing.phase == Phase::Tombstone => Ok(Stage::Exists),
         None if existing.starting_backup() == backup => Ok(Stage::Starting),
@@ -166,7 +166,7 @@ pub(super) async fn plugins(
     file: &mut ChainFile,
     revision: &Revision,
     archives: &BTreeMap<String, Vec<u8>>,
-) -> crate::Result<()> {
+) -> anyhow::Result<()> {
     let (mut catalog, mut loaded) = (engine.catalog.clone(), LoadedSpec::default());
     loaded
         .accepted_plugins
@@ -186,7 +186,7 @@ pub(super) async fn plugins(
     let namespace = file.metadata.namespace.clone().unwrap_or_default();
     declined
         .check(
-            resolve_pinned(Inputs { loaded, namespace }, &mut catalog).map_err(crate::Error::from),
+            resolve_pinned(Inputs { loaded, namespace }, &mut catalog).map_err(anyhow::Error::from),
         )
         .map(drop)
 }

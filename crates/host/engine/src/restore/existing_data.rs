@@ -1,6 +1,7 @@
 //! Looks at a volume before a restore first writes to it. A new PVC can be bound to a retained volume, and a shared PVC outlives its
 //! chain, so the volume may hold a ledger that is newer than the backup.
 
+use anyhow::{Context as _, Result};
 use chain_cluster::exec::ExecRequest;
 use chain_cluster::volume_stream::{Content, content};
 
@@ -10,7 +11,7 @@ use crate::backup::volumes::NodeVolumes;
 use crate::guard::Step;
 use crate::journal::edit_journal;
 use crate::stored::ChainContext;
-use crate::{Engine, ErrorContext as _, Progress, Result, transaction};
+use crate::{Engine, Progress, transaction};
 
 /// Fails if the node's shared PVC does not exist. The pod that fills it would otherwise wait until the timeout.
 pub(super) async fn check_claim(node: &NodeVolumes) -> Result<()> {

@@ -4,28 +4,30 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::volume_pod::check_keys;
+use chain_diagnostic::{Diagnose, diagnostic, indented};
 use chain_model::finding::Code;
 use chain_model::state::external_keys::{self, ExternalKey};
-use chain_process::text::{HINT, LINE, compose};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::backup::volumes;
 use crate::change::ChangeEvent;
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// The maximum number of temporary pods that check keys at the same time. Each pod requests as much CPU and memory as the node that it
 /// checks.
 const MAX_CONCURRENT: usize = 4;
 
 /// Nodes cannot reach their keys.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "the restored nodes cannot reach these keys:{}{HINT}no data was restored yet; give the namespace access to the keys, and run the command \
-     again{HINT}to restore the chain with these nodes stopped, add -y",
-    LINE.before_each("  ", .0)
+#[derive(Debug, thiserror::Error, Diagnose)]
+#[error("the restored nodes cannot reach these keys:{}", indented(.0))]
+#[hint(
+    "no data was restored yet; give the namespace access to the keys, and run the command \
+     again"
 )]
+#[hint("to restore the chain with these nodes stopped, add -y")]
 pub struct UnreachableKeys(Vec<String>);
 
 /// Warns if the chain has private keys that exist only in an external store. Backups do not contain these keys.
@@ -38,15 +40,15 @@ pub(crate) fn report_unsaved(chain: &ChainContext, progress: &Progress) {
             .contains(&key.name)
     });
     if !keys.is_empty() {
-        let message = compose!(
+        let message = diagnostic!(
             "the backup lacks these external keys:{}",
-            LINE.before_each("  ", &keys)
+            indented(keys.iter().map(ToString::to_string))
         );
         let hint =
             "back them up with the tools of their store; a restored node needs access to its key"
                 .to_owned();
         progress.emit(ChangeEvent::PreflightWarning(
-            &Code::ExternalKeys.warning(message, hint),
+            &Code::ExternalKeys.warning(message).hint(hint),
         ));
     }
 }
@@ -94,12 +96,9 @@ pub(super) async fn check(
         if !engine.consent.yes {
             return Err(UnreachableKeys(lines).into());
         }
-        let message = compose!(
-            "these nodes stay stopped:{}",
-            LINE.before_each("  ", &lines)
-        );
+        let message = diagnostic!("these nodes stay stopped:{}", indented(&lines));
         progress.emit(ChangeEvent::PreflightWarning(
-            &Code::ExternalKeys.warning(message, None),
+            &Code::ExternalKeys.warning(message),
         ));
     }
     Ok(ids)

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
+use anyhow::{Context as _, Result};
 use chain_cluster::copy::CopyError;
 use chain_cluster::exec::ExecRequest;
 use chain_cluster::volume_pod::wait_stopped;
@@ -24,7 +25,7 @@ use crate::network_view::Nodes;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::placement::FirstPlacement;
 use crate::stored::ChainContext;
-use crate::{Engine, ErrorContext as _, Interrupt, Progress, Result};
+use crate::{Engine, Interrupt, Progress};
 use chain_cluster::spread::required_key;
 
 /// A volume is stored in the backup as a series of compressed parts. This is the number of parts per node that are decompressed in advance
@@ -305,12 +306,12 @@ impl Filler<'_> {
                 upload = Some(VolumeUpload::begin(&node.connection.client, pod, claim).await?);
             }
             if let Some(mut open) = upload.take() {
-                if open.write(&part).await.context(&failed)? {
+                if open.write(&part).await.with_context(|| failed.clone())? {
                     upload = Some(open);
                 } else {
                     // The `tar` process in the pod has exited early, so check its result. Either it failed, or it succeeded and only the
                     // padding of the archive was left to send.
-                    open.finish().await.context(&failed)?;
+                    open.finish().await.with_context(|| failed.clone())?;
                 }
             }
         }

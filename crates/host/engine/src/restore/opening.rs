@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use anyhow::{Context as _, Error, Result};
 use chain_plugin_sdk::backup::Replicas;
 use rayon::prelude::*;
 
@@ -18,7 +19,6 @@ use crate::backup::{
 };
 use crate::operate::network_hooks::Heights;
 use crate::status::certificates;
-use crate::{Error, ErrorContext as _, Result};
 
 /// How many parts are verified in parallel.
 const BATCH: usize = 8;
@@ -283,10 +283,9 @@ fn verify_parts(
 pub(super) fn unreadable(path: &Path, error: AgeError) -> Error {
     let path = path.to_owned();
     match error {
-        AgeError::File(source) => Error::Step {
-            message: format!("cannot read {}", path.display()),
-            source: source.into(),
-        },
+        AgeError::File(source) => {
+            Error::new(source).context(format!("cannot read {}", path.display()))
+        }
         error => RestoreError::Unreadable { path, error }.into(),
     }
 }

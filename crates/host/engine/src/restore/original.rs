@@ -3,15 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_cluster::{ClusterStore, Connection};
+use chain_diagnostic::suggest;
 use chain_model::state::Head;
-use chain_process::suggestion::suggest;
 
 use super::RestoreError;
 use crate::backup::{BackupEvent, Contents, Origin};
 use crate::stored::other_copies::{CopySearch, Lookup, OtherCopy, place_of};
 use crate::transaction::edit_head;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// Finds the copies of the chain in other namespaces or clusters, and returns them if they are all stopped or deleted.
 ///

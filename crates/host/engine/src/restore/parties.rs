@@ -7,17 +7,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use anyhow::Result;
+use chain_diagnostic::{Diagnose, Suggestion, suggest};
 use chain_model::spec::Stopped;
 use chain_operate::operate::{QUORUM, hooks, serves};
 use chain_plugin_sdk::quorum::Group;
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_process::text::HINT;
 use chain_runtime::addon::addon_of;
 use chain_verdict::{Change, Outcome, View, judge};
 use tokio::time::Instant;
 
 use super::starting::{ALONE, Stages, Starter};
-use crate::Result;
 use crate::guard::Step;
 use crate::network_view::{Liveness, Member, NetworkView, Nodes};
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
@@ -31,12 +30,14 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const CONFIRMATIONS: u32 = 5;
 
 /// The restored voters were not started, because other parties may have newer blocks.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "the voters of chain `{chain}` stay stopped, because they could fork the ledger: {reason}\
-     {HINT}to compare the heights again when the other parties' nodes are reachable, run the same command again\
-     {HINT}to restore a newer backup instead, first run: {purge}\
-     {HINT}to discard all blocks after this backup, agree on that with the other parties, let them back up and stop their nodes, \
+#[derive(Debug, thiserror::Error, Diagnose)]
+#[error("the voters of chain `{chain}` stay stopped, because they could fork the ledger: {reason}")]
+#[hint(
+    "to compare the heights again when the other parties' nodes are reachable, run the same command again"
+)]
+#[hint("to restore a newer backup instead, first run: {purge}")]
+#[hint(
+    "to discard all blocks after this backup, agree on that with the other parties, let them back up and stop their nodes, \
      and run the same command with --allow-data-loss"
 )]
 pub struct ForkRisk {
@@ -296,7 +297,7 @@ impl Starter<'_> {
         greatest
     }
 
-    fn fork_risk(&self, reason: String) -> crate::Error {
+    fn fork_risk(&self, reason: String) -> anyhow::Error {
         let chain = self.chain.head.chain.clone();
         let purge = suggest!("delete", chain, "--purge", "--allow-quorum-loss")
             .in_namespace(&self.chain.resolved.namespace);

@@ -1,5 +1,6 @@
 //! Renews the certificates of a restored chain before its first node starts.
 
+use anyhow::{Context as _, Result};
 use chain_model::spec::schedule::RENEW_ARGUMENT;
 use chain_render::schedules::is_renewal;
 use futures::future::LocalBoxFuture;
@@ -11,7 +12,7 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::operate::operations;
 use crate::status::certificates;
 use crate::stored::ChainContext;
-use crate::{Engine, ErrorContext as _, Event, Progress, Result};
+use crate::{Engine, Event, Progress};
 
 /// If a certificate of a node or CA has expired, runs the plugin operations that renew certificates. Returns the chain's state after any
 /// renewal.
@@ -48,7 +49,10 @@ pub(super) async fn renew_expired(
             .context("cannot renew the expired certificates of the backup")?;
         for note in &report.notes {
             let plugin = renewal.0.plugin.name();
-            progress.emit(Event::PluginNote { plugin, note });
+            progress.emit(Event::PluginNote {
+                plugin,
+                note: note.clone().into(),
+            });
         }
     }
     chain.reload(engine).await

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_cluster::vaults::{KnownSecrets, restore_hint};
+use chain_diagnostic::{diagnostic, indented, suggest, text};
 use chain_model::finding::{Code, Finding};
 use chain_model::state::head::name_of_id;
-use chain_process::suggestion::suggest;
-use chain_process::text::{LINE, compose};
 
 use super::checks::Stage;
 use super::{Outcome, Plan};
@@ -14,7 +14,7 @@ use crate::change::{Options, Request};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::transaction::{self, edit_head};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// Returns the outcome of a restore. `has_applied` is false if the restore has written nothing but key Secrets.
 pub(super) async fn read(engine: &Engine, plan: Plan, has_applied: bool) -> Result<Outcome> {
@@ -24,7 +24,7 @@ pub(super) async fn read(engine: &Engine, plan: Plan, has_applied: bool) -> Resu
     let mut problems = Vec::new();
     for lost in KnownSecrets::list(&plan.clusters, &head).await?.lost(&head) {
         let message = format!("{lost}, and was not restored from this backup");
-        problems.push(Code::KeysMissing.error(message, restore_hint(&[lost])));
+        problems.push(Code::KeysMissing.error(message).hint(restore_hint(&[lost])));
     }
     let mut warnings = Vec::new();
     if has_applied {
@@ -49,12 +49,16 @@ pub(super) async fn read(engine: &Engine, plan: Plan, has_applied: bool) -> Resu
         }
         let open = current.old_defaults()?;
         if !open.is_empty() {
-            let message = compose!(
+            let message = diagnostic!(
                 "the backup has old defaults that leave the chain open:{}",
-                LINE.before_each("  ", open)
+                indented(open.iter().map(ToString::to_string))
             );
             let close = suggest!("apply", chain, "--old-defaults=close").in_namespace(&home);
-            warnings.push(Code::OpenPort.warning(message, format!("to close them, run: {close}")));
+            warnings.push(
+                Code::OpenPort
+                    .warning(message)
+                    .hint(text!("to close them, run: {close}")),
+            );
         }
     }
     Ok(Outcome {
@@ -84,12 +88,12 @@ async fn compare(engine: &Engine, chain: &ChainContext, restore: &Plan) -> Resul
     if lines.is_empty() {
         return Ok(None);
     }
-    let message = compose!(
+    let message = diagnostic!(
         "these surviving objects differ from the restored spec, and were not changed:{}",
-        LINE.before_each("  ", lines)
+        indented(lines)
     );
     let hint = chain.head.outdated_spec_hint(&chain.resolved.namespace);
-    Ok(Some(Code::SpecOutdated.warning(message, hint)))
+    Ok(Some(Code::SpecOutdated.warning(message).hint(hint)))
 }
 
 /// Describes the keys and ledgers that the chain got after the backup, and that its spec lacks.

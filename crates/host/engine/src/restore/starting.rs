@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::readiness::prevents_start;
 use chain_cluster::{ClusterError, watch};
 use chain_model::spec::Stopped;
@@ -27,7 +28,7 @@ use crate::operate::OperationEvent;
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::stored::ChainContext;
 use crate::transaction::edit_head;
-use crate::{Engine, Interrupt, Progress, Result};
+use crate::{Engine, Interrupt, Progress};
 
 /// Pause between two checks of the started nodes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::Result;
 use chain_cluster::labels::{UID, label};
 use chain_cluster::lost_record::{self, FoundVault, find_objects, places_of};
 use chain_cluster::readiness::readiness;
@@ -22,7 +23,7 @@ use crate::network_view::Nodes;
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::stored::ChainContext;
 use crate::stored::lost_volumes::{claims_of_nodes, needs_repair};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// What remains of a chain without a state record.
 pub(super) struct Survivors {

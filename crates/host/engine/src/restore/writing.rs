@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Result;
 use chain_cluster::Clusters;
 use chain_cluster::lost_record::{self, places_of};
 use chain_cluster::preflight::ensure_namespace;
 use chain_cluster::vaults::KnownSecrets;
+use chain_diagnostic::suggestion::Scope;
 use chain_model::spec::Stopped;
 use chain_model::state::journal::{Journal, Restore};
 use chain_model::state::{ClusterNamespace, Head, Phase, SubjectRecord};
 use chain_process::log_target::STEP;
-use chain_process::suggestion::Scope;
 
 use super::checks::{self, Stage};
 use super::starting::Starter;
@@ -23,7 +24,7 @@ use crate::change::{self, Options};
 use crate::journal::edit_journal;
 use crate::stored::{ChainContext, key_check, node_files};
 use crate::transaction::{self, edit_head};
-use crate::{Engine, Interrupt, Progress, Result};
+use crate::{Engine, Interrupt, Progress};
 
 /// Writes the chain's state, keys and data, and starts its nodes.
 pub(super) async fn write(
@@ -35,7 +36,10 @@ pub(super) async fn write(
     let (connection, chain) = (plan.clusters.of("")?.clone(), plan.head.chain.clone());
     Scope::select_chain(&chain, &connection.namespace);
     for (plugin, note) in &plan.warnings {
-        progress.emit(crate::Event::PluginNote { plugin, note });
+        progress.emit(crate::Event::PluginNote {
+            plugin,
+            note: note.clone().into(),
+        });
     }
     Box::pin(lock(engine, &plan, progress)).await?;
     interrupt.check()?;

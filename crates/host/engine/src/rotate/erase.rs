@@ -9,16 +9,16 @@ mod other_copies;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::labels::meta;
 use chain_cluster::{Connection, mounted_keys};
+use chain_diagnostic::{Diagnose, Suggestion, suggest};
 use chain_model::state::external_keys::{self, ExternalKey};
 use chain_model::state::store::NewVault;
 use chain_model::state::{Head, Store, Vault};
 use chain_operate::operate::{GATE, ROTATE, STATUS, about, hooks};
 use chain_operate::service::service_key;
 use chain_plugin_sdk::rotate::STAGED;
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_process::text::HINT;
 use chain_render::shape::vault_name;
 use chain_runtime::contract::{Severity, Subject};
 use chain_transaction::{Transaction, WhenBusy};
@@ -33,7 +33,7 @@ use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::stored::stored_spec::file_of;
 use crate::transaction::{self, exclusive};
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// Which stored key to erase.
 pub struct Erasure<'a> {
@@ -50,32 +50,34 @@ pub struct Erasure<'a> {
 }
 
 /// Why a stored key was not erased.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum EraseError {
-    #[error(
-        "{0} has no external key, so the stored key is its only one{HINT}move the key first, with GitOps in both the folder and the cluster; see docs/guides/external-keys.md"
+    #[error("{0} has no external key, so the stored key is its only one")]
+    #[hint(
+        "move the key first, with GitOps in both the folder and the cluster; see docs/guides/external-keys.md"
     )]
     NotExternal(String),
-    #[error(
-        "folder {0} does not have the state of this chain{HINT}set --output-dir to the folder from which the chain is applied"
-    )]
+    #[error("folder {0} does not have the state of this chain")]
+    #[hint("set --output-dir to the folder from which the chain is applied")]
     OtherFolder(String),
     #[error(
-        "cannot find the stored copies of key `{0}`, because the plugin does not declare its items{HINT}nothing was erased; use a build of the plugin that declares the key"
+        "cannot find the stored copies of key `{0}`, because the plugin does not declare its items"
     )]
+    #[hint("nothing was erased; use a build of the plugin that declares the key")]
     Undeclared(String),
-    #[error("the chain's state comes from Git{HINT}add --output-dir with the chain's folder")]
+    #[error("the chain's state comes from Git")]
+    #[hint("add --output-dir with the chain's folder")]
     NeedsFolder,
-    #[error("pod {pod} still mounts secret/{secret}, which has the key{HINT}{hint}")]
+    #[error("pod {pod} still mounts secret/{secret}, which has the key")]
+    #[hint(hint)]
     Mounted {
         pod: String,
         secret: String,
         hint: String,
     },
-    #[error(
-        "{name} has not proven that it has its key: {reason}{HINT}nothing was erased; to find the cause, run: {doctor}"
-    )]
+    #[error("{name} has not proven that it has its key: {reason}")]
+    #[hint("nothing was erased; to find the cause, run: {doctor}")]
     Unproven {
         name: String,
         reason: String,

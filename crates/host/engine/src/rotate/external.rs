@@ -3,6 +3,7 @@
 //! The options that identify the new key are saved in the chain's state, and take effect in the activation step. The node keeps its old key
 //! until then.
 
+use anyhow::Result;
 use chain_model::spec::{ChainFile, NodeEntry, Nodes};
 use chain_model::state::PublicData;
 use chain_model::state::external_keys::{self, NextKey};
@@ -15,7 +16,7 @@ use serde_json::Value;
 use super::{RotateError, Rotation, command};
 use crate::change::{Options, Request};
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// Returns the external key that a rotation switches to, if any. If the user gives different key options than before, an unfinished
 /// rotation starts again.

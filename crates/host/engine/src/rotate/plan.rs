@@ -1,5 +1,6 @@
 //! Selects the key that a user names, and gets the plan for its rotation.
 
+use anyhow::{Context as _, Result};
 use chain_model::reasons::list;
 use chain_model::state::head::name_of_id;
 use chain_operate::inheritance::is_default;
@@ -15,7 +16,7 @@ use super::{RotateError, Rotation, command};
 use crate::operate::ServiceOperation;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
-use crate::{ErrorContext as _, Event, Progress, Result};
+use crate::{Event, Progress};
 
 /// Finds the node or other subject that has this name or ID. Considers only the subjects for which a plugin declares a cryptographic key.
 pub(super) fn subject<'a>(chain: &'a ChainContext, name: &str) -> Result<&'a Subject, RotateError> {
@@ -46,7 +47,7 @@ pub(super) fn show_notes((service, _): ServiceOperation<'_>, report: &Report, pr
     for note in &report.notes {
         progress.emit(Event::PluginNote {
             plugin: service.plugin.name(),
-            note,
+            note: note.clone().into(),
         });
     }
 }

@@ -4,13 +4,14 @@
 
 use std::path::{Path, PathBuf};
 
+use anyhow::{Context as _, Result};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
+use crate::Progress;
 use crate::backup::gaps::INCOMPLETE;
 use crate::backup::storage;
 use crate::transaction::TransactionEvent::CleanupFailed;
-use crate::{ErrorContext as _, Progress, Result};
 
 /// The format of the time at the end of a backup's name. It makes the names sort by time.
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ.age";

@@ -14,10 +14,10 @@ use x509_cert::der::Decode as _;
 
 use crate::stored::ChainContext;
 use chain_cluster::reasons::list;
+use chain_diagnostic::{AsHints, suggest};
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 use chain_model::state::{Head, PublicData};
 use chain_operate::operate::about;
-use chain_process::suggestion::suggest;
 
 /// How long before its expiry a certificate is reported.
 const SOON: SignedDuration = SignedDuration::from_hours(30 * 24);
@@ -132,7 +132,9 @@ pub(crate) fn of_backup(head: &Head, public: &PublicData) -> Vec<String> {
             .any(|(own, record)| (own == id && record.pod) || record.parent.as_deref() == Some(id))
     };
     let all = findings(&expiries(public, is_essential), |_| true, Timestamp::now());
-    all.into_iter().map(|finding| finding.message).collect()
+    all.into_iter()
+        .map(|finding| finding.message.to_string())
+        .collect()
 }
 
 /// Returns errors and warnings about this party's certificates that have expired or will expire soon.
@@ -187,7 +189,7 @@ pub(crate) fn check(chain: &ChainContext) -> Vec<Finding> {
                 &chain.resolved.namespace,
             ),
             None => Finding {
-                hint: hint.clone(),
+                hints: hint.to_hints(),
                 remedy: remedy.clone(),
                 ..finding
             },
@@ -268,7 +270,7 @@ fn findings(
         } else {
             Severity::Warning
         };
-        Some(Code::CertificateExpiry.finding(severity, message, None))
+        Some(Code::CertificateExpiry.finding(severity, message))
     });
     findings.collect()
 }
@@ -319,8 +321,14 @@ mod tests {
         };
         assert_eq!(told("2030-01-01T00:00:00Z"), []);
         let soon = "certificate tls of peer/a, peer/b expires on 2030-03-10".to_owned();
-        assert_eq!(told("2030-03-10T00:00:00.9Z"), [(Severity::Warning, soon)]);
+        assert_eq!(
+            told("2030-03-10T00:00:00.9Z"),
+            [(Severity::Warning, soon.into())]
+        );
         let over = "certificate tls of peer/a, peer/b expired on 2030-03-10".to_owned();
-        assert_eq!(told("2030-03-10T00:00:01Z"), [(Severity::Error, over)]);
+        assert_eq!(
+            told("2030-03-10T00:00:01Z"),
+            [(Severity::Error, over.into())]
+        );
     }
 }

@@ -21,7 +21,7 @@ impl Selection {
         flags: &ConnectFlags,
         connection: &Connection,
         progress: &Progress,
-    ) -> crate::Result<SeenChains> {
+    ) -> anyhow::Result<SeenChains> {
         let name = self.chain.as_deref();
         let mut by_namespace: BTreeMap<String, Vec<Head>> = BTreeMap::new();
         for (namespace, mut head) in heads(connection, None).await? {

@@ -19,7 +19,7 @@ pub(super) async fn check(
     network: &NetworkHooks<'_>,
     status: &ChainStatus,
     reads_keys: bool,
-) -> crate::Result<Health> {
+) -> anyhow::Result<Health> {
     let running = stored.running()?;
     // Skip the health check if the chain is stopped or a restore is unfinished. The status already reports an unfinished restore, and the
     // only fix is to finish it.
@@ -52,12 +52,12 @@ pub(super) fn stopped_chain(head: &Head, home: &str) -> Option<Finding> {
         Remedy::Start { nodes: Vec::new() }
     };
     let message = "the chain is stopped, so it commits no transactions".to_owned();
-    let fault = Code::ChainStopped.error(message, replaced);
+    let fault = Code::ChainStopped.error(message).hint(replaced);
     Some(fault.resolved_by(remedy, chain, home))
 }
 
 /// Returns the errors if the stored state shows that the chain cannot commit without its stopped nodes.
-pub(crate) async fn halts_by_stopped_nodes(chain: &ChainContext) -> crate::Result<Vec<Finding>> {
+pub(crate) async fn halts_by_stopped_nodes(chain: &ChainContext) -> anyhow::Result<Vec<Finding>> {
     if is_stopped(chain) {
         return Ok(Vec::from_iter(stopped_chain(
             &chain.head,
@@ -121,7 +121,7 @@ pub(crate) async fn stopped_quorum_faults(
                     shortage.need.name(),
                     nodes.join(", ")
                 );
-                let fault = Code::NoQuorum.error(message, None);
+                let fault = Code::NoQuorum.error(message);
                 faults.push(fault.resolved_by(Remedy::Start { nodes }, chain, home));
             }
         }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::Result;
 use chain_cluster::Connection;
 use chain_model::finding::Severity;
 use chain_model::state::Head;
@@ -16,7 +17,7 @@ use crate::network_view::NetworkView;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::placement::Layout;
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// The health summaries of several chains. The map key is the chain's namespace and name.
 pub type Surveys = BTreeMap<(String, String), Survey>;
@@ -104,11 +105,11 @@ impl Engine {
             let of_nodes = status
                 .nodes
                 .iter_mut()
-                .map(|node| (&mut node.hint, &mut node.remedy));
+                .map(|node| (&mut node.hints, &mut node.remedy));
             let of_faults = status
                 .faults
                 .iter_mut()
-                .map(|fault| (&mut fault.hint, &mut fault.remedy));
+                .map(|fault| (&mut fault.hints, &mut fault.remedy));
             for (hint, remedy) in of_nodes.chain(of_faults) {
                 one_way::replace_rollback(&advice, hint, remedy);
             }

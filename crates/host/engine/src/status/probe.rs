@@ -94,7 +94,7 @@ pub(crate) async fn own_nodes(
     chain: &ChainStatus,
     reads_keys: bool,
     progress: &Progress,
-) -> crate::Result<Examination> {
+) -> anyhow::Result<Examination> {
     let network = NetworkHooks::new(stored)?;
     let running = chain.nodes.iter().filter(|node| node.is_reachable());
     let running: BTreeSet<String> = running.map(|node| node.name.clone()).collect();
@@ -333,23 +333,21 @@ impl<A: StepExecutor> StepExecutor for ProbeExecutor<'_, A> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chain_runtime::contract::{Diagnostic, Severity};
+    use chain_runtime::Note;
+    use chain_runtime::contract::Severity;
 
     pub(super) fn reply(name: &str, severity: Severity, message: &str, answers: bool) -> NodeReply {
-        let note = Diagnostic {
-            severity,
-            code: "status".to_owned(),
-            path: String::new(),
-            message: message.to_owned(),
-            hint: Some("see its log".to_owned()),
-        };
+        let note = Note::new(severity, "status", message.to_owned()).hint("see its log");
         NodeReply {
             name: name.to_owned(),
             report: Ok(Report {
                 text: String::new(),
                 table: format!(r#"{{"HEIGHT": "{}", "PEERS": 3}}"#, name.len()),
                 files: Vec::new(),
-                notes: (!message.is_empty()).then_some(note).into_iter().collect(),
+                notes: (!message.is_empty())
+                    .then_some(note.into())
+                    .into_iter()
+                    .collect(),
             }),
             answers,
             is_unreachable: false,

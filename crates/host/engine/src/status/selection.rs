@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
-use chain_process::text::{HINT, compose};
 use futures::future::join;
 use kube::core::{Selector, SelectorExt as _};
 
@@ -15,10 +14,10 @@ use chain_cluster::ClusterStore;
 use chain_cluster::connect::{ConnectFlags, Connection};
 use chain_cluster::status::{ChainStatus, NamespaceObjects, StatusReader};
 use chain_cluster::{ClusterError, home_of, list_other_namespaces, records};
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_model::finding::{Code, Finding};
 use chain_model::state::Store as _;
 use chain_model::state::{Head, HomeReference};
-use chain_process::suggestion::suggest;
 use chain_transaction::holder::expire;
 
 /// The chains that a command shows.
@@ -50,7 +49,7 @@ impl SeenChains {
     }
 
     /// Removes the chains whose labels do not match or are unknown.
-    async fn retain_matching(&mut self, selector: &Selector) -> crate::Result<()> {
+    async fn retain_matching(&mut self, selector: &Selector) -> anyhow::Result<()> {
         for (home, head) in std::mem::take(&mut self.heads) {
             if has_labels(selector, &home, &head).await? {
                 self.heads.push((home, head));
@@ -70,7 +69,7 @@ async fn read_from_home(
     connection: &Connection,
     home_reference: &HomeReference,
     progress: &Progress,
-) -> crate::Result<Option<(Connection, Head, Vec<ChainStatus>)>> {
+) -> anyhow::Result<Option<(Connection, Head, Vec<ChainStatus>)>> {
     let seen = async {
         let (home, mut head) = home_of(connection, home_reference).await?;
         expire(&mut head);
@@ -112,7 +111,11 @@ async fn missing_state(
         home = &reference.home.namespace;
     }
     let message = format!("the state ConfigMap chain-{chain} is missing from namespace {home}");
-    Some(Code::ObjectMissing.error(message, Head::lost_state_hint(chain, home)))
+    Some(
+        Code::ObjectMissing
+            .error(message)
+            .hint(Head::lost_state_hint(chain, home)),
+    )
 }
 
 /// Returns the status of each chain that has a state record or workloads in the connection's namespace. If the caller has already read the
@@ -152,7 +155,7 @@ impl Selection {
         flags: &ConnectFlags,
         connection: &Connection,
         progress: &Progress,
-    ) -> crate::Result<SeenChains> {
+    ) -> anyhow::Result<SeenChains> {
         let mut seen = if self.all_namespaces {
             self.read_everywhere(flags, connection, progress).await?
         } else {
@@ -172,7 +175,7 @@ impl Selection {
         flags: &ConnectFlags,
         connection: &Connection,
         progress: &Progress,
-    ) -> crate::Result<SeenChains> {
+    ) -> anyhow::Result<SeenChains> {
         let (name, namespace) = (self.chain.as_deref(), connection.namespace.as_str());
         let here = NamespaceObjects::look(connection, "", namespace, name);
         let (found, here) = join(records(connection, Some(namespace)), here).await;
@@ -225,27 +228,32 @@ impl Selection {
     }
 
     /// Builds the error for a selection that matches no chain.
-    pub(crate) fn no_chain(&self, connection: &Connection, deleted: &[String]) -> crate::Error {
+    pub(crate) fn no_chain(&self, connection: &Connection, deleted: &[String]) -> anyhow::Error {
         let namespace = &connection.namespace;
         let names = deleted.join(", ");
         let message = match (&self.chain, deleted) {
-            (_, []) if self.selector.is_some() => "no chain matches the label selector".to_owned(),
-            (_, []) if self.all_namespaces => "no chain in any namespace".to_owned(),
+            (_, []) if self.selector.is_some() => "no chain matches the label selector".into(),
+            (_, []) if self.all_namespaces => "no chain in any namespace".into(),
             _ if self.all_namespaces => {
-                format!("no chain in any namespace (deleted: {names})")
+                diagnostic!("no chain in any namespace (deleted: {names})")
             }
-            (Some(chain), _) => compose!(
-                "no chain {chain:?} in namespace {namespace:?}{HINT}to list the chains in all namespaces, run: {}",
-                suggest!("get", "-A")
-            ),
-            (None, []) => compose!(
-                "no chain in namespace {namespace:?}{HINT}pass -n NAMESPACE, or create a chain with: {}",
+            (Some(chain), _) => {
+                diagnostic!("no chain {chain:?} in namespace {namespace:?}").hint(text!(
+                    "to list the chains in all namespaces, run: {}",
+                    suggest!("get", "-A")
+                ))
+            }
+            (None, []) => diagnostic!("no chain in namespace {namespace:?}").hint(text!(
+                "pass -n NAMESPACE, or create a chain with: {}",
                 suggest!("create")
-            ),
-            (None, [one, ..]) => compose!(
-                "no chain in namespace {namespace:?} (deleted, with keys and volumes kept: {names}){HINT}to recreate it, run: {}",
+            )),
+            (None, [one, ..]) => diagnostic!(
+                "no chain in namespace {namespace:?} (deleted, with keys and volumes kept: {names})"
+            )
+            .hint(text!(
+                "to recreate it, run: {}",
                 suggest!("create", one).in_namespace(namespace)
-            ),
+            )),
         };
         StatusError::NoChain(message).into()
     }
@@ -256,7 +264,7 @@ pub async fn has_labels(
     selector: &Selector,
     home: &Connection,
     head: &Head,
-) -> crate::Result<bool> {
+) -> anyhow::Result<bool> {
     if head.revision == 0 {
         return Ok(selector.matches(&BTreeMap::new()));
     }

@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::Result;
 use chain_cluster::status::{ChainStatus, FaultTolerance};
+use chain_diagnostic::suggest;
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 use chain_model::state::head::name_of_id;
-use chain_process::suggestion::suggest;
 use chain_verdict::{Change, Outcome};
 use serde::Serialize;
 
@@ -16,7 +17,7 @@ use crate::network_view::{Liveness, NetworkView, OtherParties};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::placement::Layout;
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result};
+use crate::{Engine, Progress};
 
 /// Without `--probe`, the nodes are queried only if at most this many are ready. For a larger chain, the status is based on the pods alone,
 /// which avoids one request per node.
@@ -177,7 +178,7 @@ impl Survey {
             let hint = chain.head.outdated_spec_hint(&chain.resolved.namespace);
             survey
                 .findings
-                .push(Code::SpecOutdated.warning(message, hint));
+                .push(Code::SpecOutdated.warning(message).hint(hint));
         }
         // If the chain seems halted, check whether a takeover from another deployment tool is unfinished. The nodes that have not moved yet
         // look stopped, although they are running. Run this check only when needed, because it costs one request per node.
@@ -236,7 +237,9 @@ impl Survey {
         findings.extend(view.party_findings());
         let unreached: BTreeSet<String> = chain.unreached_nodes().collect();
         for (id, description) in &self.broken {
-            let warning = Code::VoterAbsent.warning(description.clone(), hint.clone());
+            let warning = Code::VoterAbsent
+                .warning(description.clone())
+                .hint(hint.clone());
             match examined {
                 // Add no finding for this node. Either the probe has already reported the node, or its cluster is unreachable. An
                 // unreachable cluster has a separate finding, and no command could restart a node there.
@@ -244,7 +247,7 @@ impl Survey {
                 Some(_) if view.state(id) == Some(Liveness::Down) => {
                     let lead = "if no other finding explains that, check the network policies and firewalls between the nodes, and then run";
                     let nodes = vec![name_of_id(id).to_owned()];
-                    let error = Code::VoterAbsent.error(warning.message, lead.to_owned());
+                    let error = Code::VoterAbsent.error(warning.message).hint(lead);
                     findings.push(error.resolved_by(
                         Remedy::Restart { nodes },
                         &chain.head.chain,
@@ -289,7 +292,7 @@ impl Survey {
         {
             probe
                 .network_faults
-                .retain(|fault| !examined.outages.contains(&fault.message));
+                .retain(|fault| !examined.outages.contains(&fault.message.to_string()));
         }
         for finding in self.findings.iter().cloned() {
             if finding.severity == Severity::Error {

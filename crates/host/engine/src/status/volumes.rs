@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::crash_logs::CrashLogs;
 use chain_cluster::labels::meta;
 use chain_cluster::outage::host_of;
@@ -10,17 +11,17 @@ use chain_cluster::reasons::list;
 use chain_cluster::scheduling::claims;
 use chain_cluster::status::ChainStatus;
 use chain_cluster::volume_usage::{self, Usage, is_expanding, requested_size};
+use chain_diagnostic::{AsHints, suggest, text};
 use chain_model::finding::{Code, Finding, Severity};
 use chain_model::object::text;
-use chain_process::suggestion::suggest;
 use futures::{StreamExt as _, future, stream};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use crate::Progress;
 use crate::operate::{OperationError, OperationEvent};
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
-use crate::{Progress, Result};
 
 const WARNING_PERCENT: u64 = 80;
 const MAX_CONCURRENT: usize = 64;
@@ -99,8 +100,8 @@ pub async fn check(chain: &ChainContext, status: &ChainStatus) -> Result<Report>
         let is_full = has_crashed || percent >= 100;
         report.full.extend(is_full.then(|| name.clone()));
         let hint = match &pending {
-            Some(pending) if node.claims.iter().any(is_expanding) => pending.hint.clone(),
-            _ => Some(growth_hint(chain, &nodes, node, fullest)),
+            Some(pending) if node.claims.iter().any(is_expanding) => pending.hints.clone(),
+            _ => growth_hint(chain, &nodes, node, fullest).to_hints(),
         };
         let severity = if is_full {
             Severity::Error
@@ -109,7 +110,7 @@ pub async fn check(chain: &ChainContext, status: &ChainStatus) -> Result<Report>
         };
         report
             .findings
-            .push(Code::VolumeFull.finding(severity, message, hint));
+            .push(Code::VolumeFull.finding(severity, message).hint(hint));
     }
     report.findings.extend(pending);
     Ok(report)
@@ -180,7 +181,7 @@ pub(crate) fn pending_expansion(chain: &ChainContext, nodes: &[LiveNode<'_>]) ->
         .with(waiting.map(|node| &node.subject.name))
         .with(["--chain", &chain.head.chain]);
     let repair = repair.in_namespace(&chain.resolved.namespace);
-    Some(Code::VolumeResizePending.warning(message, format!("some storage expands only while it is unmounted; to stop and start one node at a time, run: {repair}")))
+    Some(Code::VolumeResizePending.warning(message).hint(text!("some storage expands only while it is unmounted; to stop and start one node at a time, run: {repair}")))
 }
 
 /// Waits until the PVCs of all running nodes have their requested size.

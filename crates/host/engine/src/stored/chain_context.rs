@@ -6,16 +6,16 @@ use std::collections::BTreeSet;
 use super::home_connection::{self, HomeConnection};
 use super::{StoredError, StoredEvent, given_by_path, node_files, stored_spec};
 use crate::acceptance::{Builds, Declined};
-use crate::{Engine, ErrorContext as _, Progress, Result};
+use crate::{Engine, Progress};
+use anyhow::Result;
 use chain_cluster::status::ChainStatus;
 use chain_cluster::{ClusterStore, Clusters, Connection};
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_model::finding::{Code, Finding};
 use chain_model::spec::OutsidePlugin;
 use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_model::state::marks::OldDefaultsAnswer;
 use chain_model::state::{Head, ObjectMetadata, PublicData, Revision, Store as _};
-use chain_process::suggestion::suggest;
-use chain_process::text::{HINT, compose};
 use chain_render::expand::{expand, topology};
 use chain_render::profile::access::{Access, OpenValue};
 use chain_render::resolve::outside::check_record;
@@ -216,14 +216,17 @@ impl ChainContext {
         catalog.select_placeholders(&file.spec, &head, &revision, true);
         check_builds(&head, &revision, &file, catalog, &namespace, progress)?;
         for (plugin, note) in &node_files::omit_paths(&mut file.spec, &revision, catalog) {
-            progress.emit(crate::Event::PluginNote { plugin, note });
+            progress.emit(crate::Event::PluginNote {
+                plugin,
+                note: note.clone().into(),
+            });
         }
         let loaded = LoadedSpec {
             file,
             ..LoadedSpec::default()
         };
         let resolved = declined.check(
-            resolve_pinned(Inputs { loaded, namespace }, catalog).map_err(crate::Error::from),
+            resolve_pinned(Inputs { loaded, namespace }, catalog).map_err(anyhow::Error::from),
         )?;
         check_record(&resolved, &revision)?;
         given_by_path::warn_of_overrides(&resolved, progress);
@@ -274,13 +277,12 @@ impl ChainContext {
                     format!("to install it, run: {}", install_command(build)),
                 )
             };
-            Code::PluginUnavailable.warning(
-                format!(
+            Code::PluginUnavailable
+                .warning(format!(
                     "plugin `{}` is not {state}, so {effect}",
                     first_word(&build.name)
-                ),
-                hint,
-            )
+                ))
+                .hint(hint)
         };
         self.resolved.placeholders().map(warning).collect()
     }
@@ -398,12 +400,18 @@ fn check_builds(
     let (pins, mut is_upgraded) = (revision.lock.iter(), false);
     for (role, pin) in pins.filter(|(_, pin)| !is_listed(&pin.plugin)) {
         let role = if role.is_empty() { "its stack" } else { role };
-        let plugin = catalog.known(&pin.plugin).context(compose!(
-            "chain `{}` needs the plugin `{}` for {role}{HINT}to install it, run: {}",
-            head.chain,
-            pin.plugin,
-            suggest!("plugin", "install", "FILE.wasm")
-        ))?;
+        let plugin = catalog.known(&pin.plugin).map_err(|error| {
+            diagnostic!(
+                "chain `{}` needs the plugin `{}` for {role}",
+                head.chain,
+                pin.plugin
+            )
+            .hint(text!(
+                "to install it, run: {}",
+                suggest!("plugin", "install", "FILE.wasm")
+            ))
+            .caused_by(&error)
+        })?;
         if plugin.digest != pin.digest && plugin.is_built_in() {
             is_upgraded = true;
         } else if plugin.digest != pin.digest {
@@ -421,7 +429,7 @@ fn check_builds(
             "chain {} was last applied with another build of kubectl-chain; to see what this build changes, run: {diff}",
             head.chain
         );
-        let warning = chain_model::finding::Code::Drift.warning(message, None);
+        let warning = chain_model::finding::Code::Drift.warning(message);
         progress.emit(crate::change::ChangeEvent::PreflightWarning(&warning));
     }
     Ok(())

@@ -1,10 +1,11 @@
 //! Finds the primary namespace of a chain, which holds its state. Every other namespace of the chain has a reference to it.
 
 use super::{StoredError, StoredEvent};
-use crate::{Progress, Result};
+use crate::Progress;
+use anyhow::Result;
 use chain_cluster::{ClusterStore, Connection, Records, home_of, records};
+use chain_diagnostic::suggestion::Scope;
 use chain_model::state::{Head, HomeReference, Store as _, StoreError};
-use chain_process::suggestion::Scope;
 
 /// A chain's state, and the connection to its primary namespace.
 pub struct HomeConnection {

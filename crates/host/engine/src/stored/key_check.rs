@@ -1,17 +1,16 @@
 //! Refuses to change a chain whose key Secrets are missing, before anything is written.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use super::{ChainContext, StoredError, StoredEvent};
+use crate::Progress;
 use crate::guard::Step;
-use crate::{Progress, Result};
+use anyhow::Result;
 use chain_cluster::labels::{NODE, label, meta};
 use chain_cluster::vaults::{KnownSecrets, LostVault, restore_hint};
 use chain_cluster::{Clusters, Connection, mounted_keys};
+use chain_diagnostic::{Diagnose, Diagnostic, diagnostic, indented, suggest, text};
 use chain_model::state::Head;
-use chain_process::suggestion::suggest;
-use chain_process::text::LINE;
 use chain_render::chain_update::Prepared;
 use chain_render::manifest::Finished;
 use serde_json::Value;
@@ -30,12 +29,13 @@ impl MissingKeys {
     }
 }
 
-impl fmt::Display for MissingKeys {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "keys of chain `{}` are missing:", self.chain)?;
-        self.lost
-            .iter()
-            .try_for_each(|lost| write!(f, "{LINE}  {lost}"))
+impl Diagnose for MissingKeys {
+    fn diagnose(&self) -> Diagnostic {
+        diagnostic!(
+            "keys of chain `{}` are missing:{}",
+            self.chain,
+            indented(self.lost.iter().map(LostVault::to_string))
+        )
     }
 }
 
@@ -139,7 +139,7 @@ pub(crate) async fn last_copies(
         step.copies
             .add_last(format!("the keys of {}", lost.subject));
         let repair = suggest!("repair", label(pod, NODE), "--chain", head.chain);
-        step.remedies.push(format!(
+        step.remedies.push(text!(
             "to recreate the Secret from the pod first, run: {repair}"
         ));
     }

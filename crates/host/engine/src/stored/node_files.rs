@@ -6,7 +6,7 @@ use chain_model::state::Revision;
 use chain_render::options::is_file;
 use chain_render::resolve::STACK_ROLE;
 use chain_runtime::Catalog;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
 
 /// Removes each per-node option that contains a local file path from the spec of a stored revision. A stored spec must never cause a local
 /// file to be read. Returns a warning for each removed option, together with the plugin's name.
@@ -16,7 +16,7 @@ pub(crate) fn omit_paths(
     spec: &mut ChainSpec,
     revision: &Revision,
     catalog: &Catalog,
-) -> Vec<(String, Diagnostic)> {
+) -> Vec<(String, Note)> {
     let mut warnings = Vec::new();
     let Some(Nodes::List(nodes)) = &mut spec.nodes else {
         return warnings;
@@ -34,13 +34,7 @@ pub(crate) fn omit_paths(
                 let schema = chain_model::object::get(&plugin.descriptor.options, &["properties", option]);
                 let is_path = schema.is_some_and(is_file) && value.as_str().is_some_and(|text| !text.is_empty() && !text.contains('\n'));
                 if is_path {
-                    let note = Diagnostic {
-                        severity: Severity::Warning,
-                        code: "stored-path".to_owned(),
-                        path: String::new(),
-                        message: format!("the chain stores only the path {value} for nodes[{index}].services.{role}.options.{option}, so a restored node lacks this option"),
-                        hint: Some("to store the file, save `get -o yaml`, set the path in it, and run `apply -f`".to_owned()),
-                    };
+                    let note = Note::warning("stored-path", format!("the chain stores only the path {value} for nodes[{index}].services.{role}.options.{option}, so a restored node lacks this option")).hint("to store the file, save `get -o yaml`, set the path in it, and run `apply -f`");
                     warnings.push((plugin.name().to_owned(), note));
                 }
                 !is_path

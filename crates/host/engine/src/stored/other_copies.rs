@@ -4,18 +4,17 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use chain_process::text::compose;
-
 use super::{StoredError, StoredEvent};
+use crate::Progress;
 use crate::backup::Origin;
-use crate::{Progress, Result};
+use anyhow::Result;
 use chain_cluster::live::is_of_chain;
 use chain_cluster::lost_record::objects_in;
 use chain_cluster::preflight::{NamespaceState, cluster_uid, namespace_state};
 use chain_cluster::readiness::readiness;
 use chain_cluster::{ClusterError, ClusterStore, ConnectFlags, Connection, heads};
+use chain_diagnostic::{Suggestion, suggest};
 use chain_model::state::{Head, Phase, Store as _, StoreError};
-use chain_process::suggestion::{Suggestion, suggest};
 
 /// The timeout for another cluster to respond. That cluster may no longer exist, which is a common reason for a restore.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -127,7 +126,7 @@ impl<'a> CopySearch<'a> {
     pub async fn at(&self, place: &Origin) -> Lookup {
         match tokio::time::timeout(TIMEOUT, self.connect_and_read(place)).await {
             Ok(Ok(lookup)) => lookup,
-            Ok(Err(error)) => Lookup::Unknown(compose!("{error}")),
+            Ok(Err(error)) => Lookup::Unknown(error.to_string()),
             Err(_) => Lookup::Unknown("its cluster does not respond".to_owned()),
         }
     }

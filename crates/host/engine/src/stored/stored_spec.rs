@@ -1,7 +1,7 @@
 //! Rebuilds the chain file from a chain's stored state. `get` prints this file. Commands that are run without a file use it as the starting
 //! point for their changes.
 
-use crate::{ErrorContext as _, Result};
+use anyhow::{Context as _, Result};
 use chain_cluster::live::common_metadata;
 use chain_cluster::{ClusterError, Connection};
 use chain_model::spec::{ChainFile, Metadata};

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::crash_logs::CrashLogs;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::predecessor::{Predecessor, Running};
@@ -17,7 +18,7 @@ use super::{Obstacles, POLL_INTERVAL, TakeOverError};
 use crate::backup::volumes::workload_id;
 use crate::stop::changed;
 use crate::stored::ChainContext;
-use crate::{Engine, Progress, Result, change};
+use crate::{Engine, Progress, change};
 
 /// After this many restarts, a new pod counts as crashing.
 const MAX_RESTARTS: u64 = 3;

@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::predecessor::Running;
+use chain_diagnostic::with_causes;
 use chain_model::finding::Code;
 use chain_operate::operate::{GATE, STATUS, about, hooks};
 use chain_operate::secrets::Secrets;
@@ -19,7 +21,7 @@ use crate::change::ChangeEvent;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::transaction::edit_head;
-use crate::{Event, Progress, Result, with_causes};
+use crate::{Event, Progress};
 
 /// A view of the chain during a takeover. For each node that has not moved yet, requests go to the other deployment tool's workload.
 pub(super) struct Network {
@@ -74,7 +76,10 @@ impl Network {
                 .await?;
             for note in &report.notes {
                 let plugin = hook.0.plugin.name();
-                progress.emit(Event::PluginNote { plugin, note });
+                progress.emit(Event::PluginNote {
+                    plugin,
+                    note: note.clone().into(),
+                });
             }
         }
         let passed = edit_head(&chain.store, |head| {
@@ -102,7 +107,7 @@ impl Network {
         };
         Box::pin(asking)
             .await
-            .unwrap_or_else(|error| Some(with_causes(&error)))
+            .unwrap_or_else(|error| Some(with_causes(error.as_ref()).to_string()))
     }
 
     /// Returns the reasons why `node` cannot be moved yet, such as other nodes that are down. An empty list means that the network can run
@@ -167,7 +172,7 @@ pub(super) async fn wait_for_others(
             let message = format!("{} waits for {}", node.name, down.join(", "));
             let hint = "to move the node anyway, pass --allow-quorum-loss".to_owned();
             progress.emit(ChangeEvent::PreflightWarning(
-                &Code::NoQuorum.warning(message, hint),
+                &Code::NoQuorum.warning(message).hint(hint),
             ));
         }
         tokio::time::sleep(POLL_INTERVAL).await;

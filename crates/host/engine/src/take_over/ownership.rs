@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::exec::{ExecRequest, exec};
 use chain_cluster::volume_pod;
 use chain_model::object::{get, map_mut};
@@ -10,7 +11,6 @@ use serde_json::{Value, json};
 
 use super::Obstacles;
 use super::member::Member;
-use crate::Result;
 use crate::backup::volumes::{NodeVolumes, workload};
 use crate::backup::{SavedVolume, shared_folder};
 use crate::stored::ChainContext;

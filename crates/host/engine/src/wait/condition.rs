@@ -88,7 +88,7 @@ impl Condition {
                     !node.is_ready && !node.is_stopped
                 })
                 .or_else(|| activity.map(|activity| format!("{activity} is in progress")))
-                .or_else(|| chain.faults.first().map(|fault| fault.message.clone()))
+                .or_else(|| chain.faults.first().map(|fault| fault.message.to_string()))
                 .or_else(unreached)
             }
         }

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use cap_std::ambient_authority;
 use cap_std::fs::{Dir, DirBuilder, OpenOptions};
+use chain_diagnostic::diagnostic;
 use chain_process::durable::Batch;
-use chain_process::text::{HINT, compose};
 use chain_process::{crash, parallel};
 
 use super::{Content, File, FileError};
@@ -39,9 +39,8 @@ pub enum Existing {
 }
 
 fn not_a_folder() -> io::Error {
-    let cause = compose!(
-        "not a directory (symbolic links are not followed){HINT}replace it with a directory, and run the command again"
-    );
+    let cause = diagnostic!("not a directory (symbolic links are not followed)")
+        .hint("replace it with a directory, and run the command again");
     io::Error::new(ErrorKind::NotADirectory, cause)
 }
 

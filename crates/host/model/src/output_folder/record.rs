@@ -9,8 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
 
+use chain_diagnostic::diagnostic;
 use chain_process::parallel;
-use chain_process::text::{HINT, compose};
 use serde::{Deserialize, Serialize};
 
 use super::disk::{Disk, Existing, link_text};
@@ -124,8 +124,8 @@ impl Record {
         let parsed = state
             .read(RECORD)?
             .map(|bytes| serde_json::from_slice(&bytes));
-        let damaged = |cause| {
-            let cause = compose!("{cause}{HINT}delete the file, and run the command again");
+        let damaged = |cause: serde_json::Error| {
+            let cause = diagnostic!("{cause}").hint("delete the file, and run the command again");
             FileError::new(state.path().join(RECORD), io::Error::other(cause))
         };
         let mut entries: Entries = parsed.transpose().map_err(damaged)?.unwrap_or_default();

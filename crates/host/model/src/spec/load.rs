@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use chain_process::text::HINT;
+use chain_diagnostic::{Diagnose, Diagnostic};
 use plugin_yaml::DeserializeError;
 
 use super::RawFile;
@@ -19,7 +19,7 @@ use super::redact::{hide_quoted_value, hide_url_passwords, is_sensitive_at};
 use super::shared_keys::{self, qualified, with_spec_keys};
 
 /// An error in the user's file or flags.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum SpecError {
     /// The file cannot be read.
     #[error("cannot read {path}")]
@@ -36,15 +36,16 @@ pub enum SpecError {
         /// The file's path.
         path: String,
         /// A description of the problem.
-        cause: String,
+        cause: Diagnostic,
     },
     /// A value is invalid.
-    #[error("{place}{message}{}", HINT.before_each("", hint))]
+    #[error("{place}{message}")]
+    #[hint(hint)]
     Value {
         /// The source of the value: `chain.yaml:12: `, `--nodes: `, or empty.
         place: String,
         /// The problem and the expected value.
-        message: String,
+        message: Diagnostic,
         /// A suggested fix.
         hint: Option<String>,
     },
@@ -72,7 +73,7 @@ impl LoadedSpec {
         if tree.is_null() {
             return Err(SpecError::Shape {
                 path: raw.path.display().to_string(),
-                cause: "the file is empty".to_owned(),
+                cause: "the file is empty".into(),
             });
         }
         // Check the kind first, because the keys of another kind of object would only cause misleading errors.
@@ -150,9 +151,11 @@ impl LoadedSpec {
     pub fn refuse(
         &self,
         pointer: &str,
-        message: impl Into<String>,
+        message: impl Into<Diagnostic>,
         hint: Option<String>,
     ) -> SpecError {
+        let mut message = message.into();
+        message.message.edit_values(hide_url_passwords);
         let place = match (self.flag_at(pointer), &self.path) {
             (Some(flag), _) => format!("{flag}: "),
             (None, Some(path)) => match line_of(&self.text, pointer) {
@@ -163,7 +166,7 @@ impl LoadedSpec {
         };
         SpecError::Value {
             place,
-            message: hide_url_passwords(&message.into()),
+            message,
             hint,
         }
     }
@@ -444,7 +447,7 @@ fn schema_error(raw: &RawFile, fault: &DeserializeError) -> SpecError {
     }
     SpecError::Value {
         place: format!("{}:{}: ", raw.path.display(), fault.mark.line),
-        message,
+        message: message.into(),
         hint,
     }
 }

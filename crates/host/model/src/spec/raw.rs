@@ -3,6 +3,7 @@
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+use chain_diagnostic::diagnostic;
 use plugin_yaml::{Fault, Mark, Node, YamlError, look_alike, mend};
 
 use super::SpecError;
@@ -52,7 +53,7 @@ impl RawFile {
         if text.len() > MAX_BYTES {
             return Err(SpecError::Shape {
                 path: path.display().to_string(),
-                cause: format!(
+                cause: diagnostic!(
                     "the file is larger than the limit of {} MiB",
                     MAX_BYTES >> 20
                 ),
@@ -104,7 +105,7 @@ impl RawFile {
             if all.len() > MAX_DOCUMENTS {
                 return Err(SpecError::Shape {
                     path: self.path.display().to_string(),
-                    cause: format!("the file has more than {MAX_DOCUMENTS} documents"),
+                    cause: diagnostic!("the file has more than {MAX_DOCUMENTS} documents"),
                 });
             }
         }
@@ -151,7 +152,7 @@ impl RawFile {
         }
         SpecError::Value {
             place: format!("{}:{line}:{column}: ", self.path.display()),
-            message,
+            message: message.into(),
             hint,
         }
     }
@@ -242,7 +243,7 @@ impl SpecError {
     fn encoding(path: &Path, error: &DecodeError) -> Self {
         Self::Value {
             place: format!("{}:{}:{}: ", path.display(), error.line, error.column),
-            message: "the file is not UTF-8 text".to_owned(),
+            message: "the file is not UTF-8 text".into(),
             hint: Some("save the file as UTF-8".to_owned()),
         }
     }

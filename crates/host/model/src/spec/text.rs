@@ -1,7 +1,9 @@
 //! Turns the bytes of any file that the user provides into text.
 
+use chain_diagnostic::Diagnose;
+
 /// The position at which a file stops being text. The error never quotes the file, which may be secret.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Diagnose)]
 #[error("line {line} is not UTF-8 text; save the file as UTF-8")]
 pub struct DecodeError {
     /// The 1-based line number.

@@ -4,7 +4,7 @@ use super::head::name_of_id;
 use super::head::{Head, Lock, Phase};
 use crate::finding::{Code, Finding, Remedy};
 use crate::reasons::list;
-use chain_process::suggestion::{Suggestion, suggest};
+use chain_diagnostic::{Suggestion, Text, suggest};
 use std::collections::BTreeSet;
 
 /// The hook that checks the health of a restarted node.
@@ -75,8 +75,8 @@ impl Head {
     }
 
     /// Returns a hint that tells the user how to complete or undo an unfinished change. `namespace` is the chain's primary namespace.
-    pub fn resume_command(&self, namespace: &str) -> String {
-        self.unfinished_finding(namespace).hint.unwrap_or_default()
+    pub fn resume_command(&self, namespace: &str) -> Vec<Text> {
+        self.unfinished_finding(namespace).hints
     }
 
     /// Returns the error for a change that did not finish. `home` is the chain's primary namespace.
@@ -117,7 +117,8 @@ impl Head {
         } else {
             Code::RevisionUnfinished
         };
-        code.error(self.unfinished_change(), lead)
+        code.error(self.unfinished_change())
+            .hint(lead)
             .resolved_by(remedy, &self.chain, home)
     }
 
@@ -184,10 +185,7 @@ impl Head {
             return findings;
         }
         let mut add = |code: Code, message, remedy| {
-            findings.push(
-                code.error(message, None)
-                    .resolved_by(remedy, &self.chain, home),
-            );
+            findings.push(code.error(message).resolved_by(remedy, &self.chain, home));
         };
         for (id, rotation) in &journal.rotations {
             let (name, key) = (name_of_id(id).to_owned(), rotation.key.clone());
@@ -303,8 +301,12 @@ mod tests {
         };
         assert_eq!(word(&locked("apply", 1001)), "under way");
         assert_eq!(word(&locked("apply", 1000)), "killed");
-        assert!(locked("apply", 1).resume_command("n") == "kubectl chain apply c -n n");
-        assert!(locked("delete", 1).resume_command("n") == "kubectl chain delete c -n n");
+        assert!(
+            locked("apply", 1).resume_command("n")[0].to_string() == "kubectl chain apply c -n n"
+        );
+        assert!(
+            locked("delete", 1).resume_command("n")[0].to_string() == "kubectl chain delete c -n n"
+        );
     }
 
     #[test]
@@ -314,7 +316,9 @@ mod tests {
         let forming = head(json!({"phase": "forming", "revision": 0, "applied": 0}));
         assert_eq!(word(&forming), "failed");
         assert!(
-            forming.resume_command("n").contains("--purge"),
+            forming.resume_command("n")[0]
+                .to_string()
+                .contains("--purge"),
             "nothing to apply"
         );
         assert_eq!(

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use chain_process::text::HINT;
+use chain_diagnostic::Diagnose;
 use plugin_yaml::json_pointer;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -120,13 +120,14 @@ pub struct BundleMetadata {
 }
 
 /// An error from reading a bundle.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Diagnose)]
 pub enum BundleError {
     /// The file is not a valid bundle.
     #[error("{0}")]
     Shape(String),
     /// A value was changed after the export.
-    #[error("{path}: {what}{HINT}ask the other party for a new copy; a bundle must not be edited")]
+    #[error("{path}: {what}")]
+    #[hint("ask the other party for a new copy; a bundle must not be edited")]
     Changed {
         /// The JSON pointer of the value.
         path: String,

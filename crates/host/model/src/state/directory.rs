@@ -262,7 +262,7 @@ impl Store for DirectoryStore {
                     subject: subject.to_owned(),
                     name: vault.name.clone(),
                     place,
-                    hint: source.hint(),
+
                     source: Box::new(source),
                 });
             }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_process::suggestion::{Suggestion, suggest};
+use chain_diagnostic::{Suggestion, suggest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -5,17 +5,20 @@
 
 use super::head::{Head, Lock};
 use super::store::StoreError;
-use chain_process::suggestion::suggest;
-use chain_process::text::{LINE, compose};
+use chain_diagnostic::{Diagnose, suggest};
 
 /// An error from acquiring or checking the lock.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum LockError {
     /// Another run holds the lock.
     #[error(
         "chain {chain:?} is being changed by {by} ({operation}, since {}; the lock expires at {})",
         format_time(*since_ms), format_time(*expires_ms)
     )]
+    #[hint(
+        "wait for that command to finish, then run yours again; the lock of a killed command expires within a minute"
+    )]
+    #[hint("to cancel that command instead, add --force-unlock to yours")]
     Held {
         /// The chain's name.
         chain: String,
@@ -30,12 +33,14 @@ pub enum LockError {
     },
     /// This run's lock expired, and another run has since acquired and released the lock.
     #[error("this command no longer holds the lock on chain {chain:?}")]
+    #[hint("run the same command again")]
     Lost {
         /// The chain's name.
         chain: String,
     },
     /// The chain was deleted.
     #[error("chain {chain:?} was deleted while this command was running")]
+    #[hint("run: {}", suggest!("create", chain))]
     Gone {
         /// The chain's name.
         chain: String,
@@ -43,20 +48,6 @@ pub enum LockError {
     /// The state record cannot be read or written.
     #[error(transparent)]
     Store(#[from] StoreError),
-}
-
-impl LockError {
-    /// Returns a suggested next step for the user.
-    pub fn hint(&self) -> Option<String> {
-        match self {
-            Self::Held { .. } => Some(compose!(
-                "wait for that command to finish, then run yours again; the lock of a killed command expires within a minute{LINE}to cancel that command instead, add --force-unlock to yours"
-            )),
-            Self::Lost { .. } => Some("run the same command again".into()),
-            Self::Gone { chain } => Some(format!("run: {}", suggest!("create", chain))),
-            Self::Store(error) => error.hint(),
-        }
-    }
 }
 
 /// Identifies the run that requests the lock.

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::head::Head;
 use super::store::KEPT_REVISIONS;
-use chain_process::suggestion::suggest;
+use chain_diagnostic::suggest;
 
 /// The name of a state entry that version 0.1.0 sets on a subject when it stops the subject in the spec for a backup. Later versions record
 /// this in the journal instead.
@@ -300,7 +300,8 @@ mod tests {
         assert_eq!(head.stopped_for_backup(), ["node/a"]);
         assert_eq!(head.restored_backup(), Some("x"));
         assert!(
-            head.resume_command("n")
+            head.resume_command("n")[0]
+                .to_string()
                 .ends_with("kubectl chain restore FILE -n n")
         );
         head.mark_for_backup("node/a", false);

@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::Arc;
 
+use chain_diagnostic::Diagnostic;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -449,10 +450,11 @@ pub fn check_vault(
             subject: subject.to_owned(),
             name: listed.name.clone(),
             place: place.to_owned(),
-            source: "its key was erased, but the chain's state does not record that yet".into(),
-            hint: Some(
-                "commit and apply the folder that `rotate --erase-copy` has changed".to_owned(),
-            ),
+            source: Diagnostic::from(
+                "its key was erased, but the chain's state does not record that yet",
+            )
+            .hint("commit and apply the folder that `rotate --erase-copy` has changed")
+            .into(),
         });
     }
     if digest != listed.digest {

@@ -1,14 +1,13 @@
 //! Errors from plugin operations.
 
 use super::MOST_TURNS;
+use chain_diagnostic::{Diagnose, Diagnostic, suggest};
 use chain_model::state::StoreError;
-use chain_process::suggestion::complete;
-use chain_process::text::{HINT, LINE, compose};
+use chain_runtime::Note;
 use chain_runtime::PluginError;
-use chain_runtime::contract::Diagnostic;
 
 /// Why an operation failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum OperateError {
     /// The plugin could not be loaded or called.
     #[error(transparent)]
@@ -24,7 +23,11 @@ pub enum OperateError {
         /// The plugin's name.
         plugin: String,
         /// The plugin's diagnostics.
-        diagnostics: Vec<Diagnostic>,
+        diagnostics: Vec<Note>,
+        /// Whether the operation waited for something before it failed. Otherwise, the failure is probably a refusal.
+        has_waited: bool,
+        /// Why the host refused the last change that the operation requested.
+        source: Option<Box<dyn std::error::Error + Send + Sync>>,
     },
     /// The plugin returned no step while no step was running, so the operation would wait forever.
     #[error(
@@ -37,12 +40,13 @@ pub enum OperateError {
         plugin: String,
     },
     /// The operation exceeded the user's timeout.
-    #[error(
-        "operation {operation} of {plugin} for {subject} timed out after {} s\
-         {HINT}run the same command again to resume; without --timeout, the plugin's own time limit applies\
-         {HINT}to check the nodes, run: {}",
-        after.as_secs(),
-        complete("kubectl chain status --probe")
+    #[error("operation {operation} of {plugin} for {subject} timed out after {} s", after.as_secs())]
+    #[hint(
+        "run the same command again to resume; without --timeout, the plugin's own time limit applies"
+    )]
+    #[hint(
+        "to check the nodes, run: {}",
+        suggest!("status").with_current_chain().with(["--probe"])
     )]
     Timeout {
         /// The operation's name.
@@ -64,15 +68,9 @@ pub enum OperateError {
     },
 }
 
-fn lines(diagnostics: &[Diagnostic]) -> String {
+fn lines(diagnostics: &[Note]) -> Diagnostic {
     if diagnostics.is_empty() {
-        return "the plugin gave no reason".to_owned();
+        return "the plugin gave no reason".into();
     }
-    LINE.join(diagnostics.iter().map(|diagnostic| {
-        compose!(
-            "{}{}",
-            diagnostic.message,
-            HINT.before_each("", &diagnostic.hint)
-        )
-    }))
+    chain_diagnostic::lines(diagnostics.iter().map(Note::diagnose))
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
-use chain_process::text::{HINT, compose};
+use chain_diagnostic::{Diagnostic, diagnostic};
 use chain_runtime::recorded::Direction;
 use serde_json::json;
 use url::Url;
@@ -30,12 +30,12 @@ pub fn add_entry(
     signature: Option<&str>,
 ) -> Result<Vec<PathBuf>, RegistryError> {
     let (plugin, about) = (&fetched.plugin, &fetched.plugin.descriptor);
-    let refuse = |message: String| Err(RegistryError::Index(message));
+    let refuse = |message: Diagnostic| Err(RegistryError::Index(message));
     if !is_name(&about.name) || about.version.is_empty() {
-        return refuse("the plugin's descriptor needs a valid name and a version".to_owned());
+        return refuse("the plugin's descriptor needs a valid name and a version".into());
     }
     if signature.is_some_and(|url| !Url::parse(url).is_ok_and(|url| is_web(&url))) {
-        return refuse("invalid --signature: expected an HTTP or HTTPS URL".to_owned());
+        return refuse("invalid --signature: expected an HTTP or HTTPS URL".into());
     }
     let cannot = |path: PathBuf| move |source| RegistryError::File { path, source };
     let dir = Dir::open_ambient_dir(folder, ambient_authority());
@@ -49,9 +49,10 @@ pub fn add_entry(
                 // Only the signer's key could verify the signature, and the command has none.
                 let modified = |path: &Path| path.metadata().and_then(|file| file.modified()).ok();
                 if modified(Path::new(&signature)) < modified(path) {
-                    return refuse(compose!(
-                        "{signature} is older than the plugin{HINT}sign the plugin again, or delete that file"
-                    ));
+                    return refuse(
+                        diagnostic!("{signature} is older than the plugin")
+                            .hint("sign the plugin again, or delete that file"),
+                    );
                 }
                 files.push((format!("{file}{ending}"), bytes));
             }
@@ -59,8 +60,7 @@ pub fn add_entry(
         files.push((file, plugin.component()?.unwrap_or_default().into_owned()));
     } else if fetched.address.is_empty() {
         return refuse(
-            compose!("the URL has a query, which may be private{HINT}use a URL without `?`")
-                .to_owned(),
+            diagnostic!("the URL has a query, which may be private").hint("use a URL without `?`"),
         );
     }
     let index = PluginIndex {
@@ -81,9 +81,10 @@ pub fn add_entry(
     };
     let (name, version) = (&about.name, &about.version);
     if !entry.stack.is_empty() && (&entry.stack, &entry.role) != (&about.stack, &about.role) {
-        return refuse(compose!(
-            "{file} describes a plugin with another stack or role{HINT}give the new plugin another name"
-        ));
+        return refuse(
+            diagnostic!("{file} describes a plugin with another stack or role")
+                .hint("give the new plugin another name"),
+        );
     }
     match entry
         .versions
@@ -92,10 +93,13 @@ pub fn add_entry(
     {
         Some(listed) if listed.digest == plugin.digest => {}
         Some(listed) => {
-            return refuse(compose!(
-                "{name} {version} is already in the index with the digest {}{HINT}increase the version of the plugin",
-                listed.digest
-            ));
+            return refuse(
+                diagnostic!(
+                    "{name} {version} is already in the index with the digest {}",
+                    listed.digest
+                )
+                .hint("increase the version of the plugin"),
+            );
         }
         None => {
             let table = lines(&[
@@ -107,7 +111,9 @@ pub fn add_entry(
             let text = with_version(&text, &entry, version, &table);
             if let Err(error) = toml::from_str::<IndexEntry>(&text) {
                 let why = error.message();
-                return refuse(format!("cannot add a `{HEADER}` table to {file}: {why}"));
+                return refuse(diagnostic!(
+                    "cannot add a `{HEADER}` table to {file}: {why}"
+                ));
             }
             // The entry is written last, so that it never names a missing file.
             files.push((file, text.into_bytes()));

@@ -61,7 +61,7 @@ async fn list(
 ) -> Result<Option<Vec<String>>, RegistryError> {
     let invalid = |why: String| RegistryError::Content {
         what: what.to_owned(),
-        why,
+        why: why.into(),
     };
     let headers = HeaderMap::from_iter([(ACCEPT, HeaderValue::from_static(INDEX))]);
     let mut url = session.url(path)?;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_diagnostic::Diagnose;
 use chain_model::state::{Head, Store};
 use chain_plugin_sdk::connect::{Answer, Arguments, Location};
 use chain_runtime::Runtime;
@@ -25,7 +26,7 @@ use crate::run::Outcome;
 const DIR: &str = "/etc/chain-connect";
 
 /// An add-on cannot get the connection settings that it requests.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum AddonConnectError {
     #[error("add-on {addon} needs the chain's connection settings: {reason}")]

@@ -1,9 +1,9 @@
 //! Creates a `Subject` for each component of an add-on, such as its main pod or its database.
 
+use chain_diagnostic::diagnostic;
 use chain_model::addon::{subject_name, suffix};
 use chain_model::state::Head;
 use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port};
-use chain_process::text::{HINT, compose};
 use chain_runtime::PluginError;
 use chain_runtime::addon::{ROLE, own_kinds};
 use chain_runtime::contract::{Endpoint, Subject};
@@ -35,9 +35,8 @@ pub(crate) fn append(
                 return Err(PluginError::Refused {
                     plugin: addon.plugin.name().to_owned(),
                     what: format!("subject `{}`", subject.id),
-                    why: compose!(
-                        "its name is already used by `{}`{HINT}choose another name with `name` in the file, or with --addon NAME=PLUGIN",
-                        other.id
+                    why: diagnostic!("its name is already used by `{}`", other.id).hint(
+                        "choose another name with `name` in the file, or with --addon NAME=PLUGIN",
                     ),
                 });
             }

@@ -1,9 +1,9 @@
 //! Reads the hints and warnings that a plugin's schema declares for changing an option of an existing chain.
 
+use chain_diagnostic::Suggestion;
 use chain_model::object::{get, list, text};
 use chain_model::state::Revision;
-use chain_process::suggestion::Suggestion;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
 use serde_json::Value;
 
 use super::recorded_entry;
@@ -34,10 +34,7 @@ pub(super) fn hint(chain: &str, name: &str, schema: &Value, value: &Value) -> Op
 
 /// Warns about option changes that may surprise the user. One case is an option with a limited effect, which its schema describes in
 /// `x-chain-applies-to`. The other case is a list option that loses entries. Returns each warning with the name of its plugin.
-pub(super) fn limited_effects(
-    resolved: &Resolved,
-    last: Option<&Revision>,
-) -> Vec<(String, Diagnostic)> {
+pub(super) fn limited_effects(resolved: &Resolved, last: Option<&Revision>) -> Vec<(String, Note)> {
     let Some(last) = last else { return Vec::new() };
     let services = resolved
         .services
@@ -62,12 +59,12 @@ pub(super) fn limited_effects(
                         &service.plugin.descriptor.options,
                         &["properties", switch, "default"],
                     );
-                (is_changed && !is_enabled).then(|| Diagnostic {
-                    severity: Severity::Warning,
-                    code: "limited-effect".to_owned(),
-                    path: String::new(),
-                    message: format!("option `{name}` applies only to {scope}"),
-                    hint: new.and_then(|value| hint(&resolved.chain, name, schema, value)),
+                (is_changed && !is_enabled).then(|| {
+                    Note::warning(
+                        "limited-effect",
+                        format!("option `{name}` applies only to {scope}"),
+                    )
+                    .hint(new.and_then(|value| hint(&resolved.chain, name, schema, value)))
                 })
             });
         let changed = changed.chain(lost_entries(service, recorded));
@@ -76,19 +73,9 @@ pub(super) fn limited_effects(
     warnings
 }
 
-fn warning(code: &str, message: String, hint: String) -> Diagnostic {
-    Diagnostic {
-        severity: Severity::Warning,
-        code: code.to_owned(),
-        path: String::new(),
-        message,
-        hint: Some(hint),
-    }
-}
-
 /// Warns if the new value of a list option drops existing entries, and names those entries. Users often expect a flag to append to the
 /// list, but the flag replaces the list.
-fn lost_entries(service: &ResolvedService, recorded: &Value) -> Vec<Diagnostic> {
+fn lost_entries(service: &ResolvedService, recorded: &Value) -> Vec<Note> {
     let lists = properties(&service.plugin.descriptor.options);
     let lists = lists.filter(|(_, schema)| schema.get(LIST_FILE).is_some());
     let warnings = lists.filter_map(|(name, _)| {
@@ -101,7 +88,7 @@ fn lost_entries(service: &ResolvedService, recorded: &Value) -> Vec<Diagnostic> 
             lost.join(", ")
         );
         let hint = "a new value replaces the whole list; to keep an entry, list it again";
-        (!lost.is_empty()).then(|| warning("removed-entries", message, hint.to_owned()))
+        (!lost.is_empty()).then(|| Note::warning("removed-entries", message).hint(hint))
     });
     warnings.collect()
 }
@@ -110,7 +97,7 @@ fn lost_entries(service: &ResolvedService, recorded: &Value) -> Vec<Diagnostic> 
 pub(super) fn exposed_nodes(
     resolved: &Resolved,
     subjects: &[chain_runtime::contract::Subject],
-) -> Vec<(String, Diagnostic)> {
+) -> Vec<(String, Note)> {
     let pods = subjects.iter().filter(|subject| subject.workload.is_some());
     let names: Vec<&str> = pods.map(|subject| subject.name.as_str()).collect();
     let is_balanced = resolved.spec.expose.kind.as_deref() == Some("LoadBalancer");
@@ -120,12 +107,12 @@ pub(super) fn exposed_nodes(
             let message =
                 format!("`expose.nodes.{name}` has no effect, because the chain has no such node");
             let hint = format!("the nodes are {}", chain_model::reasons::list(&names));
-            warning("unused", message, hint)
+            Note::warning("unused", message).hint(hint)
         } else if is_balanced && entry.source_ranges.as_ref()?.is_empty() {
             let message =
                 format!("`expose.nodes.{name}.sourceRanges` is empty, which opens {name} to all addresses");
             let hint = "list the ranges, or remove the key to use `expose.sourceRanges`; to allow all addresses, list 0.0.0.0/0";
-            warning("source-ranges", message, hint.to_owned())
+            Note::warning("source-ranges", message).hint(hint)
         } else {
             return None;
         };

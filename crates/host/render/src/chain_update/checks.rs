@@ -1,6 +1,7 @@
 //! Checks that run before anything is written. They reject commands that conflict with the chain's state, changes to immutable options,
 //! and secrets in public objects.
 
+use chain_diagnostic::{Diagnostic, diagnostic, text};
 use serde_json::Value;
 
 use super::differs::{check_stack, differs_from, is_upgrade};
@@ -81,10 +82,10 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
             }
             if was != is && service.is_addon() {
                 let addon = &service.instance;
-                return Err(ChainUpdateError::Fixed {
-                    message: format!("option `{name}` of add-on {addon} cannot be changed"),
-                    hint: "restore its value, or add the add-on under another name".to_owned(),
-                });
+                return Err(ChainUpdateError::Fixed(
+                    diagnostic!("option `{name}` of add-on {addon} cannot be changed")
+                        .hint("restore its value, or add the add-on under another name"),
+                ));
             }
             if was != is {
                 let role = if role.is_empty() { None } else { Some(&*role) };
@@ -94,16 +95,18 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
                 let is_reference =
                     crate::options::referenced_kind(&service.plugin.descriptor.options, name)
                         .is_some();
-                if let (ChainUpdateError::Fixed { hint, .. }, true) = (&mut error, is_reference) {
-                    "keep the initial value, or create a new chain with a different name"
-                        .clone_into(hint);
+                if is_reference {
+                    error.hints = vec![
+                        "keep the initial value, or create a new chain with a different name"
+                            .into(),
+                    ];
                 }
-                let remedy = is
-                    .and_then(|value| super::advice::hint(&resolved.chain, name, property, value));
-                if let (ChainUpdateError::Fixed { hint, .. }, Some(remedy)) = (&mut error, remedy) {
-                    *hint = format!("keep the initial value; {remedy}");
+                if let Some(remedy) =
+                    is.and_then(|value| super::advice::hint(&resolved.chain, name, property, value))
+                {
+                    error.hints = vec![text!("keep the initial value; {remedy}")];
                 }
-                return Err(error);
+                return Err(ChainUpdateError::Fixed(error));
             }
         }
     }
@@ -143,7 +146,7 @@ fn changed(
     name: &str,
     was: Option<&Value>,
     is: Option<&Value>,
-) -> ChainUpdateError {
+) -> Diagnostic {
     let role = role.map(|role| format!("{}-", kebab(role)));
     let flag = format!("--{}{}", role.unwrap_or_default(), kebab(name));
     let option = format!("option `{name}` of {plugin}");
@@ -153,7 +156,7 @@ fn changed(
         if was.ends_with('…') {
             flag.clone()
         } else {
-            format!("{flag} {}", chain_process::suggestion::quote(was))
+            format!("{flag} {}", chain_diagnostic::suggestion::quote(was))
         }
     };
     let (message, hint) = match (was.map(short), is.map(short)) {
@@ -179,7 +182,7 @@ fn changed(
             format!("omit {flag}, or {another}"),
         ),
     };
-    ChainUpdateError::Fixed { message, hint }
+    Diagnostic::from(message).hint(hint)
 }
 
 /// Formats a value on one line. A long value, such as a file's contents, is truncated.

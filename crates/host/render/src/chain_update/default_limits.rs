@@ -21,7 +21,7 @@ pub(super) fn check(resolved: &Resolved, last: Option<&Revision>) -> Result<(), 
             return Err(PluginError::Refused {
                 plugin: plugin.name().to_owned(),
                 what: format!("the default of {what}"),
-                why,
+                why: why.into(),
             });
         }
     }

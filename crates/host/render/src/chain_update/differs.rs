@@ -7,9 +7,9 @@ use serde_json::{Map, Value, json};
 use super::ChainUpdateError;
 use crate::options::private_fields;
 use crate::resolve::Resolved;
+use chain_diagnostic::suggest;
 use chain_model::spec::shared_keys::{PREFIX, qualified};
 use chain_model::state::{Head, ObjectMetadata, Phase, PublicData, Revision};
-use chain_process::suggestion::suggest;
 
 /// The maximum number of differences that the error message lists. The message only counts the rest.
 const NAMED: usize = 3;

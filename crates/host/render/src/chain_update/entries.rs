@@ -7,7 +7,8 @@ use serde_json::{Map, Value};
 
 use crate::resolve::Resolved;
 use chain_model::state::{Head, PublicData, Revision};
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
+use chain_runtime::contract::Severity;
 
 /// Reverts changes to immutable fields, such as an organization's MSP ID, to their values in the last revision. Returns the updated
 /// spec, and a note for each reverted field. Returns `None` if no such field changed.
@@ -16,7 +17,7 @@ pub(super) fn keep_fixed_keys(
     head: &Head,
     last: &Revision,
     public: &PublicData,
-) -> Option<(Resolved, Vec<(String, Diagnostic)>)> {
+) -> Option<(Resolved, Vec<(String, Note)>)> {
     let stack = &resolved.stack.plugin;
     let mut kinds = resolved.spec.kinds.clone();
     let mut notes = Vec::new();
@@ -88,22 +89,23 @@ fn fixed_key_note(
     key: &str,
     said: Option<&Value>,
     is: Option<&Value>,
-) -> Diagnostic {
+) -> Note {
     let show = |value: Option<&Value>| match value {
         Some(Value::String(text)) => text.clone(),
         Some(value) => value.to_string(),
         None => "no value".to_owned(),
     };
-    Diagnostic {
-        severity: Severity::Info,
-        code: "fixed".to_owned(),
+    Note {
         path: format!("/{}", kind.key),
-        message: format!(
-            "`{key}` of {} {name} cannot be changed: keeping {}, although the file has {}",
-            kind.name,
-            show(is),
-            show(said)
-        ),
-        hint: None,
+        ..Note::new(
+            Severity::Info,
+            "fixed",
+            format!(
+                "`{key}` of {} {name} cannot be changed: keeping {}, although the file has {}",
+                kind.name,
+                show(is),
+                show(said)
+            ),
+        )
     }
 }

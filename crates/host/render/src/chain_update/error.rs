@@ -6,18 +6,17 @@ use crate::manifest::Problem;
 use crate::parties::PartyError;
 use crate::run::PipelineError;
 use crate::stopped::StopError;
+use chain_diagnostic::{Diagnose, Diagnostic, Suggestion, diagnostic, indented, suggest};
 use chain_model::spec::schedule::{PUBLISHED_HINT, PUBLISHED_REASON};
 use chain_model::state::CurrentHolder;
 use chain_model::state::StoreError;
 use chain_model::state::labels::head_name;
 use chain_model::state::lock::LockError;
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_process::text::{HINT, LINE, compose};
 use chain_runtime::PluginError;
 use chain_transaction::CommitError;
 
 /// An error from creating or changing a chain.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum ChainUpdateError {
     /// A plugin failed, or the dependencies between plugins cannot be satisfied.
     #[error(transparent)]
@@ -35,7 +34,7 @@ pub enum ChainUpdateError {
     #[error(transparent)]
     Lock(#[from] LockError),
     /// The rendered objects conflict with each other, or need permissions that were not granted.
-    #[error("{}", LINE.join(problems.iter().map(|problem| shown(problem, files))))]
+    #[error("{}", chain_diagnostic::lines(problems.iter().map(|problem| shown(problem, files))))]
     Objects {
         /// All problems that were found.
         problems: Vec<Problem>,
@@ -43,28 +42,23 @@ pub enum ChainUpdateError {
         files: BTreeMap<String, String>,
     },
     /// The chain was deleted, and only `create` can restore it.
-    #[error(
-        "chain `{chain}` was deleted, but its keys and volumes are kept{HINT}to create a new chain, use another \
-         name; to recreate this one, run: {}",
-        suggest!("create", chain)
-    )]
+    #[error("chain `{chain}` was deleted, but its keys and volumes are kept")]
+    #[hint("to create a new chain, use another \
+         name; to recreate this one, run: {}", suggest!("create", chain))]
     Deleted {
         /// The chain's name.
         chain: String,
     },
     /// A restore of the chain is in progress or was interrupted.
-    #[error(
-        "chain `{chain}` is being restored, and its data is incomplete{HINT}if the restore was interrupted, run it again with the same file: {}",
-        suggest!("restore", "FILE")
-    )]
+    #[error("chain `{chain}` is being restored, and its data is incomplete")]
+    #[hint("if the restore was interrupted, run it again with the same file: {}", suggest!("restore", "FILE"))]
     HalfRestored {
         /// The chain's name.
         chain: String,
     },
     /// The spec or a plugin refers to a folder that is not stored with the chain.
-    #[error(
-        "chain `{chain}` has no stored folder with digest {digest}{HINT}in the chain file, replace `digest` and `files` with the path of the folder"
-    )]
+    #[error("chain `{chain}` has no stored folder with digest {digest}")]
+    #[hint("in the chain file, replace `digest` and `files` with the path of the folder")]
     FolderMissing {
         /// The chain's name.
         chain: String,
@@ -72,7 +66,8 @@ pub enum ChainUpdateError {
         digest: String,
     },
     /// The chain exists, and differs from the given spec.
-    #[error("chain `{chain}` {how}{HINT}{hint}")]
+    #[error("chain `{chain}` {how}")]
+    #[hint(hint)]
     Exists {
         /// The chain's name.
         chain: String,
@@ -83,17 +78,11 @@ pub enum ChainUpdateError {
     },
     /// The spec makes a change that is not allowed. Either it changes an immutable option, or it adds an invalid value that is
     /// tolerated only in chains that already have it.
-    #[error("{message}{HINT}{hint}")]
-    Fixed {
-        /// A description of the rejected change.
-        message: String,
-        /// A suggested fix.
-        hint: String,
-    },
+    #[error(transparent)]
+    Fixed(Diagnostic),
     /// A node has the same address as another party's node.
-    #[error(
-        "the address {address} of {node} is already used by {other} of another party{HINT}set `host` to an address that reaches your node"
-    )]
+    #[error("the address {address} of {node} is already used by {other} of another party")]
+    #[hint("set `host` to an address that reaches your node")]
     AddressTaken {
         /// This party's node.
         node: String,
@@ -106,8 +95,9 @@ pub enum ChainUpdateError {
     #[error("spec.stopped: {0}")]
     Stopped(#[from] StopError),
     /// A key Secret with the required name exists but does not belong to this chain.
-    #[error(
-        "key Secret `{name}` of {subject} already exists and does not belong to this chain{HINT}give the chain \
+    #[error("key Secret `{name}` of {subject} already exists and does not belong to this chain")]
+    #[hint(
+        "give the chain \
          another name, or delete the Secret if its keys are no longer needed"
     )]
     ForeignVault {
@@ -119,8 +109,9 @@ pub enum ChainUpdateError {
     /// Another chain is being created at the same time, and tries to reserve the same unique value, such as a chain ID.
     #[error(
         "{claim:?} is claimed by chain `{chain}` in namespace `{namespace}`, which is being created at the same \
-         time{HINT}run the same command again"
+         time"
     )]
+    #[hint("run the same command again")]
     Claimed {
         /// The unique value that both chains try to reserve.
         claim: String,
@@ -130,26 +121,32 @@ pub enum ChainUpdateError {
         namespace: String,
     },
     /// A GitOps tool applies the chain, and would revert this change.
-    #[error(
-        "chain `{chain}` is applied from Git, so the next sync would undo this change{HINT}update the chain's \
-         directory and commit it; to stop nodes, pass a file with -f that lists them under `spec.stopped`{HINT}with your flags, and --no-secrets if you use it, \
-         run: {}{HINT}if Argo CD or Flux no longer applies the chain, run: {}",
-        suggest!("apply", chain, "--output-dir", "DIR"),
-        Suggestion::kubectl(["annotate", "configmap", &head_name(chain), "chain.dev/gitops-"])
+    #[error("chain `{chain}` is applied from Git, so the next sync would undo this change")]
+    #[hint(
+        "update the chain's \
+         directory and commit it; to stop nodes, pass a file with -f that lists them under `spec.stopped`"
     )]
+    #[hint("with your flags, and --no-secrets if you use it, \
+         run: {}", suggest!("apply", chain, "--output-dir", "DIR"))]
+    #[hint("if Argo CD or Flux no longer applies the chain, run: {}", Suggestion::kubectl(["annotate", "configmap", &head_name(chain), "chain.dev/gitops-"]))]
     FromGit {
         /// The chain's name.
         chain: String,
     },
     /// Anyone could decrypt the backups of the named schedule.
-    #[error("schedules.{0}.backup.recipients: {PUBLISHED_REASON}{HINT}{PUBLISHED_HINT}")]
+    #[error("schedules.{0}.backup.recipients: {PUBLISHED_REASON}")]
+    #[hint(PUBLISHED_HINT)]
     PublishedRecipient(String),
     /// The user has not yet decided whether to close the values that an earlier release opened by default.
     #[error(
-        "chain `{chain}` has old defaults that leave it open:{}{HINT}to close them, add `--old-defaults close`; nodes may restart, and \
-         applications that rely on them lose access{HINT}to leave them open, add `--old-defaults keep`",
-        LINE.before_each("  ", values)
+        "chain `{chain}` has old defaults that leave it open:{}",
+        indented(values)
     )]
+    #[hint(
+        "to close them, add `--old-defaults close`; nodes may restart, and \
+         applications that rely on them lose access"
+    )]
+    #[hint("to leave them open, add `--old-defaults keep`")]
     OldDefaults {
         /// The chain's name.
         chain: String,
@@ -160,15 +157,16 @@ pub enum ChainUpdateError {
     #[error("the stack declares invalid access rules")]
     AccessRules(#[source] serde_json::Error),
     /// The state record changed while the plan was being computed.
-    #[error("chain `{chain}` is being changed by another command{HINT}run the same command again")]
+    #[error("chain `{chain}` is being changed by another command")]
+    #[hint("run the same command again")]
     HeadConflict {
         /// The chain's name.
         chain: String,
     },
 }
 
-fn shown(problem: &Problem, files: &BTreeMap<String, String>) -> String {
-    compose!("{problem}{}", HINT.before_each("", problem.hint(files)))
+fn shown(problem: &Problem, files: &BTreeMap<String, String>) -> Diagnostic {
+    diagnostic!("{problem}").hint(problem.hint(files))
 }
 
 impl From<PluginError> for ChainUpdateError {

@@ -1,9 +1,9 @@
 //! Checks that a node can stop using an externally stored private key. This is possible only if one of the chain's Secrets has a copy
 //! of the key.
 
+use chain_diagnostic::{diagnostic, suggest, text};
 use chain_model::state::Head;
 use chain_model::state::external_keys::list;
-use chain_process::suggestion::suggest;
 
 use super::ChainUpdateError;
 use crate::run::replace::ACTIVATE;
@@ -51,16 +51,13 @@ pub(super) fn check(
             .iter()
             .find(|name| !is_external(name))
         {
-            return Err(ChainUpdateError::Fixed {
-                message: format!(
+            return Err(ChainUpdateError::Fixed(diagnostic!(
                     "the chain does not store key `{name}` of {}, and this configuration does not say where the key is",
                     subject.name
-                ),
-                hint: format!(
+                ).hint(text!(
                     "use `apply -f` with a file that keeps the options of the node's key; to see them, run: {}",
                     suggest!("get", head.chain, "-o", "yaml")
-                ),
-            });
+                ))));
         }
     }
     Ok(())

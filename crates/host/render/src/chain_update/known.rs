@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_diagnostic::diagnostic;
 use futures::stream::{self, StreamExt as _};
 
 use super::{ChainUpdateError, MAX_CONCURRENT};
@@ -141,13 +142,10 @@ pub(super) fn check_original_keys(
             .any(|(_, _, name)| name.starts_with(chain_plugin_sdk::rotate::STAGED))
     };
     match found.iter().find(is_replaced) {
-        Some(vault) if last.is_none() => Err(ChainUpdateError::Fixed {
-            message: format!(
+        Some(vault) if last.is_none() => Err(ChainUpdateError::Fixed(diagnostic!(
                 "the chain's revisions are missing, and cannot be rebuilt because a key of {} was replaced",
                 vault.subject
-            ),
-            hint: "restore the chain from a backup".to_owned(),
-        }),
+            ).hint("restore the chain from a backup"))),
         _ => Ok(()),
     }
 }

@@ -5,11 +5,12 @@
 
 use std::borrow::Cow;
 
+use chain_diagnostic::suggest;
 use chain_model::object::text;
 use chain_model::state::marks::OldDefaultsAnswer as Answer;
 use chain_model::state::{Head, Revision, Store};
-use chain_process::suggestion::suggest;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
+use chain_runtime::contract::Severity;
 use serde_json::{Value, json};
 
 use super::ChainUpdateError;
@@ -60,7 +61,7 @@ impl<S: Store> Run<'_, S> {
 struct Decision {
     /// The values to set, each with its JSON pointer.
     values: Vec<(String, Value)>,
-    pub notes: Vec<Diagnostic>,
+    pub notes: Vec<Note>,
     /// The answer to record, if it is new.
     pub answer: Option<Answer>,
 }
@@ -84,13 +85,8 @@ impl Decision {
     }
 
     fn note(&mut self, severity: Severity, message: String, hint: Option<String>) {
-        self.notes.push(Diagnostic {
-            severity,
-            code: "old-defaults".to_owned(),
-            path: String::new(),
-            message,
-            hint,
-        });
+        self.notes
+            .push(Note::new(severity, "old-defaults", message).hint(hint));
     }
 
     /// Closes every value that may be closed automatically, and names the others.

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use chain_diagnostic::{diagnostic, text};
 use chain_model::object::text;
 use chain_model::state::revision::Setting;
 use chain_model::state::{Head, PublicData, Revision, Store};
-use chain_process::text::{HINT, compose};
-use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 use chain_runtime::recorded::was_built_in;
 use serde::Deserialize;
 use serde_json::Value;
@@ -202,13 +203,7 @@ impl<'a> Replacement<'a> {
 
     fn refusal(&self, reason: &str) -> ChainUpdateError {
         let (old, new) = (&self.old, self.service.plugin.name());
-        ChainUpdateError::Fixed {
-            message: format!("{new} cannot replace {old} on existing nodes: {reason}"),
-            hint: compose!(
-                "keep {old}, run the stack's migration if it has one, or create a new chain with {new}\
-                 {HINT}if you have converted the data and keys yourself, add --accept-plugin {new}"
-            ),
-        }
+        ChainUpdateError::Fixed(diagnostic!("{new} cannot replace {old} on existing nodes: {reason}").hint(text!("keep {old}, run the stack's migration if it has one, or create a new chain with {new}")).hint(text!("if you have converted the data and keys yourself, add --accept-plugin {new}")))
     }
 
     /// Describes the plugin replacement in one line, for the list of planned changes that the user sees.
@@ -268,16 +263,11 @@ impl<'a> Replacement<'a> {
             }
             None => return Ok(()),
         };
-        let warning = Diagnostic {
-            severity: Severity::Warning,
-            code: "data-format".to_owned(),
-            path: String::new(),
-            message: format!("the plugin may be unable to use the data of {old}: {reason}"),
-            hint: Some(
-                "back up the chain first; a rollback restores the plugin, but not the data"
-                    .to_owned(),
-            ),
-        };
+        let warning = Note::warning(
+            "data-format",
+            format!("the plugin may be unable to use the data of {old}: {reason}"),
+        )
+        .hint("back up the chain first; a rollback restores the plugin, but not the data");
         outcome.notes.push((new.to_owned(), warning));
         Ok(())
     }

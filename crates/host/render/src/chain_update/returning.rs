@@ -1,8 +1,9 @@
 //! Decides which private keys a node gets when it is added again after a removal.
 
+use chain_diagnostic::{suggest, text};
 use chain_model::state::{Head, PublicData};
-use chain_process::suggestion::suggest;
-use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 
 use crate::Resolved;
 use crate::run::RunInputs;
@@ -16,7 +17,7 @@ pub(super) fn keys(
     public: &PublicData,
     subjects: &[Subject],
     inputs: &RunInputs,
-) -> (RunInputs, Vec<(String, Diagnostic)>) {
+) -> (RunInputs, Vec<(String, Note)>) {
     let mut inputs = RunInputs {
         consents: inputs.consents.clone(),
         renew: inputs.renew.clone(),
@@ -53,16 +54,14 @@ pub(super) fn keys(
         {
             let command = suggest!("rotate", subject.name, "--chain", head.chain)
                 .in_namespace(&resolved.namespace);
-            let note = Diagnostic {
-                severity: Severity::Warning,
-                code: "old-key".to_owned(),
-                path: String::new(),
-                message: format!(
+            let note = Note::warning(
+                "old-key",
+                format!(
                     "{} was removed earlier, and gets its old keys back",
                     subject.name
                 ),
-                hint: Some(format!("if a key has leaked, run: {command}")),
-            };
+            )
+            .hint(text!("if a key has leaked, run: {command}"));
             notes.push((resolved.stack.plugin.name().to_owned(), note));
         }
     }

@@ -7,8 +7,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use chain_model::spec::Stopped;
 use chain_model::state::store::public_digest;
 use chain_model::state::{Head, Inventory, Phase, PublicData, Revision, Store};
+use chain_runtime::Note;
 use chain_runtime::Runtime;
-use chain_runtime::contract::{Diagnostic, Subject};
+use chain_runtime::contract::Subject;
 use serde_json::Value;
 
 use super::checks::{check_fixed, check_verb, new_secrets};
@@ -37,7 +38,7 @@ use crate::{addons, cluster_addresses, release_images, stopped};
 use chain_model::spec::schedule::{PUBLISHED_RECIPIENT, with_published_recipient};
 
 /// Warnings, each with the name of its plugin.
-pub(super) type Notes = Vec<(String, Diagnostic)>;
+pub(super) type Notes = Vec<(String, Note)>;
 
 /// The inputs that all stages of a chain update share.
 pub(super) struct Run<'a, S> {

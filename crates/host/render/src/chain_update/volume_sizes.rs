@@ -1,6 +1,7 @@
 //! Rejects a volume size without a unit, such as `10`. An existing chain may keep such a size, because some storage provisioners ignore
 //! the size.
 
+use chain_diagnostic::diagnostic;
 use chain_model::spec::ChainSpec;
 use chain_model::spec::names::quantity;
 use serde_json::Value;
@@ -29,10 +30,10 @@ pub(super) fn check(spec: &ChainSpec, stored: Option<&Value>) -> Result<(), Chai
         let stored =
             stored.and_then(|stored| serde_json::from_value::<ChainSpec>(stored.clone()).ok());
         if stored.is_none_or(|stored| !small_sizes(&stored).contains(&size)) {
-            return Err(ChainUpdateError::Fixed {
-                message: format!("storage.size: `{size}` is less than one megabyte"),
-                hint: "use a size with a unit, such as 10Gi".to_owned(),
-            });
+            return Err(ChainUpdateError::Fixed(
+                diagnostic!("storage.size: `{size}` is less than one megabyte")
+                    .hint("use a size with a unit, such as 10Gi"),
+            ));
         }
     }
     Ok(())

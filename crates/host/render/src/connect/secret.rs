@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_plugin_sdk::connect::{Answer, Arguments, Location};
-use chain_process::text::{HINT, compose};
 use serde_json::json;
 
 use super::{ConnectError, KeySource, describe_with, is_provided};
@@ -15,12 +14,12 @@ use crate::expand::topology;
 use crate::operate::OperationScope;
 use crate::resolve::Resolved;
 use crate::run::Outcome;
+use chain_diagnostic::{Diagnose, Suggestion, suggest, text};
 use chain_model::object::Object;
 use chain_model::spec::ConnectSecret;
 use chain_model::spec::shared_keys::host_value;
 use chain_model::state::{Head, Inventory, Revision, Store};
-use chain_process::suggestion::{Suggestion, suggest};
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
 
 /// The label on a Secret with connection settings. Its value is the name of the Secret's entry in `spec.connectSecrets`.
 pub const LABEL: &str = "chain.dev/connect";
@@ -51,8 +50,12 @@ pub fn arguments(head: &Head, name: &str, entry: &ConnectSecret) -> Arguments {
 }
 
 /// A Secret could not be rendered.
-#[derive(Debug, thiserror::Error)]
-#[error("spec.connectSecrets.{name}: {reason}{}", remove.as_ref().map(|command| compose!("{HINT}to remove the Secret, run: {command}{HINT}to give it another identity, set `connectSecrets.{name}.user`")).unwrap_or_default())]
+#[derive(Debug, thiserror::Error, Diagnose)]
+#[error("spec.connectSecrets.{name}: {reason}")]
+#[hint(remove.as_deref().map(|command| vec![
+    text!("to remove the Secret, run: {command}"),
+    text!("to give it another identity, set `connectSecrets.{name}.user`"),
+]))]
 pub struct SecretError {
     name: String,
     reason: Box<ConnectError>,
@@ -140,18 +143,15 @@ pub(crate) async fn render<S: Store>(
             // and `doctor` still work.
             Err(ConnectError::Keys(error)) if is_recorded => {
                 let id = object(resolved, name, &Answer::default()).id();
-                let cause = compose!("{error}");
-                let warning = Diagnostic {
-                    severity: Severity::Warning,
-                    code: "connect-secret".to_owned(),
-                    path: String::new(),
-                    message: format!(
+                let cause = error.to_string();
+                let warning = Note::warning(
+                    "connect-secret",
+                    format!(
                         "Secret {} is not updated: {}",
                         id.name,
                         cause.lines().next().unwrap_or_default()
                     ),
-                    hint: None,
-                };
+                );
                 outcome.notes.push((stack.to_owned(), warning));
                 rendered.unchanged.insert(id);
             }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use chain_diagnostic::Diagnose;
 use chain_plugin_sdk::connect::Answer;
 
 use super::secret::file_key;
@@ -29,7 +30,7 @@ const RESERVED_PREFIXES: &str = "BASH_ CARGO_ CGO_ DYLD_ GIT_ GRADLE_ JAVA_ JDK_
 
 /// An error in the connection settings that a plugin returned. The messages never include a variable's value or a file's content, which
 /// could be a private key.
-#[derive(Debug, thiserror::Error, PartialEq, Eq)]
+#[derive(Debug, thiserror::Error, Diagnose, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum InvalidAnswer {
     #[error("the table is not a `connect` answer (line {line}, column {column})")]

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use chain_process::text::HINT;
+use chain_diagnostic::Diagnose;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -26,10 +26,9 @@ use chain_model::state::store::KEPT_REVISIONS;
 const UNUSED_SINCE: &str = "chain.dev/unused-since-revision";
 
 /// A file of the folder cannot be read.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "cannot read {path}: {cause}{HINT}restore the file from Git; it lists the objects that running pods mount"
-)]
+#[derive(Debug, thiserror::Error, Diagnose)]
+#[error("cannot read {path}: {cause}")]
+#[hint("restore the file from Git; it lists the objects that running pods mount")]
 pub struct PreviousFolderError {
     path: PathBuf,
     cause: Box<dyn std::error::Error + Send + Sync>,

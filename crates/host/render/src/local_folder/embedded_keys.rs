@@ -6,8 +6,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_model::state::PublicData;
 use chain_plugin_sdk::folder::GO_LAYOUT;
+use chain_runtime::Note;
 use chain_runtime::PluginError;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::contract::Severity;
 use flate2::read::GzDecoder;
 
 use super::ignore::IGNORE_FILE;
@@ -25,7 +26,7 @@ const WINDOW: usize = 256;
 pub(crate) fn check(
     resolved: &Resolved,
     public: &PublicData,
-) -> Result<Vec<(String, Diagnostic)>, PipelineError> {
+) -> Result<Vec<(String, Note)>, PipelineError> {
     let plugin = resolved.stack.plugin.name();
     let mut warnings = Vec::new();
     for (digest, folder) in &resolved.folders.packed {
@@ -47,10 +48,7 @@ pub(crate) fn check(
 }
 
 /// Returns the error or warning about the keys in a folder, if it has any.
-pub(super) fn inspect(
-    folder: &PackedFolder,
-    is_stored: bool,
-) -> Result<Option<Diagnostic>, PackError> {
+pub(super) fn inspect(folder: &PackedFolder, is_stored: bool) -> Result<Option<Note>, PackError> {
     let (mut names, mut is_go) = (Vec::new(), false);
     let mut archive = tar::Archive::new(GzDecoder::new(&*folder.archive));
     for entry in archive.entries()? {
@@ -90,14 +88,8 @@ pub(super) fn inspect(
     Ok(Some(diagnostic(severity, message, Some(hint))))
 }
 
-fn diagnostic(severity: Severity, message: String, hint: Option<String>) -> Diagnostic {
-    Diagnostic {
-        severity,
-        code: "private-key".to_owned(),
-        path: String::new(),
-        message,
-        hint,
-    }
+fn diagnostic(severity: Severity, message: String, hint: Option<String>) -> Note {
+    Note::new(severity, "private-key", message).hint(hint)
 }
 
 fn has_key(bytes: &[u8]) -> bool {

@@ -30,7 +30,7 @@ use super::{names, unbound, volumes};
 use crate::budget::Budget;
 use chain_model::object::{Object, apply_order, set};
 use chain_model::state::ObjectId;
-use chain_runtime::contract::Diagnostic;
+use chain_runtime::Note;
 
 /// The minimum number of pods per thread. For fewer pods, a thread costs more than it saves.
 const PODS_PER_THREAD: usize = 2;
@@ -44,7 +44,7 @@ pub struct Assembled {
     /// The objects of all clusters, sorted by [`apply_order`].
     pub objects: Vec<Finished>,
     /// The plugins' diagnostics, each with its owner and subject.
-    pub notes: Vec<(Owner, String, Diagnostic)>,
+    pub notes: Vec<(Owner, String, Note)>,
     /// The values that this chain reserves, such as node ports. No other chain may use them.
     pub claims: BTreeSet<String>,
 }
@@ -162,7 +162,7 @@ pub(crate) fn assemble_within(
     for part in parts {
         claims.extend(part.rendered.claims);
         for note in part.rendered.notes {
-            notes.push((part.owner.clone(), part.subject.clone(), note));
+            notes.push((part.owner.clone(), part.subject.clone(), note.into()));
         }
     }
     Ok(Assembled {

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use chain_diagnostic::suggest;
 use chain_model::state::ObjectId;
-use chain_process::suggestion::suggest;
 use thiserror::Error;
 
 /// A problem in the rendered output. All problems are reported together.

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use chain_diagnostic::Diagnose;
 use chain_model::object::{Object, get, list, map_mut, set, text};
 use chain_model::spec::{RouteType, Routes};
 use chain_model::state::labels::{INGRESS_SPEC, TLS_PASSTHROUGH};
@@ -16,7 +17,7 @@ use super::problem::Problem;
 type Services<'a> = HashMap<(&'a str, &'a str, &'a str), &'a Value>;
 
 /// Why an Ingress has no equivalent routes.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 enum RouteError {
     #[error(
         "TLS passthrough requires routes; add `--routes-gateway NAMESPACE/NAME`, or `--routes-type Route` on OpenShift"

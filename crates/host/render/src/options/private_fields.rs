@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_model::object::list;
 use chain_model::spec::{ChainSpec, Nodes, Services};
 use chain_model::state::revision::{ConfiguredResult, PublicData, Revision};
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 
@@ -146,7 +146,7 @@ pub(crate) fn remove(
     resolved: &Resolved,
     last: Option<&Revision>,
     public: &PublicData,
-) -> (Option<Resolved>, Vec<(String, Diagnostic)>) {
+) -> (Option<Resolved>, Vec<(String, Note)>) {
     let stored = last.map(|last| strings(&last.spec)).unwrap_or_default();
     let (mut changed, mut warnings) = (None, Vec::new());
     let mut seen = BTreeSet::new();
@@ -210,7 +210,7 @@ fn replace(resolved: &mut Resolved, name: &str, property: &Value, old: &str, new
     }
 }
 
-fn warning(option: &str, is_exposed: bool) -> Diagnostic {
+fn warning(option: &str, is_exposed: bool) -> Note {
     let (message, hint) = if is_exposed {
         (
             format!("the private keys in `{option}` are exposed in the chain's ConfigMaps"),
@@ -222,13 +222,7 @@ fn warning(option: &str, is_exposed: bool) -> Diagnostic {
             "keep your file if you need these keys",
         )
     };
-    Diagnostic {
-        severity: Severity::Warning,
-        code: "private-key".to_owned(),
-        path: String::new(),
-        message,
-        hint: Some(hint.to_owned()),
-    }
+    Note::warning("private-key", message).hint(hint)
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use chain_diagnostic::diagnostic;
 use chain_model::state::bundle::Bundle;
 use chain_runtime::contract::Subject;
 
@@ -21,13 +22,10 @@ pub fn check(
         if ids.is_empty() {
             return Ok(());
         }
-        Err(ChainUpdateError::Fixed {
-            message: format!(
+        Err(ChainUpdateError::Fixed(diagnostic!(
                 "the bundle of party `{party}` would {verb} {}, but a bundle can change only its sender's nodes",
                 ids.join(", ")
-            ),
-            hint: hint.to_owned(),
-        })
+            ).hint(hint.to_owned())))
     };
     let (old, new) = (own_ids(before), own_ids(after));
     let explicit =

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use chain_diagnostic::suggest;
 use chain_model::finding::{Code, Finding};
 use chain_model::object::{get, text};
 use chain_model::spec::ChainSpec;
 use chain_model::state::bundle::Party;
 use chain_plugin_sdk::descriptor::Descriptor;
-use chain_process::suggestion::suggest;
 use chain_runtime::Catalog;
 use serde_json::{Map, Value, json};
 
@@ -194,7 +194,7 @@ pub fn differences(resolved: &Resolved, parties: &BTreeMap<String, Party>) -> Ve
             let hint = format!(
                 "all parties need the same value; change yours, or ask `{name}` to change theirs and send a new bundle, and then run: {join}"
             );
-            findings.push(Code::RulesDiffer.warning(message, hint));
+            findings.push(Code::RulesDiffer.warning(message).hint(hint));
         }
     }
     findings

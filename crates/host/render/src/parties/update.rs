@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_diagnostic::{Diagnostic, suggest};
 use chain_model::spec::names::invalid_label;
 use chain_model::state::PublicData;
 use chain_model::state::bundle::{Bundle, ForeignSubject, Party};
-use chain_process::suggestion::suggest;
+use chain_runtime::Note;
 use chain_runtime::PluginError;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::contract::Severity;
 use serde_json::Value;
 
 use super::PartyChange;
@@ -43,7 +44,7 @@ pub(crate) struct Update {
     pub change: Option<PartyChange>,
     /// The lines that describe the change to the user, such as `party beta: remove node0`.
     pub lines: Vec<String>,
-    pub warnings: Vec<Diagnostic>,
+    pub warnings: Vec<Note>,
 }
 
 impl Update {
@@ -106,10 +107,9 @@ impl Update {
         if bundle.spec.subjects.is_empty() {
             let message =
                 format!("the file lists only nodes that this chain already has: {skipped}");
-            return Err(ChainUpdateError::Fixed {
-                message,
-                hint: hint.to_owned(),
-            });
+            return Err(ChainUpdateError::Fixed(
+                Diagnostic::from(message).hint(hint.to_owned()),
+            ));
         }
         self.warn(
             format!("ignoring the listed nodes that this chain already has: {skipped}"),
@@ -142,7 +142,11 @@ impl Update {
             name.clone_from(known);
         }
         let known = parties.get(name);
-        let refuse = |message, hint| Err(ChainUpdateError::Fixed { message, hint });
+        let refuse = |message, hint| {
+            Err(ChainUpdateError::Fixed(
+                Diagnostic::from(message).hint(hint),
+            ))
+        };
         match known {
             None => {
                 if let Some(why) = invalid_label(name, MAX_NAME) {
@@ -181,13 +185,8 @@ impl Update {
     }
 
     fn warn(&mut self, message: String, hint: Option<&str>) {
-        self.warnings.push(Diagnostic {
-            severity: Severity::Warning,
-            code: "party".to_owned(),
-            path: String::new(),
-            message,
-            hint: hint.map(str::to_owned),
-        });
+        self.warnings
+            .push(Note::warning("party", message).hint(hint.map(str::to_owned)));
     }
 }
 
@@ -287,7 +286,7 @@ pub(crate) fn check_conflicts(
     let Some((plugin, note)) = conflicts.find(|(_, note)| note.path.split(' ').any(is_new)) else {
         return Ok(());
     };
-    let error = Diagnostic {
+    let error = Note {
         severity: Severity::Error,
         path: String::new(),
         ..note.clone()

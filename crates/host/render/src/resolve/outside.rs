@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Inputs, ResolveError, Resolved, ResolvedService, resolve};
+use chain_diagnostic::suggest;
 use chain_model::spec::OutsidePlugin;
 use chain_model::state::Revision;
-use chain_process::suggestion::suggest;
 use chain_runtime::recorded::{
     Direction, builds_of, describe, first_word, install_command, listed_builds, may_switch,
     record_of, switch_word, was_built_in,

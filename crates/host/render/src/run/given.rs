@@ -14,7 +14,7 @@ use crate::run_state::{Item, kept_spec};
 use chain_model::state::revision::ConfiguredResult;
 use chain_model::state::{ItemAddress, KeptItem};
 use chain_runtime::PluginError;
-use chain_runtime::contract::{Configured, Diagnostic, Provisioned, Severity, Subject};
+use chain_runtime::contract::{Configured, Provisioned, Severity, Subject};
 
 impl Run<'_> {
     pub(super) fn store_provisioned(
@@ -28,7 +28,7 @@ impl Run<'_> {
         let refuse = |name: &str, why: &str| PluginError::Refused {
             plugin: service.plugin.name().to_owned(),
             what: format!("item `{name}` of {}", subject.id),
-            why: why.to_owned(),
+            why: why.to_owned().into(),
         };
         let kind = kind_for(service, subject).unwrap_or(&subject.kind);
         for item in given.keep {
@@ -142,7 +142,7 @@ impl Run<'_> {
         let refuse = |why: String| PluginError::Refused {
             plugin: service.plugin.name().to_owned(),
             what: format!("facts about {}", subject.id),
-            why,
+            why: why.into(),
         };
         let facts: Map<String, Value> = serde_json::from_str(text)
             .map_err(|fault| refuse(format!("they are not a JSON object: {fault}")))?;
@@ -154,7 +154,11 @@ impl Run<'_> {
         Ok(())
     }
 
-    pub(super) fn note(&self, service: &ResolvedService, notes: Vec<Diagnostic>) {
+    pub(super) fn note(
+        &self,
+        service: &ResolvedService,
+        notes: Vec<chain_runtime::contract::Diagnostic>,
+    ) {
         if notes.is_empty() {
             return;
         }
@@ -162,6 +166,7 @@ impl Run<'_> {
         all.extend(
             notes
                 .into_iter()
+                .map(chain_runtime::Note::from)
                 .filter(|note| note.severity != Severity::Error)
                 .map(|note| (service.plugin.name().to_owned(), note)),
         );

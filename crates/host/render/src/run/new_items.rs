@@ -8,8 +8,8 @@ use crate::options::{is_key_folder, properties};
 use crate::resolve::Resolved;
 use chain_model::state::vault::ItemKey;
 use chain_model::state::{KeptItem, Vault};
+use chain_runtime::Note;
 use chain_runtime::contract::Subject;
-use chain_runtime::contract::{Diagnostic, Severity};
 
 /// The keys, certificates and other items that this run has generated, by subject ID.
 pub(super) type NewItems = BTreeMap<String, BTreeMap<ItemKey, KeptItem>>;
@@ -49,7 +49,7 @@ pub(super) fn unused_secret_options<'a>(
     resolved: &Resolved,
     subjects: &[Subject],
     vaults: impl Iterator<Item = &'a Vault>,
-) -> Vec<(String, Diagnostic)> {
+) -> Vec<(String, Note)> {
     let mut created = BTreeMap::<String, BTreeSet<&str>>::new();
     for vault in vaults {
         for (role, instance, _) in vault.items.keys() {
@@ -102,12 +102,9 @@ pub(super) fn unused_secret_options<'a>(
             let message = format!(
                 "`{option}`{owner} has no effect: it applies only to new keys, and this run generates none; existing keys keep their original value"
             );
-            let note = Diagnostic {
-                severity: Severity::Warning,
-                code: "unread".to_owned(),
+            let note = Note {
                 path: format!("/{option}"),
-                message,
-                hint: Some("remove the option".to_owned()),
+                ..Note::warning("unread", message).hint("remove the option")
             };
             notes.push((service.plugin.name().to_owned(), note));
         }

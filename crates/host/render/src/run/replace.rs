@@ -119,7 +119,7 @@ impl Run<'_> {
         let refuse = |item: &ItemAddress, why: &str| PluginError::Refused {
             plugin: service.plugin.name().to_owned(),
             what: format!("a new `{}` for {}", item.name, subject.id),
-            why: why.to_owned(),
+            why: why.to_owned().into(),
         };
         let bytes_of = |item: &ItemAddress| self.run_state.item(item)?.bytes;
         let is_secret = |item: &ItemAddress| {

@@ -1,5 +1,6 @@
 //! Finds passwords in the URLs of options that are not secret. Such options are stored in `ConfigMaps`.
 
+use chain_diagnostic::text;
 use serde_json::Value;
 
 use super::Known;
@@ -7,8 +8,9 @@ use crate::options::is_secret;
 use crate::resolve::{Resolved, ResolvedService};
 use crate::user_text::strings;
 use chain_model::spec::redact::has_url_password;
+use chain_runtime::Note;
 use chain_runtime::PluginError;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::contract::Severity;
 
 /// Returns a warning for each non-secret option that contains a URL with a password. Each warning is paired with the name of its plugin.
 ///
@@ -17,7 +19,7 @@ use chain_runtime::contract::{Diagnostic, Severity};
 pub(super) fn check(
     resolved: &Resolved,
     known: &Known,
-) -> Result<Vec<(String, Diagnostic)>, PluginError> {
+) -> Result<Vec<(String, Note)>, PluginError> {
     let is_new = known.head.as_ref().is_none_or(|head| head.revision == 0);
     let options = resolved.all().chain(resolved.overrides.values());
     let options = options.flat_map(|service| {
@@ -32,18 +34,15 @@ pub(super) fn check(
             continue;
         }
         let plugin = service.plugin.name().to_owned();
-        let mut diagnostic = Diagnostic {
-            severity: Severity::Warning,
-            code: "url-password".to_owned(),
-            path: String::new(),
-            message: format!(
+        let mut diagnostic = Note::warning(
+            "url-password",
+            format!(
                 "`{name}` contains a password, but its value is stored in a ConfigMap, not in a Secret"
             ),
-            hint: None,
-        };
+        );
         if is_new && let Some(option) = password_option(service, name) {
             diagnostic.severity = Severity::Error;
-            diagnostic.hint = Some(format!(
+            diagnostic.hints.push(text!(
                 "remove the password from the URL, and set `{option}File` or `{option}Env`"
             ));
             return Err(PluginError::Diagnosed {

@@ -12,14 +12,13 @@ use std::path::{Path, PathBuf};
 
 use cap_std::fs::Dir;
 use chain_plugin_sdk::descriptor::Descriptor;
-use chain_process::text::HINT;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::nearest;
 use super::component::Plugin;
 use super::contract_version::ContractVersion;
+use chain_diagnostic::{Diagnose, suggest};
 use chain_process::own_folder::{self, open_or_create, replace};
-use chain_process::suggestion::suggest;
 
 pub use kept::KeptBuilds;
 
@@ -64,11 +63,12 @@ impl InstalledPlugin {
 }
 
 /// An error while reading or changing the installed plugins.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum InstalledError {
     /// The user has no home directory.
-    #[error("cannot determine the directory for installed plugins{HINT}set HOME or XDG_DATA_HOME")]
+    #[error("cannot determine the directory for installed plugins")]
+    #[hint("set HOME or XDG_DATA_HOME")]
     NoFolder,
     /// The folder or one of its files is inaccessible.
     #[error("cannot access the installed plugins at {path}")]
@@ -78,16 +78,12 @@ pub enum InstalledError {
         source: io::Error,
     },
     /// The index is missing or malformed.
-    #[error(
-        "the list of installed plugins ({path}) is corrupt: {why}{HINT}to rebuild the list, run: {}",
-        suggest!("plugin", "list", "--rebuild")
-    )]
+    #[error("the list of installed plugins ({path}) is corrupt: {why}")]
+    #[hint("to rebuild the list, run: {}", suggest!("plugin", "list", "--rebuild"))]
     Damaged { path: PathBuf, why: String },
     /// The index has a newer format.
-    #[error(
-        "the list of installed plugins ({path}) was written by a newer kubectl-chain; this is version {}{HINT}upgrade kubectl-chain",
-        env!("CARGO_PKG_VERSION")
-    )]
+    #[error("the list of installed plugins ({path}) was written by a newer kubectl-chain; this is version {}", env!("CARGO_PKG_VERSION"))]
+    #[hint("upgrade kubectl-chain")]
     Later { path: PathBuf },
     /// No installed plugin has this name.
     #[error("plugin `{name}` is not installed{}", suggestion.as_ref().map(|near| format!("; did you mean `{near}`?")).unwrap_or_default())]

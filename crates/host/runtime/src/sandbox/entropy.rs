@@ -1,6 +1,6 @@
 //! Provides random bytes to plugins, with a separate stream for each plugin and subject.
 
-use chain_process::text::HINT;
+use chain_diagnostic::Diagnose;
 use sha2::{Digest, Sha256};
 
 /// The maximum number of bytes per request. The next request continues the stream.
@@ -15,17 +15,19 @@ pub struct Entropy {
 }
 
 /// Why a request for random bytes was refused. The call then fails, because a plugin that continued would generate predictable keys.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, Diagnose)]
 pub enum EntropyRefusal {
     /// The request was made outside `provision`.
-    #[error(
-        "it requested {0} random bytes, but randomness is only available in `provision`{HINT}this is a bug in the \
+    #[error("it requested {0} random bytes, but randomness is only available in `provision`")]
+    #[hint(
+        "this is a bug in the \
          plugin: generate random values in `provision` and keep them; in an operation, use the `seed` of the request"
     )]
     Phase(u32),
     /// The request exceeds the size limit.
-    #[error(
-        "it requested {0} random bytes in one call, but the limit is {MAX_REQUEST}{HINT}this is a bug in the plugin: \
+    #[error("it requested {0} random bytes in one call, but the limit is {MAX_REQUEST}")]
+    #[hint(
+        "this is a bug in the plugin: \
          split the request into several calls, which each return different bytes"
     )]
     Length(u32),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chain_process::text::compose;
+use chain_diagnostic::{Diagnostic, diagnostic};
 use wasmtime::{Store, Trap};
 
 use super::{EntropyRefusal, StoreData};
@@ -30,7 +30,7 @@ pub(super) fn failed(
     // Check whether the cause is already known: a bug in the plugin, the memory limit or a timeout. If so, the error omits wasmtime's
     // backtrace, which would add no information.
     let is_explained = mistake.is_some() || data.limits.exceeded || timed_out;
-    let why = mistake.unwrap_or_else(|| explanation(data, time, &source));
+    let why = mistake.unwrap_or_else(|| explanation(data, time, &source).into());
     let source = if is_explained {
         wasmtime::Error::msg(why.clone())
     } else {
@@ -45,13 +45,13 @@ pub(super) fn failed(
 }
 
 /// Returns a message for the plugin's author if the cause is a panic or a refused entropy request.
-fn mistake(data: &StoreData, source: &wasmtime::Error) -> Option<String> {
+fn mistake(data: &StoreData, source: &wasmtime::Error) -> Option<Diagnostic> {
     if let Some(refusal) = source.downcast_ref::<EntropyRefusal>() {
-        return Some(compose!("{refusal}"));
+        return Some(diagnostic!("{refusal}"));
     }
     match (source.downcast_ref::<Trap>(), &data.panic) {
         (Some(Trap::UnreachableCodeReached), Some(panic)) if !data.limits.exceeded => {
-            Some(format!("it {panic}"))
+            Some(diagnostic!("it {panic}"))
         }
         _ => None,
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::Path;
 
+use chain_diagnostic::diagnostic;
 use chain_plugin_toolchain::template::MAX_BUNDLE_BYTES;
-use chain_process::text::{HINT, compose};
 
 use super::invalid;
 use crate::error::PluginError;
@@ -24,10 +24,11 @@ fn cannot_read(path: &Path) -> impl FnOnce(std::io::Error) -> PluginError + use<
 }
 
 pub fn too_large(path: &Path) -> PluginError {
-    let message = compose!(
-        "a template plugin can contain at most {} MiB{HINT}put large files in the image, or in an option with `format: folder`",
+    let message = diagnostic!(
+        "a template plugin can contain at most {} MiB",
         MAX_BUNDLE_BYTES >> 20
-    );
+    )
+    .hint("put large files in the image, or in an option with `format: folder`");
     invalid(path, message)
 }
 
@@ -98,7 +99,7 @@ pub(crate) fn read_templates(root: &Path) -> Result<Templates, PluginError> {
         if name.starts_with("templates/") && !is_yaml {
             return Err(invalid(
                 &path,
-                compose!("expected a .yaml file{HINT}put other templates in files/"),
+                diagnostic!("expected a .yaml file").hint("put other templates in files/"),
             ));
         }
         let text = read_text(&path)?;

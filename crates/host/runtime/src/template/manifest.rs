@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use chain_diagnostic::{diagnostic, text};
 use chain_plugin_sdk::descriptor::{
     Budget, Descriptor, Image, Need, Phase, Port, SecretRequest, Volume,
 };
 use chain_plugin_sdk::quorum::Rule;
-use chain_process::text::{HINT, compose};
 use plugin_yaml::json_pointer::escape;
 use plugin_yaml::{DeserializeError, Fault, Kind, Node};
 use serde::Deserialize;
@@ -36,7 +36,7 @@ pub struct Manifest {
 /// An error in `plugin.yaml`.
 pub struct ManifestError {
     pub line: usize,
-    pub message: String,
+    pub message: chain_diagnostic::Diagnostic,
 }
 
 #[derive(Default, Deserialize)]
@@ -113,8 +113,8 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
     let root = Node::parse(text).map_err(|error| ManifestError {
         line: error.mark.line,
         message: match error.fault {
-            Fault::Key => "a value that starts with `{{` must be quoted".to_owned(),
-            fault => fault.to_string(),
+            Fault::Key => "a value that starts with `{{` must be quoted".into(),
+            fault => fault.to_string().into(),
         },
     })?;
     let mut fields: Fields = root.read().map_err(|error| invalid(&error, ""))?;
@@ -236,8 +236,8 @@ pub(super) fn invalid(error: &DeserializeError, prefix: &str) -> ManifestError {
     ManifestError {
         line: error.mark.line,
         message: match &error.near {
-            Some(near) => compose!("{prefix}{error}{HINT}did you mean `{near}`?"),
-            None => format!("{prefix}{error}"),
+            Some(near) => diagnostic!("{prefix}{error}").hint(text!("did you mean `{near}`?")),
+            None => diagnostic!("{prefix}{error}"),
         },
     }
 }
@@ -265,7 +265,7 @@ pub(super) fn error_at(root: &Node, field: &str, key: &str, message: &str) -> Ma
     let mark = root.find(&format!("/{field}/{}", escape(key)));
     ManifestError {
         line: mark.unwrap_or(root.mark).line,
-        message: format!("{field}.{key:.80}: {message}"),
+        message: diagnostic!("{field}.{key:.80}: {message}"),
     }
 }
 
@@ -278,7 +278,10 @@ fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(
     ] {
         if value.is_empty() {
             let (line, message) = (root.mark.line, format!("`{field}` is missing"));
-            return Err(ManifestError { line, message });
+            return Err(ManifestError {
+                line,
+                message: message.into(),
+            });
         }
     }
     let is_stack = fields.role == stack::ROLE;
@@ -306,7 +309,7 @@ fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(
         if is_wrong {
             return Err(ManifestError {
                 line: root.find(&format!("/{field}")).unwrap_or(root.mark).line,
-                message: format!("{field}: {message}"),
+                message: diagnostic!("{field}: {message}"),
             });
         }
     }
@@ -322,7 +325,7 @@ fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(
             let (key, known) = (&entry.key, known.join(", "));
             return Err(ManifestError {
                 line: entry.mark.line,
-                message: format!("{field}: unknown field `{key:.80}`; valid fields: {known}"),
+                message: diagnostic!("{field}: unknown field `{key:.80}`; valid fields: {known}"),
             });
         }
     }

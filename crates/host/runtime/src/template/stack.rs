@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_diagnostic::diagnostic;
 use chain_plugin_sdk::descriptor::{Descriptor, Operation, Phase, Release, Rollout};
 use chain_plugin_sdk::quorum::Rule;
 use plugin_yaml::Node;
@@ -64,7 +65,7 @@ impl Declared<'_> {
         if min == 0 || default < min || default > max.unwrap_or(u64::MAX).min(MAX_NODES as u64) {
             return Err(ManifestError {
                 line: root.find("/nodes").unwrap_or(root.mark).line,
-                message: format!(
+                message: diagnostic!(
                     "nodes: expected 1 <= min <= default <= max, and a default of at most {MAX_NODES}"
                 ),
             });
@@ -74,7 +75,9 @@ impl Declared<'_> {
         {
             return Err(ManifestError {
                 line: root.find("/quorum").unwrap_or(root.mark).line,
-                message: format!("quorum: a number must be from 1 to `nodes.min`, which is {min}"),
+                message: diagnostic!(
+                    "quorum: a number must be from 1 to `nodes.min`, which is {min}"
+                ),
             });
         }
         let (requests, used) = self

@@ -17,7 +17,7 @@ pub mod section;
 pub mod template;
 pub mod warm;
 
-use chain_process::text::HINT;
+use chain_diagnostic::Diagnose;
 
 /// The text of the contract (`wit/contract.wit`).
 pub const CONTRACT: &str = include_str!("../../../../../wit/contract.wit");
@@ -26,7 +26,7 @@ pub const CONTRACT: &str = include_str!("../../../../../wit/contract.wit");
 pub const CONTRACT_VERSION: (u16, u16, u16) = (1, 0, 0);
 
 /// Why a plugin could not be built.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum BuildError {
     /// A file could not be read or written.
@@ -44,13 +44,13 @@ pub enum BuildError {
         source: cargo_metadata::Error,
     },
     /// The crate has no library that can become a plugin.
-    #[error(
-        "{path} has no library of crate-type cdylib{HINT}add `[lib] crate-type = [\"cdylib\", \"rlib\"]`"
-    )]
+    #[error("{path} has no library of crate-type cdylib")]
+    #[hint("add `[lib] crate-type = [\"cdylib\", \"rlib\"]`")]
     NoLibrary { path: std::path::PathBuf },
     /// No Rust compiler for WebAssembly is installed.
-    #[error(
-        "no Rust compiler found for wasm32-unknown-unknown{HINT}run `rustup target add wasm32-unknown-unknown`, or \
+    #[error("no Rust compiler found for wasm32-unknown-unknown")]
+    #[hint(
+        "run `rustup target add wasm32-unknown-unknown`, or \
          on Debian `apt-get install rustc-web cargo-web rust-web-src lld`"
     )]
     NoTarget,
@@ -63,8 +63,9 @@ pub enum BuildError {
         status: String,
     },
     /// The module exports none of the contract's functions. In Rust, this means that `export_plugin!` is missing.
-    #[error(
-        "{what} does not export a plugin{HINT}add `chain_plugin_sdk::export_plugin!(MyPlugin);` to src/lib.rs, where \
+    #[error("{what} does not export a plugin")]
+    #[hint(
+        "add `chain_plugin_sdk::export_plugin!(MyPlugin);` to src/lib.rs, where \
          `MyPlugin` is the type that implements `Plugin`"
     )]
     NoPlugin {
@@ -72,8 +73,9 @@ pub enum BuildError {
         what: String,
     },
     /// The component imports something that the host does not provide, such as a file system or a clock.
-    #[error(
-        "{what} imports {import}, which the host does not provide{HINT}build the plugin without WASI; with \
+    #[error("{what} imports {import}, which the host does not provide")]
+    #[hint(
+        "build the plugin without WASI; with \
          ComponentizeJS, use `disableFeatures`"
     )]
     ForeignImport { what: String, import: String },

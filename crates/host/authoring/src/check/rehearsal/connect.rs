@@ -3,7 +3,7 @@
 
 use chain_plugin_sdk::connect::{Arguments, Location};
 
-use super::{all_permissions, message_and_hint, report_with_hint};
+use super::{all_permissions, report_with_hint};
 use crate::check::{Check, CheckedPlugin};
 use chain_model::state::memory::MemoryStore;
 use chain_render::Resolved;
@@ -63,7 +63,7 @@ pub async fn check(
                 continue;
             }
             Ok(_) => "the endpoints changed between calls".to_owned(),
-            Err(error) => message_and_hint(&error).0,
+            Err(error) => error.to_string().replace('\n', "; "),
         };
         report_with_hint(
             subject,

@@ -20,7 +20,7 @@ use chain_runtime::{PluginError, Runtime};
 use serde_json::json;
 
 use self::nodes::{Behavior, SimulatedNodes};
-use super::{RehearsalError, all_permissions, message_and_hint};
+use super::{RehearsalError, all_permissions};
 use crate::check::{Check, CheckedPlugin};
 
 /// The hooks that the host calls without access to a cluster. These hooks must succeed even if no node responds.
@@ -93,7 +93,7 @@ pub async fn check(
                     check.warn(&path, message, Some(&hint));
                     break;
                 }
-                Err(error) => Some(message_and_hint(&error).0),
+                Err(error) => Some(error.to_string().replace('\n', "; ")),
             };
             if let Some(problem) = problem {
                 let message = format!("hook `{hook}`, when {behavior}: {problem}");

@@ -109,11 +109,12 @@ pub fn check(
         .map(|(name, bytes)| ((*name).clone(), bytes.as_slice()));
     let line_scanner = Scanner::new(begun);
     for (plugin, note) in &outcome.notes {
-        let line = format!(
-            "{} {}",
-            note.message,
-            note.hint.as_deref().unwrap_or_default()
-        );
+        let line = note
+            .hints
+            .iter()
+            .fold(note.message.to_string(), |line, hint| {
+                format!("{line} {hint}")
+            });
         let leak = scanner
             .in_bytes(line.as_bytes())
             .or_else(|| line_scanner.in_bytes(&one_line(line.as_bytes(), usize::MAX)));

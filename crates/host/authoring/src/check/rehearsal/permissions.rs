@@ -14,8 +14,8 @@ use chain_render::connect::variables;
 use chain_render::manifest::{FILE_PERMISSION, Problem};
 use chain_render::run::CallOrder;
 use chain_render::{Resolved, undeclared};
+use chain_runtime::Note;
 use chain_runtime::Runtime;
-use chain_runtime::contract::Diagnostic;
 
 const HINT: &str = "remove the permission if it is unused; if only an option or a rare operation needs it, ignore this warning, \
  or pass -f FILE to rehearse with that option";
@@ -52,7 +52,7 @@ pub async fn used(
 /// warning if the plugin does not request the permission. Returns the permissions that the actions need.
 pub(crate) fn check_effects(
     subject: &CheckedPlugin<'_>,
-    notes: Vec<(String, Diagnostic)>,
+    notes: Vec<(String, Note)>,
     check: &mut Check,
 ) -> BTreeSet<String> {
     let (descriptor, variables) = (subject.descriptor(), variables::of_template(subject.plugin));
@@ -67,7 +67,7 @@ pub(crate) fn check_effects(
             && check
                 .findings
                 .iter()
-                .all(|finding| finding.message != note.message)
+                .all(|finding| finding.message != note.message.to_string())
         {
             let hint = if note.path.starts_with("image:") {
                 "declare the image under `images`, so that users can see and replace it".to_owned()

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use chain_diagnostic::Diagnostic;
 use chain_render::Resolved;
 use chain_render::run::{CallOrder, Known, Outcome, run};
 use chain_runtime::Runtime;
@@ -75,7 +76,11 @@ pub fn check(
         } else {
             FindingSeverity::Fault
         };
-        check.find(severity, String::new(), message.to_owned(), Some(&hint));
+        check.find(
+            severity,
+            String::new(),
+            Diagnostic::from(message).hint(hint),
+        );
     }
 
     let inputs = run_inputs(resolved, SEED + 1, CREATED_MS, 1, CallOrder::BySubject);
@@ -108,7 +113,11 @@ pub fn check(
             "the fact `{fact}` is the same in a chain with different keys, so it matches no node"
         );
         let hint = "derive it from a key, or from the facts of the role that has the key";
-        check.find(severity, String::new(), message, Some(hint));
+        check.find(
+            severity,
+            String::new(),
+            Diagnostic::from(message).hint(hint),
+        );
     }
     Ok(())
 }

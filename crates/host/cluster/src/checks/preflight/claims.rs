@@ -158,7 +158,7 @@ mod tests {
                 (
                     finding.severity,
                     finding.claim.as_deref(),
-                    finding.message.as_str(),
+                    finding.message.to_string().as_str(),
                 )
             })
             .collect();

@@ -152,13 +152,10 @@ fn duplicates(fixed: &[FixedNodePort]) -> Vec<Finding> {
         };
         if other.place != one.place || other.protocol == one.protocol {
             let FixedNodePort { what, path, .. } = one;
-            findings.push(Code::ValueTaken.error(
-                format!(
-                    "{what}: {path} is {}/{}, which {} also uses",
-                    one.port, one.protocol, other.what
-                ),
-                None,
-            ));
+            findings.push(Code::ValueTaken.error(format!(
+                "{what}: {path} is {}/{}, which {} also uses",
+                one.port, one.protocol, other.what
+            )));
         }
     }
     findings
@@ -337,12 +334,13 @@ mod tests {
         assert!(
             told(&[], PortAnswer::Taken(30_004))
                 .unwrap()
+                .to_string()
                 .contains("30004/TCP is taken")
         );
         let outside = "service/b: .spec.ports[0].nodePort is 35009, outside the cluster's node port range 30000-32767";
         assert_eq!(
             told(&[], PortAnswer::Range(30_000..=32_767)).unwrap(),
-            outside
+            outside.into()
         );
     }
 }

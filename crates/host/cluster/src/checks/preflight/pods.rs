@@ -80,7 +80,7 @@ fn refusal_finding(
     );
     // Treat a rejection by an admission webhook as a warning. The dry-run pod has no owner, and the webhook might reject only such pods.
     if says("denied the request") || says("denied request") || !is_refusal(error) {
-        return Some(Code::Admission.warning(message, None));
+        return Some(Code::Admission.warning(message));
     }
     let hint = if says("violates PodSecurity") {
         pod_security::HINT
@@ -93,9 +93,9 @@ fn refusal_finding(
         "change the resources in the chain file (services: {ROLE: {resources: {requests: …, limits: …}}}), or ask an \
          administrator to change the namespace's LimitRange"
     } else {
-        return Some(Code::Admission.error(message, None));
+        return Some(Code::Admission.error(message));
     };
-    Some(Code::Admission.error(message, hint.to_owned()))
+    Some(Code::Admission.error(message).hint(hint))
 }
 
 /// Returns whether the API server rejected the pod. After any other error, the pod was not checked.
@@ -125,7 +125,7 @@ mod tests {
             sample.result.as_ref().unwrap_err(),
             &BTreeSet::new(),
         )?;
-        Some((finding.severity, finding.message))
+        Some((finding.severity, finding.message.to_string()))
     }
 
     #[test]

@@ -8,8 +8,8 @@ use crate::error::ClusterError;
 use crate::object_api::ApiKind;
 use crate::rights::{Right, Rights, role_yaml};
 use crate::routes;
+use chain_diagnostic::text;
 use chain_model::finding::Code;
-use chain_process::text::{LINE, compose};
 
 /// Returns the permissions needed to apply `checks.kinds` in a namespace.
 pub fn needed_rights(checks: &ClaimChecks<'_>) -> BTreeSet<Right> {
@@ -73,7 +73,7 @@ pub(super) async fn check_rights(
     }
     let findings = groups.into_iter().map(|(_, mut finding, others)| {
         if !others.is_empty() {
-            finding.message = format!(
+            finding.message = text!(
                 "{}; you need the same Role in {}",
                 finding.message,
                 others.join(", ")
@@ -99,8 +99,8 @@ fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) ->
         .chain(checks.plugin_rights)
         .cloned()
         .chain(tries);
-    let hint = compose!(
-        "ask an administrator for this Role and a RoleBinding to it:{LINE}{}",
+    let hint = text!(
+        "ask an administrator for this Role and a RoleBinding to it:\n{}",
         role_yaml("kubectl-chain", namespace, wanted)
     );
     if missing.is_empty() {
@@ -108,19 +108,20 @@ fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) ->
             "missing permissions in namespace {namespace:?}: {}; plugins need them to reach pods, so plugin operations may fail",
             join_rights(&out_of_reach)
         );
-        return Some(Code::Permissions.warning(message, hint));
+        return Some(Code::Permissions.warning(message).hint(hint));
     }
     let message = format!(
         "missing permissions in namespace {namespace:?}: {}",
         join_rights(&missing)
     );
     Some(if rights.incomplete {
-        Code::Permissions.warning(
-            format!("possibly {message} (the API server cannot list all permissions)"),
-            hint,
-        )
+        Code::Permissions
+            .warning(format!(
+                "possibly {message} (the API server cannot list all permissions)"
+            ))
+            .hint(hint)
     } else {
-        Code::Permissions.error(message, hint)
+        Code::Permissions.error(message).hint(hint)
     })
 }
 
@@ -176,8 +177,14 @@ mod tests {
         );
         let found = rights_finding(&rights("pods/eviction"), &checks, "n").unwrap();
         assert_eq!(found.severity, Severity::Warning);
-        assert!(found.message.contains("create pods/portforward"), "{found}");
-        let role = found.hint.unwrap();
+        assert!(
+            found
+                .message
+                .to_string()
+                .contains("create pods/portforward"),
+            "{found}"
+        );
+        let role = found.hints[0].to_string();
         assert!(
             role.contains("pods/portforward") && role.contains("configmaps"),
             "{role}"

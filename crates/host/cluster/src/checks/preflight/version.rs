@@ -19,19 +19,15 @@ pub(super) fn check_version(version: &Value) -> Option<Finding> {
         digits.parse().ok()
     };
     let (Some(major), Some(minor)) = (number("major"), number("minor")) else {
-        return Some(Code::Platform.warning(
-            "the API server does not report its version".to_owned(),
-            None,
-        ));
+        return Some(
+            Code::Platform.warning("the API server does not report its version".to_owned()),
+        );
     };
     ((major, minor) < MINIMUM_KUBERNETES).then(|| {
-        Code::Platform.error(
-            format!(
-                "the cluster runs Kubernetes {major}.{minor}, but {}.{} or later is required",
-                MINIMUM_KUBERNETES.0, MINIMUM_KUBERNETES.1
-            ),
-            None,
-        )
+        Code::Platform.error(format!(
+            "the cluster runs Kubernetes {major}.{minor}, but {}.{} or later is required",
+            MINIMUM_KUBERNETES.0, MINIMUM_KUBERNETES.1
+        ))
     })
 }
 

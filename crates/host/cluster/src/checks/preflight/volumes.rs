@@ -124,7 +124,7 @@ impl ImmutableChange {
                 format!("use --storage-size {was} or a larger size"),
             ),
         };
-        Code::Storage.error(message, hint)
+        Code::Storage.error(message).hint(hint)
     }
 }
 
@@ -147,7 +147,7 @@ mod tests {
             let claims: Vec<String> = claims.iter().map(ToString::to_string).collect();
             let change = ImmutableChange::between(&live, wanted)?;
             let finding = change.finding(&claims);
-            Some(format!("{}; {}", finding.message, finding.hint.unwrap()))
+            Some(format!("{}; {}", finding.message, finding.hints[0]))
         };
         let class = finding(&claim(Some("fast"), "ReadWriteOnce", "10Gi"), &["a", "b"]).unwrap();
         assert!(

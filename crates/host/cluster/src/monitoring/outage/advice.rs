@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_model::finding::{Code, Finding};
 use chain_model::object::{list, text};
 use chain_model::state::labels::NODE;
-use chain_process::text::HINT;
 use serde_json::Value;
 
 use super::{HostState, Outage, host_of, repair_command};
@@ -93,7 +92,7 @@ impl Advice {
 
     /// Returns a single hint that covers all failed nodes. They are handled together, because one blockchain node may need the others in
     /// order to catch up.
-    fn hint(&self, outages: &[&Outage], chain: &str, home: &str) -> String {
+    fn hint(&self, outages: &[&Outage], chain: &str, home: &str) -> Vec<String> {
         let has_claims = |outage: &&Outage| !outage.unreachable_claims.is_empty();
         let (repairable, waiting): (Vec<&Outage>, Vec<&Outage>) = outages
             .iter()
@@ -132,7 +131,7 @@ impl Advice {
         if !waiting.is_empty() {
             hints.push("if a volume is lost for good, `repair` needs another node that has the ledger; without one, restore a backup".to_owned());
         }
-        HINT.join(hints)
+        hints
     }
 
     /// Returns one error for each failed Kubernetes node. Adds one more error for all pods that are waiting for their volumes.
@@ -170,7 +169,7 @@ impl Advice {
                     reasons::list(&claims)
                 );
             }
-            code.error(message, hint.clone())
+            code.error(message).hint(hint.clone())
         });
         findings.collect()
     }
@@ -223,7 +222,7 @@ mod tests {
             has_other_copy,
             is_repair: false,
         };
-        advice.hint(&[&outage], "demo", "ns")
+        advice.hint(&[&outage], "demo", "ns").join("\nhint: ")
     }
 
     #[test]

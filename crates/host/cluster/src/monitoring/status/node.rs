@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_diagnostic::Text;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -37,9 +38,13 @@ pub struct NodeStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// How to fix the problem, if a `kubectl chain` command can fix it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub hint: Option<String>,
-    /// The fix that the text in `hint` describes, as a structured value.
+    #[serde(
+        rename = "hint",
+        skip_serializing_if = "Vec::is_empty",
+        serialize_with = "chain_diagnostic::serialize_hints"
+    )]
+    pub hints: Vec<Text>,
+    /// The fix that the text in `hints` describes, as a structured value.
     #[serde(skip)]
     pub remedy: Remedy,
     /// Whether a pod with the latest template is ready.
@@ -235,7 +240,7 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
         status: status(pod, is_stopped, why.as_deref()),
         // Keep the "not ready" reason even if the pod is running. A ready pod with an old template does not count as ready.
         why,
-        hint: None,
+        hints: Vec::new(),
         remedy: Remedy::Manual,
         is_ready,
         is_stopped,

@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_diagnostic::with_causes;
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::ScheduleState;
 use super::namespace_objects::{NamespaceObjects, Presence};
 use super::{ChainStatus, NodeStatus};
-use crate::error::one_line;
 use crate::live::is_terminating;
 use crate::object_api::show_object;
 use crate::readiness;
@@ -72,7 +72,7 @@ impl RecordedChain<'_> {
             Some(Err(error)) => {
                 chain
                     .faults
-                    .push(Code::CheckFailed.error(one_line(error), error.hint()));
+                    .push(Code::CheckFailed.error(with_causes(error)));
                 None
             }
             Some(Ok(revision)) => {
@@ -96,7 +96,7 @@ impl RecordedChain<'_> {
                 let hint = vaults::restore_hint_in(std::slice::from_ref(&vault), Some(&head.chain));
                 chain
                     .faults
-                    .push(Code::KeysMissing.error(vault.to_string(), hint));
+                    .push(Code::KeysMissing.error(vault.to_string()).hint(hint));
             }
         }
         chain
@@ -134,7 +134,7 @@ impl RecordedChain<'_> {
                 continue;
             };
             let finding = self.error(Code::NodeNotReady, String::new(), lead, remedy);
-            (node.hint, node.remedy) = (finding.hint, finding.remedy);
+            (node.hints, node.remedy) = (finding.hints, finding.remedy);
         }
         if let (Some(revision), true) = (revision, now != ChangeState::UnderWay) {
             objects(chain, self, revision, &apply, &at);
@@ -164,7 +164,8 @@ impl RecordedChain<'_> {
     }
 
     fn error(&self, code: Code, message: String, lead: Option<String>, remedy: Remedy) -> Finding {
-        code.error(message, lead)
+        code.error(message)
+            .hint(lead)
             .resolved_by(remedy, &self.head.chain, self.home)
     }
 
@@ -313,7 +314,7 @@ impl RecordedChain<'_> {
             let lead = "an image cannot be pulled; to undo the change, run".to_owned();
             *fault = self.error(
                 Code::RevisionUnfinished,
-                fault.message.clone(),
+                fault.message.to_string(),
                 Some(lead),
                 Remedy::Rollback { revision: None },
             );
@@ -371,7 +372,7 @@ fn objects<'a>(
                 if id.kind == "Job" && super::job_ended(job, "Failed").is_some() =>
             {
                 let kubectl = |verb: &str| {
-                    chain_process::suggestion::Suggestion::kubectl([verb, &id.to_string()])
+                    chain_diagnostic::Suggestion::kubectl([verb, &id.to_string()])
                         .in_namespace(&id.namespace)
                         .to_string()
                 };
@@ -382,7 +383,7 @@ fn objects<'a>(
                 );
                 chain
                     .faults
-                    .push(Code::JobFailed.error(format!("{id} failed"), hint));
+                    .push(Code::JobFailed.error(format!("{id} failed")).hint(hint));
             }
             Presence::Present(_) | Presence::Unknown => {}
         }
@@ -492,7 +493,9 @@ impl ChainStatus {
         }
         let names: Vec<String> = ids.iter().map(|id| show_object(id)).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let finding = code.error(format!("{what}: {}", list(&names)), lead.map(str::to_owned));
+        let finding = code
+            .error(format!("{what}: {}", list(&names)))
+            .hint(lead.map(str::to_owned));
         self.faults
             .push(finding.resolved_by(remedy, &self.name, &self.namespace));
     }

@@ -351,7 +351,9 @@ fn a_volume_that_an_interrupted_run_has_not_created_is_not_lost() {
         let head = head(json!({"revision": 2, "applied": applied}));
         let faults = compared(&head, json!(false), &listed).faults;
         let lost = ["c-node0-data", "c-node1-data"].map(|name| {
-            let fault = faults.iter().find(|fault| fault.message.contains(name));
+            let fault = faults
+                .iter()
+                .find(|fault| fault.message.to_string().contains(name));
             fault.unwrap().code == chain_model::finding::Code::VolumeLost
         });
         assert_eq!(lost, expected, "applied revision {applied}");
@@ -369,7 +371,7 @@ fn a_lost_volume_belongs_to_the_node_in_its_own_namespace() {
         let faults = compared(&head, json!(false), &listed).faults;
         let lost = faults
             .iter()
-            .find(|fault| fault.message.contains("c-node0-data"));
+            .find(|fault| fault.message.to_string().contains("c-node0-data"));
         let repair = chain_model::finding::Remedy::Repair {
             node: "node0".to_owned(),
         };
@@ -428,11 +430,11 @@ fn who_should_run_and_does_not_is_missed() {
     assert_eq!(chain.faults.len(), 1, "{:?}", chain.faults);
     assert_eq!(
         chain.faults[0].message,
-        "missing: service/c, statefulset.apps/c-node2"
+        "missing: service/c, statefulset.apps/c-node2".into()
     );
     let hint = Some("kubectl chain apply c --force-conflicts -n default".to_owned());
-    assert_eq!(chain.faults[0].hint, hint);
-    assert_eq!(chain.nodes[1].hint, hint);
+    assert_eq!(chain_diagnostic::joined_hints(&chain.faults[0].hints), hint);
+    assert_eq!(chain_diagnostic::joined_hints(&chain.nodes[1].hints), hint);
     // A pod that outlives its workload has no controller to recreate it.
     let mut orphan = whole(&[("node0", 1), ("node1", 1), ("node2", 1)]);
     orphan.workloads.pop();
@@ -472,5 +474,8 @@ fn what_is_on_its_way_is_not_missing_and_what_was_interrupted_is_told() {
     let killed = compared(&head(lock(999)), json!(null), &nothing);
     assert_eq!(killed.activity, None);
     assert_eq!(killed.faults.len(), 1);
-    assert_eq!(killed.faults[0].message, "create by a@b was interrupted");
+    assert_eq!(
+        killed.faults[0].message,
+        "create by a@b was interrupted".into()
+    );
 }

@@ -1,7 +1,7 @@
 //! Detects container failures that make it pointless to wait until the timeout. An example is a container that fails to compile the user's
 //! code.
 
-use chain_process::text::LINE;
+use chain_diagnostic::{Text, indented, text};
 use serde_json::Value;
 
 use crate::labels::{annotation, meta};
@@ -26,19 +26,19 @@ pub struct FailedContainer {
     pub message: String,
 }
 
-impl std::fmt::Display for FailedContainer {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (container, namespace, pod) = (&self.container, &self.namespace, &self.pod);
-        let cause = &self.cause;
-        write!(
-            f,
-            "container {container} of pod {namespace}/{pod} failed ({cause})"
-        )?;
-        let mut lines = self.message.lines().filter(|line| !line.trim().is_empty());
-        if let Some(first) = lines.next() {
-            write!(f, ":{LINE}  {first}")?;
-        }
-        lines.try_for_each(|line| write!(f, "{LINE}  {line}"))
+impl FailedContainer {
+    /// Describes the failure, with the container's last output.
+    pub(crate) fn describe(&self) -> Text {
+        let Self {
+            namespace,
+            pod,
+            container,
+            cause,
+            message,
+        } = self;
+        let colon = if message.trim().is_empty() { "" } else { ":" };
+        let output = indented(message.lines().filter(|line| !line.trim().is_empty()));
+        text!("container {container} of pod {namespace}/{pod} failed ({cause}){colon}{output}")
     }
 }
 
@@ -120,13 +120,13 @@ mod tests {
     fn a_failure_shows_the_lines_of_the_termination_message() {
         let failed = find(&deployment(1), &[pod(1, "main,build", &backing_off())]);
         assert_eq!(
-            failed.unwrap().to_string(),
+            failed.unwrap().describe().to_string(),
             "container build of pod team/app-1-1 failed (exit code 1):\n  # app\n  main.c:3: syntax error"
         );
         let killed = json!({"terminated": {"exitCode": 137, "reason": "OOMKilled"}});
         let failed = find(&deployment(1), &[pod(1, "build", &killed)]);
         assert_eq!(
-            failed.unwrap().to_string(),
+            failed.unwrap().describe().to_string(),
             "container build of pod team/app-1-1 failed (OOMKilled)"
         );
     }

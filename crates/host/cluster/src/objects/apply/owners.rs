@@ -17,8 +17,8 @@ use crate::live::is_of_chain;
 use crate::object_api::{ApiKind, show_object};
 use crate::request::ListQuery;
 use crate::{home_of, state::head_object, state::home_reference_object};
+use chain_diagnostic::{Diagnose, suggest};
 use chain_model::state::{Head, Phase};
-use chain_process::suggestion::suggest;
 
 /// The owner of an object, according to its labels.
 #[derive(Debug, Clone)]
@@ -145,7 +145,7 @@ async fn describe_owner(
         Err(error) => Owner::Chain {
             description: format!("whose state is stored in {}", reference.home),
             remedy: matches!(error, ClusterError::HomeMissing { .. })
-                .then(|| error.hint())
+                .then(|| Some(error.diagnose().hints.first()?.to_string()))
                 .flatten(),
         },
     }

@@ -1,9 +1,9 @@
 //! Checks that another tool's workload can be safely replaced by a workload of the chain. The old workload's data must survive, and its
 //! Services must reach the new pod.
 
+use chain_diagnostic::Suggestion;
 use chain_model::object::{get, list, set, text};
 use chain_model::state::ObjectId;
-use chain_process::suggestion::Suggestion;
 use serde_json::{Value, json};
 
 use super::Predecessor;

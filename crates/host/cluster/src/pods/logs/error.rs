@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use crate::error::ClientError;
-use chain_process::suggestion::suggest;
+use chain_diagnostic::{Diagnose, suggest};
 
 /// An error while finding or reading a log.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum LogError {
     /// The pod does not exist.

@@ -12,8 +12,8 @@ use super::LogTarget;
 use super::listed::{Container, Listed, Metadata, list};
 use crate::error::ClientError;
 use crate::state::heads::OtherNamespaces;
+use chain_diagnostic::{Diagnose, suggest};
 use chain_model::state::labels;
-use chain_process::suggestion::suggest;
 
 /// The kubectl annotation that names a pod's default container.
 pub(crate) const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
@@ -42,7 +42,7 @@ pub struct NodePod {
 }
 
 /// An error while looking up nodes or containers.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum FindError {
     /// The namespace has no chain.

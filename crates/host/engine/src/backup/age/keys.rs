@@ -14,8 +14,8 @@ use age::{Callbacks, DecryptError, encrypted, pq, x25519};
 use age_core::format::{FileKey, Stanza};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use chain_diagnostic::Diagnose;
 use chain_model::spec::schedule::{PUBLISHED_HINT, PUBLISHED_REASON, PUBLISHED_RECIPIENT};
-use chain_process::text::HINT;
 use ring::agreement::{EphemeralPrivateKey, UnparsedPublicKey, X25519, agree_ephemeral};
 use sha2::{Digest as _, Sha256};
 
@@ -32,21 +32,25 @@ const PUBLIC_KEY_HINT: &str =
     "a public key starts with age1 (from age-keygen or a plugin), ssh-ed25519 or ssh-rsa";
 
 /// Why a key cannot be used. No message quotes a private key or the content of a file.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Diagnose)]
 pub enum KeyError {
     /// An argument is not a public key.
-    #[error("`{0}` is not an age public key{HINT}{PUBLIC_KEY_HINT}")]
+    #[error("`{0}` is not an age public key")]
+    #[hint(PUBLIC_KEY_HINT)]
     Recipient(String),
     /// A line of a file is not a public key.
-    #[error("line {0} is not an age public key{HINT}{PUBLIC_KEY_HINT}")]
+    #[error("line {0} is not an age public key")]
+    #[hint(PUBLIC_KEY_HINT)]
     RecipientLine(usize),
     /// A private key was given instead of a public key.
-    #[error(
-        "expected a public key, but got a private key{HINT}use the .pub file of an SSH key; to print the public key of an age key, run: age-keygen -y FILE"
+    #[error("expected a public key, but got a private key")]
+    #[hint(
+        "use the .pub file of an SSH key; to print the public key of an age key, run: age-keygen -y FILE"
     )]
     Private,
     /// The private key of this public key is no secret.
-    #[error("{PUBLISHED_REASON}{HINT}{PUBLISHED_HINT}")]
+    #[error("{PUBLISHED_REASON}")]
+    #[hint(PUBLISHED_HINT)]
     Published,
     /// A line of a file is not a private key.
     #[error(
@@ -60,9 +64,8 @@ pub enum KeyError {
     #[error("unsupported SSH key: use an Ed25519 key, or an RSA key with 2048 to 8192 bits")]
     SshType,
     /// An SSH private key is damaged, or has a format or cipher that age does not support.
-    #[error(
-        "invalid or unsupported SSH private key{HINT}to convert a key to the OpenSSH format, run: ssh-keygen -p -f FILE"
-    )]
+    #[error("invalid or unsupported SSH private key")]
+    #[hint("to convert a key to the OpenSSH format, run: ssh-keygen -p -f FILE")]
     SshFormat,
     /// The program for a plugin key is not installed.
     #[error("this key needs the program age-plugin-{0}, which is not in PATH")]

@@ -3,18 +3,19 @@
 
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::checkpoint::{Checkpoint, RENEW_EVERY};
 use chain_cluster::copy::CopyError;
 use chain_cluster::labels::meta;
 use chain_cluster::scheduling::condition;
 use chain_cluster::volume_pod;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
 use futures::future::join_all;
 
 use super::copying::{Copier, Position};
+use crate::Progress;
 use crate::backup::volumes::NodeVolumes;
 use crate::operate::OperationEvent;
-use crate::{Error, Progress, Result};
 
 /// The timeout for deleting a checkpoint after an error. If the timeout expires, the pod deletes the checkpoint later.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,12 +38,13 @@ pub(super) fn report_stop(
     hint: Option<String>,
     progress: &Progress,
 ) {
-    progress.emit(OperationEvent::HealthWarning(Diagnostic {
-        severity: Severity::Warning,
-        code: "backup".to_owned(),
+    progress.emit(OperationEvent::HealthWarning(Note {
         path: node.id.clone(),
-        message: format!("{} stays stopped for its whole copy: {reason}", node.name),
-        hint,
+        ..Note::warning(
+            "backup",
+            format!("{} stays stopped for its whole copy: {reason}", node.name),
+        )
+        .hint(hint)
     }));
 }
 
@@ -143,7 +145,7 @@ impl Copier<'_> {
                     .await
             });
             Box::pin(saving).await.inspect_err(|error| {
-                if matches!(error, Error::Copy(CopyError::Failed { .. })) {
+                if matches!(error.downcast_ref(), Some(CopyError::Failed { .. })) {
                     self.without_checkpoint.borrow_mut().insert(node.id.clone());
                 }
             })?;

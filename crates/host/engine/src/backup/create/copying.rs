@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
+use anyhow::{Context as _, Result};
 use chain_cluster::exec::ExecRequest;
 use chain_cluster::volume_pod;
 use chain_cluster::volume_stream::{VolumeDownload, measure};
@@ -20,7 +21,7 @@ use crate::backup::storage::Target;
 use crate::backup::volumes::{NodeVolumes, is_killed};
 use crate::backup::{ArchiveWriter, BackupError, BackupEvent, SavedVolume, part};
 use crate::stored::ChainContext;
-use crate::{ErrorContext as _, Interrupt, Progress, Result};
+use crate::{Interrupt, Progress};
 
 /// The delays, in seconds, between attempts to copy a node. The copy is retried if the temporary pod or its `tar` process was killed.
 const RETRY_DELAYS: [u64; 3] = [1, 5, 20];
@@ -220,7 +221,7 @@ impl Copier<'_> {
                 .archive
                 .borrow_mut()
                 .add_part(&volume.folder, number, packed);
-            added.context(&not_written)
+            added.with_context(|| not_written.clone())
         };
         let mut data = download.read(part::SIZE).await?;
         while data.len() == part::SIZE {

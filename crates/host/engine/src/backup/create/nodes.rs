@@ -1,5 +1,6 @@
 //! Chooses how the volumes of each node are copied.
 
+use anyhow::Result;
 use chain_cluster::snapshots;
 
 use super::{Request, VolumeMethod};
@@ -8,7 +9,7 @@ use crate::backup::{BackupError, UnsavedVolume};
 use crate::guard::Refusal;
 use crate::guard::off_volume::{self, Exposed};
 use crate::stored::ChainContext;
-use crate::{Result, transaction};
+use crate::transaction;
 
 /// How the volumes of a node are copied.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,14 +7,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use anyhow::Result;
+use chain_diagnostic::suggest;
 use chain_model::state::Store as _;
 use chain_plugin_sdk::backup::Answer;
-use chain_process::suggestion::suggest;
 use tokio::time::Instant;
 
 use super::Request;
 use super::nodes::{Method, Node};
-use crate::Result;
 use crate::backup::BackupError;
 use crate::backup::replicas::{self, Replica, Sources};
 use crate::network_view::NetworkView;

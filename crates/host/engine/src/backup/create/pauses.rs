@@ -9,15 +9,21 @@ use super::copying::Copier;
 use super::nodes::{Method, Node};
 use super::{Request, VolumeMethod};
 use crate::backup::{BackupError, volumes};
-use crate::change::{self, ChangeError, Options, Plan, with_descendants};
+use crate::change::is_quorum_loss;
+use crate::change::{self, Options, Plan, with_descendants};
 use crate::network_view::NetworkView;
 use crate::operate::OperationEvent;
 use crate::status::StatusEvent;
 use crate::stored::ChainContext;
-use crate::{Engine, Error, Interrupt, Progress, Result, transaction};
+use crate::{Engine, Interrupt, Progress, transaction};
+use anyhow::Result;
+use chain_cluster::ClusterError;
 use chain_cluster::volume_pod;
-use chain_process::suggestion::suggest;
-use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use chain_diagnostic::{suggest, text};
+use chain_model::state::StoreError;
+use chain_model::state::lock::LockError;
+use chain_runtime::Note;
+use chain_runtime::contract::Subject;
 use chain_verdict::Change;
 use tokio::time::Instant;
 
@@ -238,22 +244,20 @@ impl Pauses<'_> {
         let result = Box::pin(copying).await;
         let resumed = self.resume(&members).await;
         if result.is_err()
-            && matches!(
-                &resumed,
-                Err(Error::Cluster(_) | Error::Store(_) | Error::Lock(_))
-            )
+            && resumed.as_ref().is_err_and(|error| {
+                error.is::<ClusterError>() || error.is::<StoreError>() || error.is::<LockError>()
+            })
         {
             let names: Vec<&str> = members.iter().map(|node| node.own.name.as_str()).collect();
             let resolved = &self.chain.resolved;
             let fix = suggest!("doctor", resolved.chain, "--fix").in_namespace(&resolved.namespace);
-            self.progress
-                .emit(OperationEvent::HealthWarning(Diagnostic {
-                    severity: Severity::Warning,
-                    code: "backup".to_owned(),
-                    path: String::new(),
-                    message: format!("{} may still be stopped", names.join(", ")),
-                    hint: Some(format!("when the cluster responds again, run: {fix}")),
-                }));
+            self.progress.emit(OperationEvent::HealthWarning(
+                Note::warning(
+                    "backup",
+                    format!("{} may still be stopped", names.join(", ")),
+                )
+                .hint(text!("when the cluster responds again, run: {fix}")),
+            ));
         }
         result?;
         Ok(resumed)
@@ -286,17 +290,12 @@ impl Pauses<'_> {
                 .during(plan.wait_for_margin(&nodes, deadline, self.progress))
                 .await?;
             let paused = self.pause(batches, interrupt).await;
-            if !depends_on_parties
-                || !matches!(
-                    paused,
-                    Ok(()) | Err(Error::Change(ChangeError::QuorumLoss(_)))
-                )
-            {
+            if !depends_on_parties || paused.as_ref().is_err_and(|error| !is_quorum_loss(error)) {
                 return paused;
             }
             match plan.check_after_stop(&nodes, self.progress).await {
                 Ok(()) => return paused,
-                Err(Error::Change(ChangeError::QuorumLoss(_))) if yields < MAX_YIELDS => {}
+                Err(error) if is_quorum_loss(&error) && yields < MAX_YIELDS => {}
                 Err(error) => return Err(error),
             }
             self.progress.emit(StatusEvent::Waiting(

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::{Context as _, Result};
 use chain_cluster::rights::Right;
+use chain_diagnostic::Diagnose;
 
 use crate::change::ChangeError;
 use crate::operate::hooks::pod_rights;
 use crate::stored::ChainContext;
-use crate::{ErrorContext as _, Result};
 
 /// Fails if the user cannot pause, copy, resume or check a node. The error includes a Role for each affected namespace.
 pub(super) async fn check(chain: &ChainContext) -> Result<()> {
@@ -31,7 +32,7 @@ pub(super) async fn check(chain: &ChainContext) -> Result<()> {
             .or_insert_with(|| for_pods.clone());
         permissions.extend(Right::each(&id.group, resource, verbs));
     }
-    let (mut problems, mut hints) = (Vec::new(), Vec::new());
+    let mut problems = Vec::new();
     for ((cluster, namespace), permissions) in needed {
         if let Some(finding) = chain
             .clusters
@@ -39,13 +40,11 @@ pub(super) async fn check(chain: &ChainContext) -> Result<()> {
             .check_permissions(namespace, &permissions)
             .await?
         {
-            problems.push(finding.message);
-            hints.extend(finding.hint);
+            problems.push(finding.diagnose());
         }
     }
     if problems.is_empty() {
         return Ok(());
     }
-    Err(ChangeError::Preflight { problems, hints })
-        .context("cannot back up the chain; no node was stopped")
+    Err(ChangeError::Preflight(problems)).context("cannot back up the chain; no node was stopped")
 }

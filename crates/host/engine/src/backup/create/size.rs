@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::Result;
 use chain_cluster::{volume_pod, volume_usage};
 
 use super::Request;
 use super::nodes::Node;
-use crate::Result;
 
 /// Returns the number of bytes that are in use on the volumes. A volume counts as full if `df` cannot measure it. Returns 0 for a
 /// backup to a local file, because only S3 needs the estimate.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use anyhow::Result;
 use chain_cluster::exec::{ExecRequest, exec};
 use chain_cluster::labels::meta;
 use chain_cluster::{snapshots, volume_pod};
@@ -13,7 +14,7 @@ use super::VolumeMethod;
 use super::copying::{Copier, Position};
 use crate::backup::BackupEvent;
 use crate::backup::volumes::NodeVolumes;
-use crate::{Error, Result, journal};
+use crate::journal;
 
 const SYNC_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -81,8 +82,10 @@ impl Copier<'_> {
             Box::pin(self.delete_snapshot(node, &volume.claim)).await;
         }
         match result {
-            Err(error @ (Error::Cluster(_) | Error::Wait(_)))
-                if self.request.volumes == VolumeMethod::Auto
+            Err(error)
+                if (error.is::<chain_cluster::ClusterError>()
+                    || error.is::<chain_cluster::wait::WaitError>())
+                    && self.request.volumes == VolumeMethod::Auto
                     && position == Position::default() =>
             {
                 self.progress

@@ -1,16 +1,25 @@
 //! Decides which nodes can serve as sources in a minimal backup. A minimal backup copies only one node (the source) from each group
 //! of nodes that store the same ledgers.
 
+use anyhow::{Error, Result};
+use chain_cluster::ClusterError;
+use chain_cluster::copy::CopyError;
+use chain_cluster::exec::ExecError;
+use chain_cluster::wait::WaitError;
+use chain_diagnostic::with_causes;
 use chain_plugin_sdk::backup::{INCOMPLETE_DATA, Replicas};
 use chain_plugin_sdk::health::PERMANENT;
-use chain_runtime::contract::{Diagnostic, Severity};
+use chain_runtime::Note;
+use chain_runtime::contract::Severity;
 
+use crate::Progress;
 use crate::backup::BackupError;
 use crate::backup::replicas::Sources;
+use crate::change::ChangeError;
 use crate::operate::OperationEvent::HealthWarning;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
-use crate::{Error, Progress, Result, with_causes};
+use crate::stored::StoredError;
 
 /// The maximum number of times that the backup switches to another source node after a failed copy. The limit is low, because each attempt
 /// may restart a node, and the cause of the failure may affect all nodes.
@@ -50,29 +59,26 @@ pub(super) async fn check(
 
 /// Returns whether the backup should try again after `error`, by copying a different node instead of the failed node.
 pub(super) fn may_retry(sources: &Sources, error: &Error) -> bool {
-    let is_of_node = match error {
-        Error::Backup(BackupError::NoTar { .. }) => false,
-        Error::Cluster(error) => !error.is_fatal() && !error.is_forbidden(),
-        Error::Backup(_)
-        | Error::Change(_)
-        | Error::Copy(_)
-        | Error::Exec(_)
-        | Error::Stored(_)
-        | Error::Wait(_) => true,
-        _ => false,
+    let is_of_node = match (error.downcast_ref::<ClusterError>(), error.downcast_ref()) {
+        (Some(error), _) => !error.is_fatal() && !error.is_forbidden(),
+        (_, Some(error)) => !matches!(error, &BackupError::NoTar { .. }),
+        _ => {
+            error.is::<ChangeError>()
+                || error.is::<CopyError>()
+                || error.is::<ExecError>()
+                || error.is::<StoredError>()
+                || error.is::<WaitError>()
+        }
     };
     is_of_node && sources.failed.len() < MAX_FAILED
 }
 
 /// Reports that the backup starts again. `how` describes the next attempt.
 pub(super) fn report_restart(how: &str, node: &str, error: &Error, progress: &Progress) {
-    let cause = with_causes(error);
+    let cause = with_causes(error.as_ref()).to_string();
     let cause = cause.lines().next().unwrap_or_default();
-    progress.emit(HealthWarning(Diagnostic {
-        severity: Severity::Warning,
-        code: "backup".to_owned(),
+    progress.emit(HealthWarning(Note {
         path: node.to_owned(),
-        message: format!("starting again {how}: {cause}"),
-        hint: None,
+        ..Note::warning("backup", format!("starting again {how}: {cause}"))
     }));
 }

@@ -2,9 +2,8 @@
 
 use std::fmt;
 
+use chain_diagnostic::{AsHints, Diagnostic, Text, diagnostic, suggest, text};
 use chain_plugin_sdk::quorum::Group;
-use chain_process::suggestion::suggest;
-use chain_process::text::{HINT, compose};
 use chain_render::quorum::NodeChanges;
 use chain_verdict::{Change, Need, Shortage, amount};
 
@@ -50,14 +49,15 @@ pub(super) fn removal_advice(
     quorum: &Group,
     name: &str,
     is_stopped: bool,
-) -> Option<String> {
-    let advice = Some(quorum.hint.replace("{name}", name)).filter(|advice| !advice.is_empty())?;
-    Some(if is_stopped {
-        let start = suggest!("start", chain, "--all");
-        compose!("start the chain: {start}{HINT}{advice}")
-    } else {
-        advice
-    })
+) -> Vec<Text> {
+    if quorum.hint.is_empty() {
+        return Vec::new();
+    }
+    let start = is_stopped.then(|| text!("start the chain: {}", suggest!("start", chain, "--all")));
+    start
+        .into_iter()
+        .chain([quorum.hint.replace("{name}", name).into()])
+        .collect()
 }
 
 impl QuorumMessages<'_> {
@@ -75,7 +75,7 @@ impl QuorumMessages<'_> {
     }
 
     /// Returns the reason to refuse a change, if it would lose quorum.
-    pub fn refusal(&self, quorum: &Group, change: &Change) -> Option<String> {
+    pub fn refusal(&self, quorum: &Group, change: &Change) -> Option<Diagnostic> {
         let shortage = self.view.judge_group(quorum, change).refusal()?;
         let mut added = Vec::from_iter(&change.joining);
         added.retain(|id| !quorum.voters.contains(id));
@@ -96,7 +96,7 @@ impl QuorumMessages<'_> {
         Some(self.too_many(quorum, &shortage, allowed.count()))
     }
 
-    fn too_few(&self, quorum: &Group, shortage: &Shortage<'_>, change: &Change) -> String {
+    fn too_few(&self, quorum: &Group, shortage: &Shortage<'_>, change: &Change) -> Diagnostic {
         let left = if shortage.left.is_empty() {
             "none".to_owned()
         } else {
@@ -113,8 +113,9 @@ impl QuorumMessages<'_> {
         let mut voters = shortage.members.iter();
         let advice = voters
             .rfind(|id| change.removing.contains(*id))
-            .and_then(|id| removal_advice(self.chain, quorum, self.name(id), self.is_stopped))
-            .unwrap_or_else(|| self.advice(shortage));
+            .map(|id| removal_advice(self.chain, quorum, self.name(id), self.is_stopped))
+            .filter(|advice| !advice.is_empty())
+            .unwrap_or_else(|| self.advice(shortage).to_hints());
         self.error(
             &format!(
                 "{}; this leaves {left}{down}{}",
@@ -126,15 +127,14 @@ impl QuorumMessages<'_> {
     }
 
     /// Explains why a restart is refused.
-    pub(crate) fn no_restart(&self, shortage: &Shortage<'_>) -> String {
+    pub(crate) fn no_restart(&self, shortage: &Shortage<'_>) -> Diagnostic {
         self.error(&self.view.describe(shortage), &self.advice(shortage))
     }
 
-    fn error(&self, reason: &str, advice: &str) -> String {
-        compose!(
-            "chain `{}` would lose quorum: {reason}{HINT}{advice}{HINT}to continue anyway and halt the chain, pass {FLAG}",
-            self.chain
-        )
+    fn error(&self, reason: &str, advice: impl AsHints) -> Diagnostic {
+        diagnostic!("chain `{}` would lose quorum: {reason}", self.chain)
+            .hint(&advice)
+            .hint(text!("to continue anyway and halt the chain, pass {FLAG}"))
     }
 
     fn own_absent<'b>(&self, shortage: &'b Shortage<'_>) -> Vec<&'b String> {
@@ -157,7 +157,7 @@ impl QuorumMessages<'_> {
         }
     }
 
-    fn too_many(&self, quorum: &Group, shortage: &Shortage<'_>, most: usize) -> String {
+    fn too_many(&self, quorum: &Group, shortage: &Shortage<'_>, most: usize) -> Diagnostic {
         let now = amount(quorum, quorum.total());
         let advice = if most == 0 {
             let status = suggest!("status", self.chain);
@@ -165,12 +165,8 @@ impl QuorumMessages<'_> {
         } else {
             format!("add at most {most} at a time")
         };
-        compose!(
-            "chain `{}` would lose quorum because new nodes count as voters before they start: {}, but the \
-             chain has only {now} now{HINT}{advice}{HINT}to continue anyway, pass {FLAG}",
-            self.chain,
-            must_run(quorum, &shortage.members),
-        )
+        diagnostic!("chain `{}` would lose quorum because new nodes count as voters before they start: {}, but the \
+             chain has only {now} now", self.chain, must_run(quorum, &shortage.members)).hint(&advice).hint(text!("to continue anyway, pass {FLAG}"))
     }
 
     /// Explains that no voter may restart until the user starts or repairs other voters.

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use anyhow::Result;
 use chain_cluster::apply::DownLimit;
 use chain_model::state::{ObjectId, PublicData};
 use chain_process::clock;
@@ -16,11 +17,11 @@ use tokio::time::{Instant, sleep};
 
 use super::messages::QuorumMessages;
 use super::warn;
+use crate::Progress;
 use crate::change::disruption::workload;
 use crate::change::{ChangeError, Plan, Updates};
 use crate::network_view::{NetworkView, Nodes};
 use crate::status::StatusEvent;
-use crate::{Progress, Result};
 
 /// The length of the time slot in which one party may stop a voter. It must be long enough for a pod to stop and for other nodes to notice.
 const TURN_MS: u64 = 10_000;
@@ -263,7 +264,7 @@ impl Plan {
         let is_foreign =
             |shortage: &Shortage<'_>| shortage.absent.iter().any(|id| !view.own.contains_key(id));
         refusal.filter(is_foreign).map_or(Ok(()), |shortage| {
-            Err(ChangeError::QuorumLoss(self.messages(&view).no_restart(&shortage)).into())
+            Err(ChangeError::QuorumLoss(self.messages(&view).no_restart(&shortage).into()).into())
         })
     }
 
@@ -286,7 +287,7 @@ impl Plan {
             };
             if Instant::now() >= deadline {
                 let message = self.messages(&view).no_restart(&shortage);
-                return Err(ChangeError::QuorumLoss(message).into());
+                return Err(ChangeError::QuorumLoss(message.into()).into());
             }
             let reason = format!(
                 "the next node cannot stop yet: {}",
@@ -322,7 +323,7 @@ impl Plan {
             )));
             sleep(pause).await;
             match self.wait_for_margin(nodes, Instant::now(), progress).await {
-                Err(crate::Error::Change(ChangeError::QuorumLoss(_))) => {}
+                Err(error) if crate::change::is_quorum_loss(&error) => {}
                 result => return result.map(drop),
             }
         }

@@ -1,13 +1,12 @@
 //! Finds copies of a private key in Secrets that do not belong to the chain. Erasing a key must not modify these Secrets.
 
+use anyhow::Result;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_cluster::Connection;
 use chain_cluster::labels::{CHAIN, label, meta};
 use chain_cluster::request::ListQuery;
 use serde_json::Value;
-
-use crate::Result;
 
 /// Returns the names of the Secrets in a namespace that contain any of these private keys. Skips the chain's own Secrets.
 pub(super) async fn find(

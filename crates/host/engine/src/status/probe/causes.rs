@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 
 use chain_cluster::status::{ChainStatus, NodeStatus};
+use chain_diagnostic::{suggest, text};
 use chain_model::finding::{Code, Finding, Remedy, Severity};
 use chain_model::reasons::{Reason, groups};
 use chain_model::state::head::name_of_id;
 use chain_operate::operate::{REPAIR, about, hooks};
-use chain_process::suggestion::suggest;
 
 use super::{Examination, NodeReply, Probe, notes};
 use crate::network_graph::id_of;
@@ -47,7 +47,11 @@ pub(super) fn merge(
             warnings.extend((!is_unreachable).then(|| health::fault(note)));
         } else if node.map_or(expired.is_empty(), |name| !explained.contains(name)) {
             let first = node.filter(|name| diagnosed.insert((*name).clone()));
-            note.message.extend(first.map(|name| quote(&volumes, name)));
+            note.message = text!(
+                "{}{}",
+                note.message,
+                first.map(|name| quote(&volumes, name)).unwrap_or_default()
+            );
             faults.push(health::fault(note));
         }
     }
@@ -140,18 +144,17 @@ fn crashes(
         } else {
             line + &quote(volumes, &node.name)
         };
-        let mut finding = Code::NodeCrashing.error(message, node.hint.clone());
+        let mut finding = Code::NodeCrashing.error(message).hint(&node.hints);
         finding.remedy = node.remedy.clone();
-        if finding.hint.is_some() {
+        if !finding.hints.is_empty() {
             return Some(finding);
         }
         let logs = suggest!("logs", node.name, "--chain", chain, "--tail", "20").in_namespace(home);
         let mut repairs = hooks(&stored.services, REPAIR);
         if !repairs.any(|(_, operation)| about(operation) == node.kind) {
-            finding.hint = Some(format!("see `{logs}`"));
-            return Some(finding);
+            return Some(finding.hint(text!("see `{logs}`")));
         }
-        finding.hint = Some(format!(
+        finding.hints.push(text!(
             "see `{logs}`; if the data of {} is lost or unusable, run",
             node.name
         ));

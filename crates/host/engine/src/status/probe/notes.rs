@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use chain_diagnostic::{suggest, text};
 use chain_model::finding::{self, Code, Finding};
 use chain_model::reasons::{Reason, groups};
-use chain_process::suggestion::suggest;
-use chain_process::text::compose;
 use chain_runtime::contract::Severity;
 
 use super::NodeReply;
@@ -25,14 +24,14 @@ pub(super) fn classify(
     let names = hung.iter().map(|reply| &reply.name);
     let nodes = names.filter(|name| seen.insert(*name)).cloned().collect();
     let restart = finding::Remedy::Restart { nodes };
-    let (mut faults, warnings) = group_notes(others, |mut fault, node| {
+    let (mut faults, warnings) = group_notes(others, |fault, node| {
         let logs = suggest!("logs", node, "--chain", chain, "--tail", "20");
-        fault.hint = Some(format!("see `{}`", logs.in_namespace(home)));
-        fault
+        fault.hint(text!("see `{}`", logs.in_namespace(home)))
     });
-    let (hung, _) = group_notes(hung, |mut fault, _| {
-        fault.hint = Some("if this continues, run".to_owned());
-        fault.resolved_by(restart.clone(), chain, home)
+    let (hung, _) = group_notes(hung, |fault, _| {
+        fault
+            .hint("if this continues, run")
+            .resolved_by(restart.clone(), chain, home)
     });
     faults.extend(hung);
     (faults, warnings)
@@ -56,7 +55,7 @@ fn group_notes(
         match report {
             Err(fault) => {
                 explained = true;
-                faults.add(Code::NodeUnresponsive, &name, &compose!("{fault}"), None);
+                faults.add(Code::NodeUnresponsive, &name, &fault.to_string(), None);
             }
             Ok(report) => {
                 for note in report.notes {
@@ -106,7 +105,7 @@ impl ProbeNotes {
             for (names, line) in
                 groups(notes.filter(|(name, reason)| seen.insert((*name, reason.pattern()))))
             {
-                let finding = code.clone().finding(severity, line, hint.clone());
+                let finding = code.clone().finding(severity, line).hint(&hint);
                 findings.push(match names.first() {
                     Some(node) if hint.is_none() => advise(finding, node),
                     _ => finding,
@@ -125,7 +124,10 @@ mod tests {
     #[test]
     fn a_node_is_listed_once_if_two_plugins_report_the_same_problem() {
         let all = ["a", "b", "a"].map(|name| reply(name, Severity::Error, "HTTP 502", true));
-        assert_eq!(classify(all, "demo", "team").0[0].message, "a, b: HTTP 502");
+        assert_eq!(
+            classify(all, "demo", "team").0[0].message,
+            "a, b: HTTP 502".into()
+        );
     }
 
     #[test]
@@ -148,16 +150,16 @@ mod tests {
             remedies,
             [finding::Remedy::Manual, finding::Remedy::Restart { nodes }]
         );
-        let hint = faults[0].hint.as_deref().unwrap();
+        let hint = faults[0].hints[0].to_string();
         assert!(hint.contains("logs closed --chain demo"), "{hint}");
-        let hint = faults[1].hint.as_deref().unwrap();
+        let hint = faults[1].hints[0].to_string();
         assert!(
             hint.contains("kubectl chain restart node1 node2 --chain demo"),
             "{hint}"
         );
 
         let (faults, _) = classify([timed_out("node1", "busy", false)], "demo", "team");
-        assert_eq!(faults[0].hint.as_deref(), Some("see its log"));
+        assert_eq!(faults[0].hints, ["see its log".into()]);
     }
 
     #[test]
@@ -174,7 +176,7 @@ mod tests {
         let (faults, warnings) = classify(all, "demo", "team");
         let faults: Vec<&str> = faults
             .iter()
-            .map(|finding| finding.message.as_str())
+            .map(|finding| finding.message.to_string())
             .collect();
         assert_eq!(
             faults,
@@ -184,10 +186,9 @@ mod tests {
                 "node4: it does not respond"
             ]
         );
-        let warning = Code::of_plugin("status").warning(
-            "node2: it expires soon".to_owned(),
-            "see its log".to_owned(),
-        );
+        let warning = Code::of_plugin("status")
+            .warning("node2: it expires soon".to_owned())
+            .hint("see its log");
         assert_eq!(warnings, [warning]);
     }
 }

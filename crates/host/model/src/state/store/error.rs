@@ -1,13 +1,20 @@
 //! Store errors and their hints.
 
+use chain_diagnostic::suggestion::quote;
+use chain_diagnostic::{Diagnose, text};
+
+use crate::state::head::key_repair;
 use crate::state::home_reference::HomeReference;
 
 /// An error from reading or writing a chain's stored records.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Diagnose)]
 pub enum StoreError {
     /// A newer host wrote the state record.
     #[error(
         "chain {chain:?} was last written by a newer version of kubectl-chain ({why}); this is version {this}"
+    )]
+    #[hint(
+        "upgrade kubectl-chain; the `get`, `status` and `logs` commands still work with this version"
     )]
     Newer {
         /// The chain's name.
@@ -19,6 +26,7 @@ pub enum StoreError {
     },
     /// The chain uses this namespace, but its state record is in another namespace.
     #[error("chain {chain:?} is not managed from namespace {namespace:?}, but from {}", .home_reference.home)]
+    #[hint(home_reference.home.hint())]
     HomeElsewhere {
         /// The chain's name.
         chain: String,
@@ -29,6 +37,7 @@ pub enum StoreError {
     },
     /// A namespace that the chain needs belongs to another chain.
     #[error("chain {chain:?} cannot use {place}: configmap {name:?} {whose}")]
+    #[hint(hint)]
     NamespaceTaken {
         /// The chain's name.
         chain: String,
@@ -45,6 +54,8 @@ pub enum StoreError {
     },
     /// A key Secret that the state record lists is missing.
     #[error("key Secret {name:?} of {subject:?} is missing in {place}")]
+    #[hint("keys are never regenerated: restore Secret {name:?} from a backup{}",
+        key_repair(subject).map(|command| text!(", or from the node's running pod: {command}")).unwrap_or_default())]
     VaultMissing {
         /// The subject that owns the keys.
         subject: String,
@@ -65,13 +76,12 @@ pub enum StoreError {
         /// The underlying error.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
-        /// A suggested fix.
-        hint: Option<String>,
     },
     /// A key Secret does not match the state record.
     #[error(
         "key Secret {name:?} of {subject:?} in {place} does not match the chain's state: {why}"
     )]
+    #[hint("restore the original key Secret from a backup; it is never replaced automatically")]
     VaultDiffers {
         /// The subject that the state record expects.
         subject: String,
@@ -100,6 +110,7 @@ pub enum StoreError {
     },
     /// Another command wrote a revision with the same number.
     #[error("revision {number} of chain {chain:?} was written by another command at the same time")]
+    #[hint("run the same command again")]
     RevisionTaken {
         /// The chain's name.
         chain: String,
@@ -126,6 +137,7 @@ pub enum StoreError {
     },
     /// Other users can write to the folder, so they could replace its files.
     #[error("directory {path} is writable by other users (mode {mode:04o})")]
+    #[hint("run: chmod go-w {}", quote(path))]
     WritableByOthers {
         /// The folder's path.
         path: String,
@@ -136,6 +148,7 @@ pub enum StoreError {
     #[error(
         "cannot update the state of chain {chain:?}: another command changed it {attempts} times in a row"
     )]
+    #[hint("run the same command again")]
     Busy {
         /// The chain's name.
         chain: String,
@@ -161,34 +174,5 @@ pub enum StoreError {
         /// The underlying error.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
-        /// A suggested fix.
-        hint: Option<String>,
     },
-}
-
-impl StoreError {
-    /// Returns a suggested fix, if the error has a reliable one.
-    pub fn hint(&self) -> Option<String> {
-        match self {
-            Self::Newer { .. } => Some(
-                "upgrade kubectl-chain; the `get`, `status` and `logs` commands still work with this version".into(),
-            ),
-            Self::HomeElsewhere { home_reference, .. } => Some(home_reference.home.hint()),
-            Self::NamespaceTaken { hint, .. } => Some(hint.clone()),
-            Self::VaultMissing { subject, name, .. } => Some(format!(
-                "keys are never regenerated: restore Secret {name:?} from a backup{}",
-                super::super::head::key_repair(subject).map(|command| format!(", or from the node's running pod: {command}")).unwrap_or_default()
-            )),
-            Self::VaultDiffers { .. } => Some(
-                "restore the original key Secret from a backup; it is never replaced automatically"
-                    .into(),
-            ),
-            Self::WritableByOthers { path, .. } => Some(format!("run: chmod go-w {path}")),
-            Self::RevisionTaken { .. } | Self::Busy { .. } => {
-                Some("run the same command again".into())
-            }
-            Self::VaultUnreadable { hint, .. } | Self::Backend { hint, .. } => hint.clone(),
-            _ => None,
-        }
-    }
 }

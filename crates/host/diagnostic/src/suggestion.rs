@@ -6,13 +6,13 @@
 //!
 //! Write a suggested command at the end of its line, or between backticks.
 
-mod text;
+mod prose;
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{OnceLock, PoisonError, RwLock};
 
-pub use text::complete;
+pub use prose::complete;
 
 /// Builds a [`Suggestion`] for `kubectl chain` from its arguments: `suggest!("delete", name, "--purge")`.
 #[macro_export]
@@ -21,7 +21,6 @@ macro_rules! suggest {
         $crate::suggestion::Suggestion::chain([$($argument.to_string()),+])
     };
 }
-pub use suggest;
 
 /// The cluster, namespace and chain that the running command targets. They are added to suggested commands as flags. Tokens and passwords
 /// are excluded, because messages must not print them.
@@ -205,6 +204,14 @@ impl Suggestion {
         suggestion.program = "kubectl";
         suggestion.scope.folder.clear();
         suggestion
+    }
+
+    pub(crate) fn runs(&self, subcommand: &str) -> bool {
+        self.program == "kubectl chain"
+            && self
+                .arguments
+                .first()
+                .is_some_and(|first| first == subcommand)
     }
 
     /// Adds more arguments.

@@ -24,10 +24,7 @@ fn is_in(list: &str, word: &str) -> bool {
 /// `--chain`. A command with the placeholder `-n NAMESPACE` is meant for another party, and stays as it is.
 pub fn complete(text: &str) -> Cow<'_, str> {
     if text.contains("kubectl ") {
-        let scope = Scope::current();
-        Cow::Owned(crate::text::map_lines(text, |line| {
-            complete_in(line, &scope)
-        }))
+        Cow::Owned(complete_in(text, &Scope::current()))
     } else {
         Cow::Borrowed(text)
     }
