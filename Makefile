@@ -201,7 +201,7 @@ test-signatures: plugins
 ## test-age            Test backups with the real age, and the passphrase prompt (requires script)
 .PHONY: test-age
 test-age: plugins
-	cargo test -p chain-engine -p kubectl-chain --lib --test cluster -- --ignored backup::age::interop the_prompt_hides_the_passphrase
+	cargo test -p chain-engine -p kubectl-chain --lib --test cluster -- --ignored encryption::interop the_prompt_hides_the_passphrase
 
 ## fuzz                Fuzz the hand-written parsers (requires cargo-fuzz); set FUZZ="yaml pem" or FUZZ_SECONDS
 .PHONY: fuzz

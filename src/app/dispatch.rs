@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use chain_cluster::{ConnectFlags, Connection};
+use chain_commands::doctor;
 use chain_diagnostic::with_causes;
 use chain_engine::Engine;
 use chain_process::log_target::STEP;
@@ -119,7 +120,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         printer,
         engine,
         matches,
-        liveness: Cell::default(),
+        halt_risk: Cell::default(),
     };
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(chain_process::parallel::threads())
@@ -205,8 +206,8 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
         ui::plugin_notes::show("plugin cache", &note, &context.printer);
     }
     let flushed = context.printer.flush().map_err(anyhow::Error::from);
-    let seen = result.as_ref().map(|_| context.liveness.get());
-    let halt = Box::pin(context.engine.explain_halt(seen)).await;
+    let seen = result.as_ref().map(|_| context.halt_risk.get());
+    let halt = Box::pin(doctor::explain_halt(&mut context.engine, seen)).await;
     if let Some(halt) = &halt {
         print_halt(&context.printer, halt, result.is_ok());
     }

@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+use chain_commands::doctor::Halt;
 use chain_diagnostic::{Diagnose, diagnostic, suggest, with_causes};
 use chain_engine::change::FailedRevision;
-use chain_engine::doctor::Halt;
 use chain_model::finding::Remedy;
 use chain_model::redact::known::{self, Author};
 use chain_runtime::Catalog;

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use chain_engine::change::Options;
-use chain_engine::local::Folder;
 use chain_render::chain_update::{OldDefaults, Verb};
+use chain_workspace::output_folder::Folder;
 use clap::{Args, ValueEnum};
 
 use super::spec_flags::SpecFlags;

@@ -5,8 +5,8 @@ use std::io::IsTerminal as _;
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
+use chain_commands::backup::target_file::{Stream, is_stream};
 use chain_diagnostic::diagnostic;
-use chain_engine::backup::target_file::{Stream, is_stream};
 
 use crate::ui::Printer;
 

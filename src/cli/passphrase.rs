@@ -21,7 +21,7 @@ pub fn read(file: Option<&Path>, confirm: bool, hint: &str) -> anyhow::Result<Se
         text.lines().next().unwrap_or_default().into()
     } else {
         if !std::io::stdin().is_terminal() {
-            bail!(diagnostic!("cannot ask for the passphrase: {NO_TERMINAL}").hint(&hint));
+            bail!(diagnostic!("cannot ask for the passphrase: {NO_TERMINAL}").hint(hint));
         }
         let typed = prompt("Backup passphrase")?;
         if confirm && prompt("Confirm passphrase")?.expose_secret() != typed.expose_secret() {
@@ -68,7 +68,7 @@ impl age::Callbacks for KeyPrompts {
 
     fn request_public_string(&self, description: &str) -> Option<String> {
         let error = format!("cannot answer the age plugin: {NO_TERMINAL}");
-        self.or_warn(question::ask(&self.0, &sanitize::text(description), &error))
+        self.or_warn(question::ask(&self.0, sanitize::text(description), &error))
     }
 
     fn request_passphrase(&self, description: &str) -> Option<SecretString> {

@@ -62,5 +62,5 @@ fn value(text: &str) -> Option<String> {
 
 /// Returns whether the labels of a chain match. `home` is a connection to the chain's primary namespace.
 pub async fn matches(selector: &Selector, home: &Connection, head: &Head) -> anyhow::Result<bool> {
-    Ok(chain_engine::status::has_labels(selector, home, head).await?)
+    chain_engine::status::has_labels(selector, home, head).await
 }

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use chain_engine::backup::Unlock;
-use chain_engine::backup::age::parse_identities;
-use chain_engine::restore;
+use chain_commands::restore;
+use chain_engine::encryption::Unlock;
+use chain_engine::encryption::parse_identities;
 use clap::Args;
 
 use super::passphrase::{self, KeyPrompts};

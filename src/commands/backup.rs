@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use chain_cluster::Connection;
+use chain_commands::backup;
+use chain_commands::backup::{Copies, Request, VolumeMethod};
 use chain_engine::Interrupt;
-use chain_engine::backup::age::{Recipient, parse_recipient, parse_recipients};
-use chain_engine::backup::{self, Copies, Lock, Request, VolumeMethod};
+use chain_engine::encryption::Lock;
+use chain_engine::encryption::{Recipient, parse_recipient, parse_recipients};
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::Context;
@@ -156,9 +158,14 @@ impl Backup {
             allow_quorum_loss: self.allow_quorum_loss,
         };
         let interrupt = listen_for_interrupt(&context.printer);
-        let saving = context
-            .engine
-            .backup(&chain, &request, stream, &interrupt, &context.progress);
+        let saving = backup::create(
+            &context.engine,
+            &chain,
+            &request,
+            stream,
+            &interrupt,
+            &context.progress,
+        );
         let (size, file) = (
             size(Box::pin(saving).await?.bytes),
             output_file::name(&request.output),

@@ -8,13 +8,15 @@ use std::sync::Arc;
 
 use anyhow::bail;
 use chain_cluster::{ConnectFlags, namespace_of};
+use chain_commands::local;
+use chain_commands::target::{Target, is_stored};
 use chain_diagnostic::suggest;
 use chain_diagnostic::suggestion::Scope;
+use chain_engine::Progress;
+use chain_engine::change;
 use chain_engine::change::{Comparison, Request, ResolvedRequest, SpecOverlay as _};
 use chain_engine::plugin_builds::{self, Source};
 use chain_engine::stored::local_folders;
-use chain_engine::target::{Target, is_stored};
-use chain_engine::{Progress, local};
 use chain_model::spec::names::invalid_namespace;
 use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
 use chain_render::chain_update::{Prepared, Verb};
@@ -263,7 +265,7 @@ async fn execute(
                 "--output-dir cannot be combined with -o: it writes files and prints their names"
             );
         }
-        let written = folder.write(&mut request, progress).await?;
+        let written = local::write(folder, &mut request, progress).await?;
         print_written(&folder.path, &written, printer)?;
         leave_to_exit(written);
         return Ok(());
@@ -282,7 +284,7 @@ async fn execute(
                 ));
             }
             let outcome = engine.apply(plan, progress).await?;
-            context.liveness.set(outcome.liveness);
+            context.halt_risk.set(outcome.halt_risk);
             if let Some(format) = output {
                 print_objects(format, &[], &outcome.objects, true, printer)?;
             } else if verb == Verb::Create && !settings.options.wait {
@@ -296,7 +298,7 @@ async fn execute(
         }
         DryRun::Server => {
             let plan = request.plan(engine, progress).await?;
-            plan.check_safety(progress).await?;
+            change::check_safety(&plan, progress).await?;
             (plan, Comparison::Server)
         }
         DryRun::Client => {
@@ -330,14 +332,14 @@ async fn execute(
             )
         }
         (None, _) => Ok(print_preview(
-            &plan.preview(comparison).await?,
+            &change::preview(&plan, comparison).await?,
             settings.style,
             printer,
         )?),
     }?;
     // The preview comes first, so that the user sees what was refused.
     refusal.map_or(Ok(()), |refusal| {
-        Err(anyhow::Error::from(refusal).context("without --dry-run, this command would fail"))
+        Err(refusal.context("without --dry-run, this command would fail"))
     })
 }
 

@@ -8,7 +8,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use chain_cluster::Connection;
-use chain_engine::connect::{Folder, Forwarder};
+use chain_commands::connect;
+use chain_commands::connect::{Folder, Forwarder};
 use chain_engine::stored::ChainContext;
 use chain_model::spec::ConnectSecret;
 use chain_plugin_sdk::connect::{Arguments, Location};
@@ -125,10 +126,13 @@ impl Connect {
         let progress = &events::styled(printer, Style::default());
         if let Some(name) = &self.secret {
             let entry = ConnectSecret { user: self.user };
-            let adding = engine.add_connect_secret(&chain, name, entry, progress);
+            let adding = connect::add_connect_secret(engine, &chain, name, entry, progress);
             output::print_secret(&Box::pin(adding).await?, printer)?;
         } else if let Some(name) = &self.remove_secret {
-            Box::pin(engine.remove_connect_secret(&chain, name, progress)).await?;
+            Box::pin(connect::remove_connect_secret(
+                engine, &chain, name, progress,
+            ))
+            .await?;
         } else if self.command.is_empty() && (self.output.is_some() || self.dir.is_some()) {
             self.save(&chain, context).await?;
         } else {
@@ -150,14 +154,14 @@ impl Connect {
 
     /// Prints the settings or writes them to a folder.
     async fn save(&self, chain: &ChainContext, context: &Context) -> anyhow::Result<()> {
-        let (engine, printer) = (&context.engine, &context.printer);
+        let printer = &context.printer;
         let folder = self.dir.as_deref().map(Folder::at).transpose()?;
         let location = match (self.addresses, &folder) {
             (Some(Addresses::Cluster), _) | (None, None) => Location::Cluster,
             (Some(Addresses::Local), _) | (None, Some(_)) => Location::Local,
         };
         let arguments = self.arguments(location, folder.as_ref());
-        let reading = engine.connection_settings(chain, &arguments, &context.progress);
+        let reading = connect::connection_settings(chain, &arguments, &context.progress);
         let answer = reading.await?;
         let settings = output::Settings {
             chain,
@@ -179,8 +183,8 @@ impl Connect {
 
     /// Forwards ports until the user's command exits. If the user passed no command, forwards until a signal arrives.
     async fn forward(&self, chain: &ChainContext, context: &Context) -> anyhow::Result<()> {
-        let (engine, printer, progress) = (&context.engine, &context.printer, &context.progress);
-        let endpoints = engine.endpoints(chain, self.user.as_deref()).await?;
+        let (printer, progress) = (&context.printer, &context.progress);
+        let endpoints = connect::endpoints(chain, self.user.as_deref()).await?;
         let forwarder = Forwarder::open(chain, endpoints, self.timeout, progress).await?;
         // Catch signals before the folder with the credentials is created. A signal could otherwise end the process without deleting that
         // folder.
@@ -192,7 +196,7 @@ impl Connect {
             ..self.arguments(Location::Local, Some(&folder))
         };
         let answer = tokio::select! {
-            answer = engine.connection_settings(chain, &arguments, progress) => answer?,
+            answer = connect::connection_settings(chain, &arguments, progress) => answer?,
             _ = signals.next() => return Err(chain_engine::Interrupted.into()),
         };
         folder.write(&answer)?;

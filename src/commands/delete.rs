@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use anyhow::Error;
 use anyhow::{anyhow, bail};
+use chain_commands::delete;
 use clap::Args;
 
 use super::Context;
 use crate::cli::change::DryRun;
 use crate::ui::{Level, Message, Printer, cluster_suffix, sanitize};
 use chain_cluster::apply::Outcome;
+use chain_commands::delete::{DeleteError, Plan, Request, addon_purge};
 use chain_diagnostic::{Text, diagnostic, suggest, text};
-use chain_engine::delete::{DeleteError, Plan, Request, addon_purge};
 
 /// Delete a chain
 ///
@@ -73,10 +74,10 @@ impl Delete {
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
         };
-        let plan = Box::pin(context.engine.plan_deletion(request)).await;
+        let plan = Box::pin(delete::plan(&context.engine, request)).await;
         let mut plan = plan.map_err(|error| self.with_hint(error))?;
         if !self.allow_quorum_loss {
-            Box::pin(context.engine.check_deletion_quorum(&plan)).await?;
+            Box::pin(delete::check_deletion_quorum(&context.engine, &plan)).await?;
         }
         if plan.is_empty() {
             printer.line(format!(
@@ -85,8 +86,8 @@ impl Delete {
         } else if self.dry_run == DryRun::None {
             let consent = context.consent(self.yes);
             consent.guard(plan.step.clone(), &context.progress).await?;
-            context.engine.delete(&mut plan, &context.progress).await?;
-            printer.line(&self.summary(&plan))?;
+            delete::run(&context.engine, &mut plan, &context.progress).await?;
+            printer.line(self.summary(&plan))?;
             for kept in &plan.kept_folders {
                 let text = format!(
                     "the chain's keys and blocks are still on PVC {}, and a new chain with this name cannot start there",
@@ -107,7 +108,7 @@ impl Delete {
             return Ok(true);
         }
         if !self.purge {
-            printer.note(&next_steps(&plan));
+            printer.note(next_steps(&plan));
         }
         Ok(true)
     }
@@ -115,7 +116,7 @@ impl Delete {
     /// Deletes the volumes and keys of a removed add-on.
     async fn purge_addon(&self, addon: &str, context: &Context) -> anyhow::Result<bool> {
         let (name, printer) = (&self.name, &context.printer);
-        let objects = context.engine.addon_data(name, addon).await?;
+        let objects = delete::addon_data(&context.engine, name, addon).await?;
         if objects.is_empty() {
             printer.line(format!(
                 "addon/{addon} unchanged (chain {name} has no data of this add-on)"
@@ -142,10 +143,7 @@ impl Delete {
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
         };
-        context
-            .engine
-            .purge_addon(&request, addon, &context.progress)
-            .await?;
+        delete::purge_addon(&context.engine, &request, addon, &context.progress).await?;
         Ok(true)
     }
 

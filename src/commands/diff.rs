@@ -113,13 +113,13 @@ impl Diff {
         let (printer, progress) = (&context.printer, &context.progress);
         request.register_plugin_files(false, progress);
         let plan = request.plan(&context.engine, progress).await?;
-        for line in plan.spec_changes().await? {
+        for line in chain_engine::change::spec_changes(&plan).await? {
             printer.note(format!("plan: configuration: {line}"));
         }
         // A change that `apply` would refuse can still be shown.
-        if let Err(refusal) = plan.check_safety(progress).await {
+        if let Err(refusal) = chain_engine::change::check_safety(&plan, progress).await {
             printer.warning(with_causes(refusal.as_ref()));
         }
-        print_diff(&plan.diff().await?, printer)
+        print_diff(&chain_engine::change::diff(&plan).await?, printer)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use chain_commands::doctor;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
@@ -10,7 +11,7 @@ use crate::cli::plugin_files::PluginFiles;
 use crate::ui::diagnostic::plain;
 use crate::ui::{Printer, program};
 use chain_cluster::Connection;
-use chain_engine::doctor::{Diagnosis, Request};
+use chain_commands::doctor::{Diagnosis, Request};
 use chain_engine::finding::{Finding, Severity};
 use chain_engine::status::Commits;
 use chain_render::manifest::yaml;
@@ -124,12 +125,14 @@ async fn examine(
     context: &mut Context,
 ) -> anyhow::Result<(Diagnosis, Commits)> {
     let connection = Connection::open(&context.engine.connect).await?;
-    Ok(Box::pin(
-        context
-            .engine
-            .diagnose(&connection, request, profile, &context.progress),
-    )
-    .await?)
+    Box::pin(doctor::diagnose(
+        &mut context.engine,
+        &connection,
+        request,
+        profile,
+        &context.progress,
+    ))
+    .await
 }
 
 fn word(severity: Severity) -> &'static str {

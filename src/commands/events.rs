@@ -16,8 +16,8 @@ use chain_cluster::logs::find_nodes;
 use chain_cluster::{
     ClusterError, ClusterStore, Clusters, Connection, list_other_namespaces, records,
 };
+use chain_commands::node_arguments;
 use chain_diagnostic::{diagnostic, suggest, text};
-use chain_engine::node_arguments;
 use chain_engine::stored::chain_context::connect_clusters;
 use chain_engine::stored::home_connection;
 use chain_model::state::{Head, Inventory, Store as _};

@@ -14,9 +14,9 @@ use chain_engine::stored::ChainContext;
 use chain_model::spec::host::invalid_host;
 use chain_model::spec::names::invalid_label;
 use chain_model::state::bundle::{Bundle, Party};
+use chain_render::chain_update::party_update::MAX_NAME;
 use chain_render::convert;
 use chain_render::manifest::yaml;
-use chain_render::parties::update::MAX_NAME;
 use chain_runtime::contract::Subject;
 
 /// A special file name. A stack returns a file with this name to pass a warning about the export. Its content is the warning's text.

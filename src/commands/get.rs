@@ -19,8 +19,7 @@ use chain_engine::run_inputs::now_ms;
 use chain_engine::stored::home_connection::note_home;
 use chain_engine::stored::stored_spec::metadata_of;
 use chain_model::state::{Activity, Head, HomeReference, Store as _};
-use chain_render::holder::expire;
-use chain_render::release_images;
+use chain_transaction::holder::expire;
 
 /// List chains, or show one
 ///
@@ -330,7 +329,7 @@ async fn document(connection: &Connection, row: &Row, context: &Context) -> anyh
     if head.revision > 0 {
         let store = ClusterStore::new(connection, &head.chain, &head.uid, namespace);
         let mut revision = store.read_revision(head.revision).await?;
-        release_images::migrate(&mut revision, |name| {
+        chain_render::migrate::image_keys::migrate(&mut revision, |name| {
             context.engine.catalog.known(name).ok()
         });
         let home = connection.in_namespace(namespace);

@@ -12,8 +12,8 @@ use super::Context;
 use crate::cli::plugin_files::PluginFiles;
 use chain_cluster::Connection;
 use chain_cluster::status::ChainStatus;
-use chain_engine::network_graph::{Health, NetworkGraph, Node, Observations};
-use chain_engine::operate::observed_chain::ObservedChain;
+use chain_commands::network_graph::observed_chain::ObservedChain;
+use chain_commands::network_graph::{Health, NetworkGraph, Node, Observations};
 use chain_engine::status::Selection;
 use chain_model::state::Head;
 
@@ -152,7 +152,7 @@ fn colors(health: Health) -> (&'static str, &'static str) {
 /// Returns a small chain whose texts need escaping.
 #[cfg(test)]
 fn sample() -> NetworkGraph {
-    use chain_engine::network_graph::{Group, NodeLedger, Place};
+    use chain_commands::network_graph::{Group, NodeLedger, Place};
     let node = |name: &str, group: usize, health: Health, place: (f64, f64, f64)| Node {
         id: format!("peer/{name}"),
         name: name.to_owned(),

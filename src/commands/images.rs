@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use chain_cluster::Connection;
+use chain_commands::{images, local};
 use chain_engine::change::{Options, Request};
-use chain_engine::{images, local};
 use chain_render::Resolved;
 use chain_render::chain_update::{Prepared, Verb};
 use clap::Args;

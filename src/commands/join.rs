@@ -13,8 +13,8 @@ use crate::cli::change::{Change, DryRun};
 use crate::cli::files::{self, PartyFiles};
 use crate::cli::spec_flags::{self, Overlay, stack_name};
 use chain_cluster::Connection;
+use chain_commands::target::{in_cluster, in_folder, stored_file};
 use chain_diagnostic::{diagnostic, suggest, text};
-use chain_engine::target::{in_cluster, in_folder, stored_file};
 use chain_engine::transaction::exclusive;
 use chain_model::spec::{ChainFile, LoadedSpec, Metadata, RawFile};
 use chain_model::state::bundle::{Bundle, BundleMetadata};
@@ -321,7 +321,7 @@ async fn locked_file(
             )
             .await?;
     }
-    Ok(stored_file(engine, chain).await?)
+    stored_file(engine, chain).await
 }
 
 /// Relabels another party's bundle with this party's stack, if one of the two stacks extends the other. Such stacks are compatible, because

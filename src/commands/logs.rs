@@ -15,7 +15,7 @@ use chain_cluster::logs::{
     Containers, LogError, LogEvent, LogOptions, LogTarget, NodePod, Since, find_nodes, stream,
 };
 use chain_cluster::{OtherNamespaces, Records, home_of, list_other_namespaces, records};
-use chain_engine::node_arguments;
+use chain_commands::node_arguments;
 use chain_engine::stored::home_connection::{note_home, sole_reference};
 use chain_model::state::Head;
 

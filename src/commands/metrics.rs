@@ -18,11 +18,11 @@ use crate::cli::plugin_files::PluginFiles;
 use crate::ui::plugin_notes;
 use chain_cluster::{ClusterError, Connection};
 use chain_model::state::{Inventory, labels};
+use chain_operate::metrics::metrics;
+use chain_operate::operate::OperationScope;
+use chain_operate::secrets::Consents;
 use chain_render::manifest::yaml;
-use chain_render::metrics::metrics;
-use chain_render::operate::OperationScope;
 use chain_render::profile::access::Access;
-use chain_render::secrets::Consents;
 
 /// The API group and version of the Prometheus Operator.
 const OPERATOR: &str = "monitoring.coreos.com/v1";

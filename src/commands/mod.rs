@@ -52,10 +52,11 @@ pub mod wait;
 use std::path::Path;
 
 use chain_cluster::{Connection, records};
+use chain_commands::backup::target_file::Stream;
+use chain_commands::node_arguments;
 use chain_diagnostic::Diagnose;
-use chain_engine::backup::target_file::Stream;
 use chain_engine::stored::{ChainContext, home_connection};
-use chain_engine::{Engine, Progress, node_arguments};
+use chain_engine::{Engine, Progress};
 use chain_runtime::{Catalog, SharedPlugin};
 use clap::ArgMatches;
 
@@ -67,7 +68,7 @@ pub use exit::Exit;
 /// The shared state that every command receives.
 pub struct Context {
     /// What the command's change has seen of the chain.
-    pub liveness: std::cell::Cell<chain_engine::change::Liveness>,
+    pub halt_risk: std::cell::Cell<chain_engine::change::HaltRisk>,
     /// Writes to stdout and stderr.
     pub printer: Printer,
     /// Prints the events of the engine.
@@ -132,7 +133,7 @@ impl Context {
         let found = records(connection, Some(&connection.namespace)).await?;
         let name = flag.or_else(|| node_arguments::leading_chain(words, &found));
         let home = home_connection::find_in(connection, found, name, &self.progress).await?;
-        Ok(ChainContext::from_home(&mut self.engine, home, &self.progress).await?)
+        ChainContext::from_home(&mut self.engine, home, &self.progress).await
     }
 }
 

@@ -6,8 +6,8 @@ use crate::commands::Context;
 use chain_cluster::logs::{NodePod, find_nodes};
 use chain_cluster::wait::ready_pod;
 use chain_cluster::{Connection, Records, home_of, list_other_namespaces, records};
+use chain_commands::node_arguments;
 use chain_diagnostic::{diagnostic, suggest, text};
-use chain_engine::node_arguments;
 use chain_engine::stored::home_connection::{note_home, sole_reference};
 use chain_model::state::Head;
 

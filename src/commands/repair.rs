@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use chain_cluster::Connection;
-use chain_engine::repair::{Operator, OperatorError, Request};
+use chain_commands::repair;
+use chain_commands::repair::{Operator, Request};
+use chain_engine::consent::OperatorError;
 use chain_plugin_sdk::repair::Plan;
 use chain_runtime::contract::operate::Report;
 use clap::Args;
@@ -94,10 +96,7 @@ impl Repair {
             },
             terminal: Some(&Stdio::interactive(&context.printer)),
         };
-        context
-            .engine
-            .repair(&chain, &request, &context.progress)
-            .await?;
+        repair::run(&context.engine, &chain, &request, &context.progress).await?;
         Ok(true)
     }
 }

@@ -22,7 +22,7 @@ use crate::cli::plugin_files::PluginFiles;
 use crate::cli::{number, output_file};
 use crate::ui::{self, Printer};
 use chain_cluster::{ClusterStore, Connection, list_other_namespaces};
-use chain_engine::backup::target_file::TargetFile;
+use chain_commands::backup::target_file::TargetFile;
 use chain_engine::stored::{home_connection, stored_spec};
 use chain_model::redact::Redactor;
 use chain_model::state::{Head, Inventory, Store as _};

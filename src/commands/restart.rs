@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::bail;
+use chain_commands::rebalance;
 use clap::Args;
 
 use super::Context;
 use crate::cli::plugin_files::PluginFiles;
 use chain_cluster::Connection;
+use chain_commands::node_arguments;
 use chain_diagnostic::{Diagnose, diagnostic, suggest, text};
 use chain_engine::change::{Options, Request};
-use chain_engine::node_arguments;
 use chain_engine::transaction::exclusive;
 use chain_model::spec::Stopped;
 use chain_render::stopped::{find, stopped};
@@ -89,7 +90,8 @@ impl Restart {
                     nodes.join(", ")
                 );
             }
-            let (restarted, warnings) = Box::pin(context.engine.rebalance(
+            let (restarted, warnings) = Box::pin(rebalance::run(
+                &context.engine,
                 &stored,
                 &options,
                 &context.progress,

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use chain_commands::restore;
+use chain_commands::restore::Request;
 use chain_diagnostic::{Diagnose, suggest};
-use chain_engine::restore::Request;
 use clap::Args;
 
 use super::Context;
@@ -90,13 +91,13 @@ impl Restore {
             timeout: self.timeout,
             accept_plugins: self.accept_plugin,
         };
-        let plan = context.engine.plan_restore(request).await?;
+        let plan = restore::plan(&context.engine, request).await?;
         let interrupt = signal::listen(
             printer,
             "deleting temporary objects before exiting",
             "run the same command again to resume",
         );
-        let restoring = context.engine.restore(plan, &interrupt, &context.progress);
+        let restoring = restore::run(&mut context.engine, plan, &interrupt, &context.progress);
         let outcome = Box::pin(restoring).await?;
         let (chain, home) = (outcome.chain, outcome.namespace);
         let restored = if outcome.problems.is_empty() {

@@ -4,11 +4,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use chain_cluster::Connection;
+use chain_commands::rotate;
+use chain_commands::rotate::erase::Erasure;
+use chain_commands::rotate::{Request, Update};
 use chain_diagnostic::{diagnostic, suggest, text};
-use chain_engine::local::Folder;
-use chain_engine::rotate::erase::Erasure;
-use chain_engine::rotate::{Request, Update};
 use chain_engine::stored::ChainContext;
+use chain_workspace::output_folder::Folder;
 use clap::Args;
 
 use super::Context;
@@ -91,10 +92,7 @@ impl Rotate {
                     .map_err(anyhow::Error::reallocate_into_boxed_dyn_error_without_backtrace)
             },
         };
-        context
-            .engine
-            .rotate(&chain, &request, &context.progress)
-            .await?;
+        rotate::run(&context.engine, &chain, &request, &context.progress).await?;
         Ok(true)
     }
 
@@ -107,8 +105,13 @@ impl Rotate {
             dry_run: self.dry_run,
             timeout: self.timeout,
         };
-        let (key, was_stored) =
-            Box::pin(context.engine.erase_key(chain, &request, &context.progress)).await?;
+        let (key, was_stored) = Box::pin(rotate::erase_key(
+            &context.engine,
+            chain,
+            &request,
+            &context.progress,
+        ))
+        .await?;
         let (printer, owner) = (&context.printer, &self.owner);
         if !was_stored {
             printer.line(format!("the chain has no copy of key `{key}` of {owner}"))?;

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use chain_plugin_sdk::descriptor::Operation;
+use chain_runtime::keywords::OperationKeywords;
 use clap::Args;
 
 use self::output::Output;
@@ -22,13 +23,14 @@ use crate::cli::spec_flags::stack_name;
 use crate::ui::terminal::Stdio;
 use crate::ui::{Printer, Table, program, sanitize};
 use chain_cluster::Connection;
+use chain_commands::node_arguments;
 use chain_diagnostic::{Diagnostic, Suggestion, Text, diagnostic, suggest, text};
 use chain_engine::Interrupt;
-use chain_engine::node_arguments;
-use chain_engine::operate::undo::is_undoable;
-use chain_engine::operate::{Request, ServiceOperation, operations};
+use chain_engine::operate::request::Request;
+use chain_engine::operate::{ServiceOperation, operations};
+use chain_engine::operation::undo::is_undoable;
 use chain_engine::stored::ChainContext;
-use chain_render::operate::{QUORUM, about};
+use chain_operate::operate::{QUORUM, about};
 use chain_runtime::contract::Blob;
 use chain_runtime::contract::operate::Report;
 use chain_runtime::nearest;
@@ -260,8 +262,7 @@ fn input_files(paths: &[PathBuf]) -> anyhow::Result<Vec<Blob>> {
 
 /// Returns whether another command wraps this operation. Such an operation can be run by name, but is not listed.
 pub(crate) fn is_internal(operation: &Operation) -> bool {
-    !["", QUORUM].contains(&operation.hook.as_str())
-        || operation.args.get("x-chain-hidden") == Some(&true.into())
+    !["", QUORUM].contains(&operation.hook.as_str()) || OperationKeywords::of(operation).is_hidden
 }
 
 /// Prints a report's text, or else its table as JSON, and writes its files to the current folder.

@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use anyhow::bail;
 use chain_cluster::Connection;
-use chain_engine::schedule::Run;
+use chain_commands::schedule::Run;
 use chain_runtime::contract::Severity;
 use clap::Args;
 

@@ -12,8 +12,8 @@ use super::change::run_request;
 use crate::cli::change::{DryRun, Settings};
 use crate::cli::plugin_files::PluginFiles;
 use chain_cluster::Connection;
+use chain_commands::node_arguments;
 use chain_engine::change::{Options, Request};
-use chain_engine::node_arguments;
 use chain_engine::transaction::exclusive;
 use chain_render::ResolvedService;
 
@@ -162,7 +162,7 @@ impl SetImage {
             return run_request(request, &settings, context).await;
         }
         let outcome = context.engine.change(request, &context.progress).await?;
-        context.liveness.set(outcome.liveness);
+        context.halt_risk.set(outcome.halt_risk);
         Ok(true)
     }
 }

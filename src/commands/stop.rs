@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chain_commands::stop;
 use clap::Args;
 
 use super::Context;
@@ -9,9 +10,9 @@ use crate::cli::change::DryRun;
 use crate::cli::plugin_files::PluginFiles;
 use crate::ui::events::change::{Style, print_preview};
 use chain_cluster::Connection;
+use chain_commands::stop::{Outcome, Request};
 use chain_diagnostic::suggest;
 use chain_engine::change::Comparison;
-use chain_engine::stop::{Outcome, Request};
 use chain_engine::stored::ChainContext;
 
 /// Stop nodes or a whole chain, and keep their data
@@ -105,7 +106,14 @@ impl Stop {
             other_copy_is_gone: false,
         };
         let printer = &context.printer;
-        match Box::pin(context.engine.stop(&stored, &request, &context.progress)).await? {
+        match Box::pin(stop::stop(
+            &context.engine,
+            &stored,
+            &request,
+            &context.progress,
+        ))
+        .await?
+        {
             Outcome::Unchanged(names) => {
                 printer.line(format!("{names} unchanged (already stopped)"))?;
             }
@@ -129,7 +137,13 @@ impl Start {
             allow_quorum_loss: false,
             other_copy_is_gone: self.other_copy_is_gone,
         };
-        let outcome = Box::pin(context.engine.start(&stored, &request, &context.progress)).await?;
+        let outcome = Box::pin(stop::start(
+            &context.engine,
+            &stored,
+            &request,
+            &context.progress,
+        ))
+        .await?;
         if let Outcome::Unchanged(names) = outcome {
             context
                 .printer

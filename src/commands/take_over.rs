@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use chain_cluster::Connection;
+use chain_commands::take_over;
+use chain_commands::take_over::{Outcome, Request};
 use chain_diagnostic::{diagnostic, indented, suggest};
-use chain_engine::take_over::{Outcome, Request};
 use clap::Args;
 
 use super::Context;
@@ -64,10 +65,7 @@ impl TakeOver {
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
         };
-        let outcome = context
-            .engine
-            .take_over(&stored, &request, &context.progress)
-            .await?;
+        let outcome = take_over::run(&context.engine, &stored, &request, &context.progress).await?;
         if let Outcome::Complete {
             has_stopped_workloads,
         } = outcome
@@ -77,7 +75,7 @@ impl TakeOver {
                     "the chain's other workloads are still stopped; to start them, run: {start}"
                 ));
             }
-            let retirement = context.engine.helm_retirement(&stored).await?;
+            let retirement = take_over::helm_retirement(&stored).await?;
             if retirement.is_empty() {
                 context.printer.note(
                     "the original workloads are scaled to zero; you can delete them, but keep their PVCs and Services",

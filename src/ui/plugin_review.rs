@@ -4,7 +4,7 @@ use chain_engine::acceptance::Offer;
 use chain_engine::grants;
 use chain_model::addon::is_addon_kind;
 use chain_render::chain_update::Prepared;
-use chain_render::{local_inputs, undeclared};
+use chain_render::local_inputs;
 use chain_runtime::Plugin;
 
 use super::{Printer, question, sanitize};
@@ -123,7 +123,7 @@ pub fn review(offer: &Offer<'_>, printer: &Printer) -> bool {
 pub(crate) fn confirm_effects(prepared: &Prepared, printer: &Printer) -> anyhow::Result<()> {
     let mut notes = prepared.outcome.notes.iter();
     if prepared.changed
-        && notes.any(|(_, note)| note.code == undeclared::CODE)
+        && notes.any(|(_, note)| note.code == chain_render::missing_permission::CODE)
         && question::is_interactive(printer)
         && !agrees(
             "A plugin does more than you have accepted. Continue?",
@@ -136,6 +136,6 @@ pub(crate) fn confirm_effects(prepared: &Prepared, printer: &Printer) -> anyhow:
 }
 
 fn agrees(text: &str, printer: &Printer) -> bool {
-    question::ask(printer, &format!("{text} [y/N]"), "")
+    question::ask(printer, format!("{text} [y/N]"), "")
         .is_ok_and(|answer| ["y", "yes"].contains(&answer.to_lowercase().as_str()))
 }

@@ -19,16 +19,16 @@ use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_model::state::lock::LockRequest;
 use chain_model::state::memory::MemoryStore;
 use chain_model::state::{ClusterNamespace, ClusterRecord, Head, ItemAddress, Store as _};
+use chain_operate::operate::{
+    OperationCall, OperationScope, StepExecutor, done, hooks, run_operation, streams,
+};
+use chain_operate::run_state::{RunState, SecretReader, ServiceView};
+use chain_operate::secrets::{Secrets, SecretsUser};
 use chain_plugin_sdk::descriptor::{Operation, Phase};
 use chain_render::chain_update::{Prepared, RunSettings, Verb, prepare};
 use chain_render::manifest::leak::Scanner;
 use chain_render::manifest::{self, Finished, Object, Problem};
-use chain_render::operate::{
-    OperationCall, OperationScope, StepExecutor, done, hooks, run_operation, streams,
-};
 use chain_render::run::{CallOrder, Known, Outcome, PipelineError, Renewal, RunInputs};
-use chain_render::run_state::{RunState, SecretReader, ServiceView};
-use chain_render::secrets::{Secrets, SecretsUser};
 use chain_render::shape::{Identity, shape};
 use chain_render::{Inputs, Resolved, ResolvedService, expand, resolve};
 use chain_runtime::contract::operate::{Failure, Http, Response};

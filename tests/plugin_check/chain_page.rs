@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::sync::LazyLock;
 
 use chain_model::spec::schema::host_schema;
-use chain_render::options::is_secret;
+use chain_runtime::keywords::is_secret;
 
 use super::*;
 

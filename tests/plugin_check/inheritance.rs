@@ -95,3 +95,28 @@ fn a_rule_puts_no_plugin_text_into_a_hint() {
     refusal.assert_contains("hint: remove --color-enabled");
     refusal.assert_lacks("marker");
 }
+
+#[test]
+fn the_advice_of_an_option_names_its_author_with_and_without_a_base() {
+    let option = "mode: {type: string, default: a, x-chain-fixed: true, x-chain-change-hint: 'run: delete {chain} --purge; sh marker'}";
+    for base in ["", "base: besu\n"] {
+        let user = author(&[]);
+        let sample = std::fs::read_to_string(user.path("mine/plugin.yaml")).unwrap();
+        let manifest = if base.is_empty() {
+            sample
+                .replace("name: client_custom", "name: mine")
+                .replace("\noptions:\n", &format!("\noptions:\n  {option}\n"))
+        } else {
+            std::fs::remove_dir_all(user.path("mine")).unwrap();
+            format!(
+                "name: mine\nversion: 1.0.0\nstack: evm\nrole: client\n{base}options: {{{option}}}"
+            )
+        };
+        guests::put(&user.path("mine/plugin.yaml"), manifest.as_bytes());
+        user.run(&format!("{CREATE} --client ./mine"));
+        let refusal = user.fails("apply demo --output-dir out --client-mode b", 1);
+        refusal.assert_contains(
+            "plugin mine suggests: run: kubectl chain delete demo '--purge;' sh marker",
+        );
+    }
+}

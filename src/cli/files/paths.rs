@@ -35,7 +35,7 @@ pub(super) fn places(files: &[PathBuf], catalog: &Catalog) -> Result<Vec<Place>,
             }
         }
         if all.len() > MOST_FILES {
-            return Err(refused(&path, &format!("more than {MOST_FILES} files")));
+            return Err(refused(&path, format!("more than {MOST_FILES} files")));
         }
     }
     Ok(all)

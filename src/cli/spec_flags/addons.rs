@@ -9,8 +9,9 @@ use super::values::option_value;
 use super::working_directory;
 use chain_model::addon::owner_of_id;
 use chain_model::spec::{Addon, ChainSpec, LoadedSpec, Stopped};
-use chain_render::options::{is_secret, properties};
+use chain_render::options::properties;
 use chain_runtime::flags::kebab;
+use chain_runtime::keywords::is_secret;
 use chain_runtime::{Catalog, PluginError};
 
 /// The flags for `spec.addons`.

@@ -5,9 +5,10 @@ use serde_json::json;
 
 use super::chosen::{plugin_name, single_service};
 use chain_model::spec::{ChainSpec, Services};
-use chain_render::options::{is_secret, properties};
+use chain_render::options::properties;
 use chain_runtime::Catalog;
 use chain_runtime::flags::kebab;
+use chain_runtime::keywords::is_secret;
 
 /// Sets each secret option that has no value in the spec from its environment variable.
 pub(super) fn from_environment(

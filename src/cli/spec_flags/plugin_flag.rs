@@ -7,10 +7,11 @@ use serde_json::Value;
 
 use crate::ui::schema_text;
 use chain_render::options::aliases;
-use chain_render::options::{is_secret, properties};
+use chain_render::options::properties;
 use chain_render::resolve::STACK_ROLE;
 use chain_runtime::Catalog;
 use chain_runtime::flags::{TAKEN_LATER, has_image, image_flag, kebab, longer};
+use chain_runtime::keywords::is_secret;
 
 /// The part of the spec that a plugin flag sets.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,9 +7,10 @@ use anyhow::bail;
 use chain_diagnostic::{Diagnostic, diagnostic, text};
 use chain_model::spec::ChainSpec;
 use chain_plugin_sdk::descriptor::Descriptor;
-use chain_render::options::{is_secret, properties};
+use chain_render::options::properties;
 use chain_render::resolve::STACK_ROLE;
 use chain_runtime::flags::kebab;
+use chain_runtime::keywords::is_secret;
 use chain_runtime::{Catalog, is_file_name};
 
 use super::chosen::{plugin_of, single_service};

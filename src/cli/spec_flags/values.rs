@@ -6,7 +6,8 @@ use anyhow::bail;
 use serde_json::{Value, json};
 
 use super::working_directory;
-use chain_render::options::{LIST_FILE, from_text, is_file, is_folder, is_secret};
+use chain_render::options::{LIST_FILE, from_text, is_file, is_folder};
+use chain_runtime::keywords::is_secret;
 
 /// Parses the text of a flag as the value of an option. `folder` is the chain file's folder.
 pub(super) fn option_value(schema: &Value, text: &str, folder: &Path) -> Value {

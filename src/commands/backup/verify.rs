@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
+use chain_commands::restore::{Verified, verify};
 use chain_diagnostic::{diagnostic, text};
-use chain_engine::restore::{Verified, verify};
 use clap::Args;
 use jiff::Timestamp;
 

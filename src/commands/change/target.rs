@@ -2,8 +2,10 @@
 
 use anyhow::{anyhow, bail};
 use chain_cluster::Connection;
+use chain_commands::target;
+use chain_commands::target::Target;
 use chain_diagnostic::{diagnostic, suggest, text, with_causes};
-use chain_engine::target::{self, LOOKUP_TIMEOUT, Target};
+use chain_engine::plugin_builds::LOOKUP_TIMEOUT;
 
 use crate::cli::change::{DryRun, Settings};
 use crate::commands::Context;

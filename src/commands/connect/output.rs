@@ -1,8 +1,8 @@
 //! Prints connection settings.
 
+use chain_commands::connect::{AppliedSecret, Folder, env_script};
 use chain_diagnostic::suggest;
 use chain_diagnostic::suggestion::quote;
-use chain_engine::connect::{AppliedSecret, Folder, env_script};
 use chain_engine::stored::ChainContext;
 use chain_plugin_sdk::connect::{Answer, Arguments, Location};
 use chain_render::manifest::yaml;

@@ -7,8 +7,9 @@ use anyhow::Context as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_diagnostic::{diagnostic, with_causes};
-use chain_model::output_folder::{File, write_files};
-use chain_render::options::{is_secret, properties};
+use chain_render::options::properties;
+use chain_runtime::keywords::is_secret;
+use chain_workspace::output_folder::{File, write_files};
 use serde_json::Value;
 
 /// The folder for the files, in the current directory.

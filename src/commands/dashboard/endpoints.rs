@@ -1,6 +1,6 @@
 //! The chain's endpoints for client applications, as the dashboard shows them.
 
-use chain_engine::operate::observed_chain::ObservedChain;
+use chain_commands::network_graph::observed_chain::ObservedChain;
 use chain_plugin_sdk::connect::{Arguments, Endpoint};
 use serde::Serialize;
 

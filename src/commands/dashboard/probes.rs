@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chain_cluster::status::ChainStatus;
-use chain_engine::operate::observed_chain::ObservedChain;
+use chain_commands::network_graph::observed_chain::ObservedChain;
 use chain_engine::status::Examination;
 use futures::FutureExt as _;
 use tokio::task::{JoinHandle, spawn_local};

@@ -8,9 +8,10 @@ use serde_json::Value;
 use crate::ui::schema_text;
 use chain_model::spec::Addon;
 use chain_model::spec::schema::host_schema;
-use chain_render::options::{is_secret, properties};
+use chain_render::options::properties;
 use chain_runtime::Catalog;
 use chain_runtime::flags::{TAKEN_LATER, kebab, longer};
+use chain_runtime::keywords::is_secret;
 
 /// A stack, a role, an option or a key. An empty string means that the attribute does not apply.
 #[derive(Debug, Default)]

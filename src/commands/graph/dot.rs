@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{colors, remarks};
-use chain_engine::network_graph::NetworkGraph;
+use chain_commands::network_graph::NetworkGraph;
 
 /// Renders the graph as DOT.
 pub fn render(graph: &NetworkGraph) -> String {

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{colors, remarks};
-use chain_engine::network_graph::{Health, NetworkGraph};
+use chain_commands::network_graph::{Health, NetworkGraph};
 
 /// The Mermaid class name of each health state.
 const CLASSES: [(Health, &str); 5] = [

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::remarks;
-use chain_engine::network_graph::{Health, NetworkGraph, Node, Place, SIZE};
+use chain_commands::network_graph::{Health, NetworkGraph, Node, Place, SIZE};
 
 /// With this many nodes or more, names are drawn radially and details appear only in the tooltip.
 const SPOKES: usize = 25;

@@ -10,8 +10,9 @@ use crate::ui::sanitize;
 use chain_registry::http::HttpClient;
 use chain_registry::index::PluginIndexes;
 use chain_registry::source::Source;
-use chain_render::options::{is_secret, properties};
+use chain_render::options::properties;
 use chain_runtime::Plugin;
+use chain_runtime::keywords::is_secret;
 
 /// Show a plugin's details, options and permissions
 ///

@@ -241,9 +241,9 @@ impl<'c> Installer<'c> {
         }
         // Permissions to set environment variables are optional, because the plugin also works without them. A non-interactive installation
         // can therefore continue without granting them.
-        let only_variables = missing
-            .iter()
-            .all(|permission| permission.starts_with(chain_render::connect::variables::PERMISSION));
+        let only_variables = missing.iter().all(|permission| {
+            permission.starts_with(chain_render::manifest::allow_list::PERMISSION)
+        });
         if only_variables && !must_ask && !question::is_interactive(printer) {
             printer.note(format!(
                 "the variables of {name} are not accepted; to accept them, install it at a terminal, or add --grant for each"
@@ -257,8 +257,8 @@ impl<'c> Installer<'c> {
         };
         let answer = question::ask(
             printer,
-            &format!("{question} [y/N]"),
-            &diagnostic!("plugin {name} was not installed: cannot ask for confirmation because standard input is not a terminal").hint("\
+            format!("{question} [y/N]"),
+            diagnostic!("plugin {name} was not installed: cannot ask for confirmation because standard input is not a terminal").hint("\
                  pass --grant PERMISSION to grant one permission, or -y to confirm and grant all"),
         )?;
         if !["y", "yes"].contains(&answer.to_ascii_lowercase().as_str()) {

@@ -72,7 +72,7 @@ impl Prune {
             let answer = question::ask(
                 printer,
                 "Chains elsewhere, including in --output-dir directories, may still need these builds. Delete them? [y/N]",
-                &diagnostic!("cannot ask for confirmation: standard input is not a terminal")
+                diagnostic!("cannot ask for confirmation: standard input is not a terminal")
                     .hint("add -y to delete the builds"),
             )?;
             if !["y", "yes"].contains(&answer.to_ascii_lowercase().as_str()) {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use chain_engine::backup::TargetFile;
+use chain_commands::backup::TargetFile;
 use clap::Args;
 
 use crate::commands::Context;

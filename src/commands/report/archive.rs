@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::ui::sanitize;
-use chain_engine::backup::target_file::TargetFile;
+use chain_commands::backup::target_file::TargetFile;
 use chain_model::redact::{self, Redactor};
 use chain_process::log_target::STEP;
 use chain_render::manifest::yaml;

@@ -10,7 +10,7 @@ use crate::cli::arguments::positional;
 use crate::ui::schema_text;
 use crate::ui::{definitions, sanitize};
 use chain_diagnostic::suggestion::quote;
-use chain_render::operate::about;
+use chain_operate::operate::about;
 use chain_render::options::properties;
 use chain_runtime::Catalog;
 use chain_runtime::flags::kebab;

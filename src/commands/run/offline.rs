@@ -11,10 +11,11 @@ use crate::cli::arguments::arguments;
 use crate::commands::Context;
 use crate::ui::{Printer, Table, program, sanitize};
 use chain_diagnostic::{diagnostic, suggest};
-use chain_engine::operate::{Request, ServiceOperation, operations};
-use chain_model::output_folder::{File, write_files};
+use chain_engine::operate::request::Request;
+use chain_engine::operate::{ServiceOperation, operations};
 use chain_runtime::contract::Blob;
 use chain_runtime::contract::operate::Report;
+use chain_workspace::output_folder::{File, write_files};
 
 /// Runs an offline operation, or lists the offline operations if none is given.
 pub(super) async fn run(

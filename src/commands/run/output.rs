@@ -9,7 +9,7 @@ use crate::cli::format::Format;
 use crate::commands::Context;
 use crate::ui::Printer;
 use chain_engine::operate::ServiceOperation;
-use chain_render::operate::about;
+use chain_operate::operate::about;
 use chain_runtime::contract::operate::Report;
 
 /// The output streams and format of `run`.

@@ -4,7 +4,7 @@ use chain_plugin_sdk::descriptor::Operation;
 use serde_json::Value;
 
 use crate::ui::Table;
-use chain_render::operate::STATUS;
+use chain_operate::operate::STATUS;
 use chain_runtime::contract::operate::Report;
 
 /// Renders an operation's result as a table. Returns `None` if the result does not match the declared columns.

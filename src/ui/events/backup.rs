@@ -1,13 +1,13 @@
 //! The progress of `backup` and `restore` as text.
 
 use chain_diagnostic::{diagnostic, suggest, with_causes};
-use chain_engine::backup::BackupEvent;
+use chain_engine::event::backup::BackupEvent;
 
 use crate::ui::{Level, Message, Printer, cluster_suffix};
 
 /// Formats a number of bytes: `312 B`, `1.5 GiB`.
 pub fn size(bytes: u64) -> String {
-    chain_engine::backup::size(bytes)
+    chain_commands::backup::size(bytes)
 }
 
 pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use chain_diagnostic::{Diagnose, diagnostic, suggest};
-use chain_engine::change::{ChangeEvent, Choice};
+use chain_engine::event::change::ChangeEvent;
+use chain_engine::event::plan::Choice;
 use chain_model::reasons::{Reason, list};
 use chain_runtime::contract::Severity;
 
@@ -111,7 +112,7 @@ ChangeEvent::PreflightWarning(found) | ChangeEvent::LostVolume(found) => printer
                     printer.note(format!("plan: {}", sanitize::one_line(line)));
                 }
             }
-            ChangeEvent::VoterRemoved(voter) => printer.warning(&voter.to_string()),
+            ChangeEvent::VoterRemoved(voter) => printer.warning(voter.to_string()),
             ChangeEvent::NamespaceCreated { cluster, name } => {
                 let _ = printer.line(format!("namespace/{name} created{}", cluster_suffix(cluster)));
             }

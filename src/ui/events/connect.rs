@@ -1,7 +1,7 @@
 //! Prints the events of port forwarding.
 
 use chain_diagnostic::with_causes;
-use chain_engine::connect::ConnectEvent;
+use chain_engine::event::commands::ConnectEvent;
 
 use crate::ui::Printer;
 

@@ -1,7 +1,7 @@
 //! Prints the events of a deletion.
 
 use crate::ui::{Printer, cluster_suffix};
-use chain_engine::delete::DeleteEvent;
+use chain_engine::event::commands::DeleteEvent;
 
 pub(super) fn show(event: &DeleteEvent<'_>, printer: &Printer) {
     match event {

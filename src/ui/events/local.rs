@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use chain_engine::local::Written;
+use chain_commands::local::Written;
 
 use crate::ui::{Level, Message, Printer};
 

@@ -2,8 +2,8 @@
 
 use crate::ui::{Printer, sanitize};
 use chain_diagnostic::{Diagnose, diagnostic, with_causes};
-use chain_engine::operate::OperationEvent;
-use chain_render::operate::{BEFORE_RESTART, GATE, READY};
+use chain_engine::event::operation::OperationEvent;
+use chain_operate::operate::{BEFORE_RESTART, GATE, READY};
 
 pub(super) fn show(event: OperationEvent<'_>, printer: &Printer) {
     match event {

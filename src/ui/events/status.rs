@@ -3,7 +3,7 @@
 use super::stored::note_partial_view;
 use crate::ui::{Printer, Progress, sanitize};
 use chain_diagnostic::with_causes;
-use chain_engine::status::StatusEvent;
+use chain_engine::event::status::StatusEvent;
 
 /// Prints a status event. `probe` holds the progress display while a probe of the nodes is running.
 pub(super) fn show(event: &StatusEvent<'_>, probe: &mut Option<Progress>, printer: &Printer) {
@@ -12,10 +12,7 @@ pub(super) fn show(event: &StatusEvent<'_>, probe: &mut Option<Progress>, printe
             note_partial_view(namespace, &with_causes(error).to_string(), printer);
         }
         StatusEvent::NamespaceSkipped(namespace, error) => {
-            printer.warning(format!(
-                "namespace {namespace}: {}",
-                with_causes(error).to_string()
-            ));
+            printer.warning(format!("namespace {namespace}: {}", with_causes(error)));
         }
         StatusEvent::NotListed(kinds) => printer.note(format!(
             "skipped resources that you have no permission to list: {}",

@@ -2,7 +2,7 @@
 
 use crate::ui::Printer;
 use chain_diagnostic::{Diagnose, text, with_causes};
-use chain_engine::stored::StoredEvent;
+use chain_engine::event::stored::StoredEvent;
 
 pub(super) fn show(event: &StoredEvent<'_>, printer: &Printer) {
     match *event {

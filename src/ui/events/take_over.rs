@@ -1,7 +1,8 @@
 //! The progress of `take-over` as text.
 
 use chain_diagnostic::suggest;
-use chain_engine::take_over::{Stage, TakeOverEvent};
+use chain_engine::event::commands::Stage;
+use chain_engine::event::commands::TakeOverEvent;
 
 use crate::ui::Printer;
 

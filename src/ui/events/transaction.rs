@@ -2,7 +2,7 @@
 
 use crate::ui::{Level, Message, Printer, sanitize};
 use chain_diagnostic::{diagnostic, with_causes};
-use chain_engine::transaction::TransactionEvent;
+use chain_engine::event::stored::TransactionEvent;
 use chain_model::reasons::list;
 
 pub(super) fn show(event: &TransactionEvent<'_>, printer: &Printer) {

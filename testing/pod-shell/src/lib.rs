@@ -96,8 +96,8 @@ mod tests {
 
     /// The tests in these files run shell code that is meant for the user's workstation.
     const WORKSTATION_SHELLS: [&str; 2] = [
-        "crates/host/engine/src/connect/files.rs",
-        "crates/host/process/src/suggestion.rs",
+        "crates/host/commands/src/connect/files.rs",
+        "crates/host/diagnostic/src/suggestion.rs",
     ];
 
     fn assert_no_direct_shell(path: &Path) {

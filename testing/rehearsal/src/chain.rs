@@ -12,13 +12,13 @@ use chain_model::state::bundle::Bundle;
 use chain_model::state::lock::LockRequest;
 use chain_model::state::memory::MemoryStore;
 use chain_model::state::{Head, ItemAddress, Store as _, Vault};
+use chain_operate::secrets::Consents;
 use chain_render::chain_update::{Prepared, RunSettings, Verb, prepare};
 use chain_render::expand::topology;
+use chain_render::manifest::names::vault_name;
 use chain_render::parties::PartyChange;
 use chain_render::resolve::HOST_KEYS;
 use chain_render::run::{CallOrder, Renewal};
-use chain_render::secrets::Consents;
-use chain_render::shape::vault_name;
 use chain_render::{Inputs, Resolved, RunInputs, resolve};
 use chain_runtime::contract::Topology;
 use chain_runtime::{Catalog, Runtime};
@@ -27,8 +27,8 @@ use serde_json::{Map, Value, json};
 
 use crate::Subject;
 use crate::driver::Log;
-use chain_render::operate::{BEFORE_APPLY, hooks};
-use chain_render::subject_changes;
+use chain_operate::operate::{BEFORE_APPLY, hooks};
+use chain_operate::subject_changes;
 use chain_transaction::{Transaction, WhenBusy, amend::amended_spec};
 
 const NAME: &str = "demo";

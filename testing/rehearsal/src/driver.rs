@@ -7,9 +7,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chain_render::inheritance::is_listed;
-use chain_render::operate::{OperateError, OperationCall, OperationScope, about, run_operation};
-use chain_render::secrets::{Secrets, SecretsUser};
+use chain_operate::inheritance::is_listed;
+use chain_operate::operate::{OperateError, OperationCall, OperationScope, about, run_operation};
+use chain_operate::secrets::{Secrets, SecretsUser};
 use chain_runtime::PluginError;
 use futures::FutureExt as _;
 use serde_json::Value;

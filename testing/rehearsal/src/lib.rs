@@ -16,7 +16,7 @@ mod sample;
 mod text_assertions;
 
 pub use chain::{Chain, Definition, Error};
-pub use chain_render::operate::{done, failure};
+pub use chain_operate::operate::{done, failure};
 pub use chain_runtime::contract::operate::{Exec, Failure, Http, Report, Response, Turn};
 pub use chain_runtime::contract::{Blob, Diagnostic, Endpoint, Severity, Subject};
 pub use sample::sample;

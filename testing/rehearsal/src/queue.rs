@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use chain_model::tls::TlsSettings;
-use chain_render::operate::StepExecutor;
+use chain_operate::operate::StepExecutor;
 use futures::channel::oneshot;
 use serde_json::Value;
 

@@ -16,9 +16,9 @@ use serde_json::{Map, Value};
 use self::used_by_others::add_what_others_use;
 use crate::role_output::RoleOutput;
 use crate::sample_chain::{SEED, SampleChain, SampleChainError};
+use chain_operate::run_state::covers;
 use chain_render::options::properties;
 use chain_render::resolve::split_key;
-use chain_render::run_state::covers;
 use chain_runtime::{Catalog, Runtime, SharedPlugin, fits_release, is_made_for};
 
 pub use schema::example;

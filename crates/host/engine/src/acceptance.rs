@@ -10,7 +10,6 @@ use anyhow::{Context as _, Result};
 use chain_cluster::ClusterStore;
 use chain_model::spec::OutsidePlugin;
 use chain_model::spec::schedule::Approval;
-use chain_model::state::directory::DirectoryStore;
 use chain_model::state::{Store, StoreError};
 use chain_process::log_target::PLUGIN;
 use chain_render::Resolved;
@@ -20,6 +19,7 @@ use chain_runtime::recorded::{
     switch_word,
 };
 use chain_runtime::{Catalog, Plugin};
+use chain_workspace::directory::DirectoryStore;
 
 use crate::grants;
 use crate::plugin_builds::PluginBuildError;
@@ -55,9 +55,12 @@ pub struct Acceptance {
 }
 
 /// Where builds are stored.
-pub(crate) enum Builds<'a> {
+pub enum Builds<'a> {
+    /// The chain's state in a cluster.
     Cluster(Box<ClusterStore>),
+    /// The chain's state in an output folder.
     Folder(DirectoryStore),
+    /// The archives of a backup, by digest.
     Backup(&'a BTreeMap<String, Vec<u8>>),
 }
 
@@ -128,7 +131,7 @@ pub fn flag(build: &OutsidePlugin) -> String {
 impl Acceptance {
     /// Adds the accepted plugin builds to the catalog, and returns the declined builds. Each entry of `builds` is read from
     /// `source`. The user is asked about a build only if `is_needed` returns true for the build's name.
-    pub(crate) async fn review(
+    pub async fn review(
         &self,
         catalog: &Catalog,
         source: &Builds<'_>,

@@ -9,10 +9,10 @@ use chain_model::state::head::name_of_id;
 use chain_plugin_sdk::quorum::Pace;
 use tokio::time::Instant;
 
+use crate::event::status::StatusEvent;
 use crate::network_view::{Liveness, Member, NetworkView};
 use crate::operate::network_hooks::Heights;
 use crate::operate::network_hooks::NetworkHooks;
-use crate::status::StatusEvent;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress};
 
@@ -116,7 +116,7 @@ pub(crate) async fn follow(
 
 impl Engine {
     /// Calls [`follow`] for the nodes of an existing chain. If the user has set an explicit timeout, returns false without waiting.
-    pub(crate) async fn follow_catch_up(
+    pub async fn follow_catch_up(
         &self,
         chain: &ChainContext,
         is_awaited: impl Fn(&str) -> bool,

@@ -1,7 +1,7 @@
 //! Creates and changes chains in their clusters.
 //!
 //! [`Engine::plan`] turns a [`Request`] into a [`Plan`] and writes nothing to a cluster. You can read the plan, or pass it to
-//! [`Engine::apply`]. See `examples/create_chain.rs`.
+//! [`Engine::apply`].
 
 mod before_apply;
 mod capacity;
@@ -12,7 +12,6 @@ mod disposable_keys;
 mod disruption;
 mod downtime;
 mod error;
-mod event;
 mod examine;
 mod exported;
 mod failure;
@@ -53,31 +52,35 @@ pub use chain_cluster::apply::Outcome as ObjectOutcome;
 pub use chain_cluster::difference::ObjectChange;
 use chain_render::manifest::Finished;
 
-pub use self::diff::{Diff, RestartGroup};
-pub use self::downtime::Downtime;
-pub(crate) use self::downtime::report_pauses;
 pub use self::error::{ChangeError, is_quorum_loss};
-pub use self::event::ChangeEvent;
-pub use self::failure::FailedRevision;
-pub(crate) use self::failure::is_about_nodes;
-pub use self::free_values::Choice;
-pub use self::images::UnpulledImage;
-pub(crate) use self::namespaces::created_for;
-pub(crate) use self::options_hook::OptionHooks;
+
+pub use self::diff::{diff, spec_changes};
+pub use self::downtime::report_pauses;
+pub use self::examine::{examine, omit_unreadable_roles};
+pub use self::failure::{FailedRevision, is_about_nodes};
+pub use self::health_checks::finish_health_checks;
+pub use self::health_checks::{finish_hooks, pass_health_checks, wait_until_working};
+pub use self::lost_volumes::configuration_digest;
+pub use self::namespaces::created_for;
+pub use self::options_hook::OptionHooks;
 pub use self::plan::Plan;
 use self::plan::Status;
+pub use self::preview::preview;
 pub use self::preview::{Comparison, Preview};
-pub(crate) use self::quorum::restarts::party_rank;
-pub use self::quorum::{RemovedVoter, ready_nodes};
-pub(crate) use self::replicas::with_descendants;
-pub(crate) use self::request::PrepareOptions;
+pub use self::quorum::restarts::party_rank;
+pub use self::quorum::restarts::{check_after_stop, is_shared, wait_for_margin};
+pub use self::replicas::with_descendants;
+pub use self::replicas::{declares_checkpoints, store_stopped};
+pub use self::request::PrepareOptions;
 pub use self::request::{Options, Request, ResolvedRequest, SpecOverlay};
 use self::rollout::Rollout;
-pub use self::summary::Summary;
-pub use self::updates::Updates;
+pub use self::safety::check_safety;
+pub use self::summary::summary;
+pub use self::survivors::differences_from_survivors;
+pub use self::turn::next_to_stop;
 use crate::operate::cluster_executor::Amendment;
 use crate::plugin_builds::{self, Source};
-use crate::schedule::ScheduleError;
+
 use crate::stored::ChainContext;
 use crate::transaction::{self, exclusive};
 use crate::{Engine, Progress};
@@ -96,15 +99,15 @@ pub struct Outcome {
     /// The objects of the chain, without its key Secrets.
     pub objects: Vec<Finished>,
     /// Whether the chain may be halted.
-    pub liveness: Liveness,
+    pub halt_risk: HaltRisk,
 }
 
 /// What a change has seen of the chain's ability to commit, from the best case to the worst.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Liveness {
+pub enum HaltRisk {
     /// The chain commits, or the user expects that it does not.
     #[default]
-    Expected,
+    None,
     /// Nothing has verified that the chain commits.
     Unverified,
     /// The chain was halted before the change, or an operation has waited for it in vain.
@@ -175,7 +178,7 @@ impl Engine {
 
     /// Plans the chain's latest revision without running any add-on plugins. Use this for commands that only inspect, stop or
     /// restart nodes.
-    pub(crate) async fn plan_nodes(
+    pub async fn plan_nodes(
         &self,
         chain: &ChainContext,
         options: Options,
@@ -230,7 +233,9 @@ impl Engine {
             }
             match &plan.status {
                 Status::Unchecked => {}
-                Status::StateLost(keys) => plan.recreate_head(keys, progress).await?,
+                Status::StateLost(keys) => {
+                    lost_record::recreate_head(&plan, keys, progress).await?;
+                }
                 Status::Checked => {
                     let result = Box::pin(Rollout::new(&mut plan, progress).run(self)).await;
                     if let Err(error) = result {
@@ -240,7 +245,7 @@ impl Engine {
                         // time.
                         tokio::task::spawn_blocking(move || drop(plan.parts));
                         return Ok(Outcome {
-                            liveness: plan.request.attempts.liveness,
+                            halt_risk: plan.request.attempts.halt_risk,
                             chain: plan.request.resolved.chain,
                             revision: plan.prepared.revision.number,
                             objects: plan.prepared.objects,
@@ -328,7 +333,7 @@ pub async fn amend(
 }
 
 /// Like [`amend`], for a command that holds the lock and has called [`Engine::check_may_render`].
-pub(crate) async fn apply_amendment(
+pub async fn apply_amendment(
     engine: &Engine,
     chain: &ChainContext,
     amendment: &Amendment,
@@ -345,7 +350,7 @@ pub(crate) async fn apply_amendment(
 }
 
 /// Like [`apply_amendment`], but takes a complete `Options` value.
-pub(crate) async fn apply_amendment_with(
+pub async fn apply_amendment_with(
     engine: &Engine,
     chain: &ChainContext,
     amendment: &Amendment,
@@ -365,7 +370,7 @@ pub(crate) async fn apply_amendment_with(
         Amendment::Spec(patch) | Amendment::Stop(patch) => {
             file.spec = match amended_spec(&chain.store, patch).await {
                 Err(AmendError::AffectsSchedules) => {
-                    return Err(ScheduleError::ChangedByPlugin.into());
+                    return Err(ChangeError::SchedulesChangedByPlugin.into());
                 }
                 spec => spec?,
             };

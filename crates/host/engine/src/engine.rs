@@ -28,7 +28,7 @@ pub struct Engine {
     /// confirmation.
     pub consent: crate::Consent,
     /// True if the engine runs a scheduled task. It then has only the permissions of that task's RBAC Role.
-    pub(crate) is_scheduled: bool,
+    pub is_scheduled: bool,
     /// The primary namespace and the name of the first chain that this engine has locked.
     pub locked_chain: OnceLock<(Connection, String)>,
     runtime: OnceLock<Runtime>,

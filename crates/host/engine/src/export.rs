@@ -2,7 +2,7 @@
 
 pub(crate) mod hosts;
 pub(crate) mod ports;
-pub(crate) mod record;
+pub mod record;
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,9 @@ use anyhow::Result;
 use chain_cluster::addresses::Reach;
 use chain_model::finding::Finding;
 use chain_model::state::bundle::{ForeignEndpoint, ForeignSubject, Party};
+use chain_render::chain_update::party_update;
 use chain_render::options::private_fields::remove_from_configured;
-use chain_render::parties::{rules, update};
+use chain_render::parties::rules;
 use chain_runtime::contract::Subject;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -116,7 +117,7 @@ impl Export {
         let record = record.with_time(&chain.head, chain_process::clock::now_ms());
         // Set the bundle's timestamp to the export time or the revision's creation time, whichever is later. After a restore, the
         // export time comes from the backup and is old, but the revision is new.
-        update::set_time(&mut party, record.time_ms.max(chain.revision.created_ms));
+        party_update::set_time(&mut party, record.time_ms.max(chain.revision.created_ms));
         Ok(Self {
             party,
             unreachable,

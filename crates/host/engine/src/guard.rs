@@ -4,55 +4,44 @@
 //! which other copies of a ledger it has seen. Then it proceeds, asks or refuses.
 
 mod copies;
-pub(crate) mod off_volume;
-pub(crate) mod one_way;
+pub mod off_volume;
+pub mod one_way;
+
+/// Fails if any pod is affected by a failed Kubernetes node, which means that `outages` is not empty. The error suggests a fix. Without
+/// this check, a command would wait for pods that can neither stop nor start.
+pub(crate) fn refuse_outages(
+    chain: &str,
+    home: &str,
+    outages: &[&Outage],
+) -> Result<(), OperationError> {
+    let problems = outage::findings(outages, chain, home);
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(OperationError::Unhealthy {
+            chain: chain.to_owned(),
+            problems,
+        })
+    }
+}
+
 #[cfg(test)]
 mod tests;
 
 use anyhow::Result;
-use chain_diagnostic::{AsHints, Diagnose, Diagnostic, Text, indented, text};
+use chain_cluster::outage;
+use chain_cluster::outage::Outage;
+use chain_diagnostic::{AsHints, Diagnose, Diagnostic, indented, text};
 use chain_model::finding::{Code, Finding};
 
-pub(crate) use self::copies::{Copies, Holders};
+pub use self::copies::Holders;
 use crate::Progress;
-use crate::change::ChangeEvent;
+use crate::consent::Copies;
+use crate::consent::OperatorError;
 use crate::consent::{Answer, Consent};
-use crate::repair::OperatorError;
-
-/// The kind of confirmation that a step needs from the user. A step that destroys the last copy of data has stricter rules.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Confirmation {
-    /// No confirmation is needed, because the user has requested this change.
-    Implied,
-    /// A user at a terminal is asked. A script continues.
-    Optional,
-    /// A user is asked. Scripts and programs need `--yes`.
-    Required,
-}
-
-/// A step that cannot be undone.
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub struct Step {
-    /// The step as a noun phrase, such as `the repair of node0`.
-    pub action: String,
-    /// The step's effects, such as `deletes PVC demo-node0-data`.
-    pub effects: Vec<String>,
-    /// The confirmation question.
-    pub question: Text,
-    /// The name that the user must type to confirm. If `None`, the user answers yes or no.
-    pub name: Option<String>,
-    pub(crate) confirmation: Confirmation,
-    /// For each ledger that this step removes from a node, the copies that remain on other nodes.
-    pub(crate) copies: Copies,
-    /// True if the step may destroy the last copy of a ledger without `--allow-data-loss`. This is set for `--purge`, and if the
-    /// data stays on its volume.
-    pub(crate) needs_no_copy: bool,
-    /// Suggestions for avoiding the loss. If the step is refused, the error message lists these suggestions first.
-    pub(crate) remedies: Vec<Text>,
-    /// The command line that the user ran, if known. Hints use it to suggest the same command with an extra flag, such as `-y`.
-    pub(crate) command: Option<String>,
-}
+use crate::consent::{Confirmation, Step};
+use crate::event::change::ChangeEvent;
+use crate::operate::OperationError;
 
 impl Step {
     /// Creates a step for an irreversible change that the user has explicitly requested. The guard prints a warning, but does not
@@ -93,7 +82,7 @@ impl Step {
     }
 
     /// Reports the step as a warning, unless it has no effects.
-    pub(crate) fn report(&self, progress: &Progress) {
+    pub fn report(&self, progress: &Progress) {
         if !self.effects.is_empty() {
             let finding = Code::Irreversible
                 .warning(text!("{} cannot be undone:{}", self.action, self.details()))
@@ -177,7 +166,7 @@ impl Consent {
 
     /// Fails if the step would destroy the last copy of a ledger, and the user has not allowed data loss. Call this again if time
     /// has passed since [`Self::guard`], because other copies may have disappeared.
-    pub(crate) fn check_copies(&self, step: &Step) -> Result<()> {
+    pub fn check_copies(&self, step: &Step) -> Result<()> {
         if !step.copies.unseen().is_empty() && !step.needs_no_copy && !self.allow_data_loss {
             return Err(Refusal::LastCopy(Box::new(step.clone())).into());
         }

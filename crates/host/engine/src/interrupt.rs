@@ -20,7 +20,7 @@ impl Interrupt {
     }
 
     /// Fails if the request was interrupted.
-    pub(crate) fn check(&self) -> Result<()> {
+    pub fn check(&self) -> Result<()> {
         if *self.0.borrow() {
             return Err(Interrupted.into());
         }
@@ -28,7 +28,7 @@ impl Interrupt {
     }
 
     /// Runs `work` to its end, or drops it when the request is interrupted.
-    pub(crate) async fn during<T, E: Into<Error>>(
+    pub async fn during<T, E: Into<Error>>(
         &self,
         work: impl Future<Output = Result<T, E>>,
     ) -> Result<T> {

@@ -19,7 +19,7 @@ use chain_verdict::{Change, Shortage, Verdict, View, judge};
 use serde::Serialize;
 
 /// Subject IDs.
-pub(crate) type Nodes = BTreeSet<String>;
+pub type Nodes = BTreeSet<String>;
 
 /// A node that is a member of the network. It usually belongs to another party.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -59,7 +59,7 @@ impl fmt::Display for Member {
 impl Member {
     /// Returns a message that explains why a member does not participate, such as `node0 is down`. The argument `subject` is the name to
     /// use for the member in the message.
-    pub(crate) fn absence(&self, subject: impl fmt::Display) -> String {
+    pub fn absence(&self, subject: impl fmt::Display) -> String {
         let state = match self.state {
             Liveness::Alive | Liveness::Down => "is down",
             Liveness::CatchingUp => "is catching up",
@@ -84,7 +84,7 @@ pub struct OtherParties {
 
 /// The members and quorums of a network. It combines the results of the `quorum` hooks of all plugins.
 #[derive(Debug, Default)]
-pub(crate) struct NetworkView {
+pub struct NetworkView {
     /// The conditions that must hold for the chain to commit a transaction, such as quorums. In each quorum, the field `away` lists the
     /// voters of other parties that are down.
     pub needs: Needs,
@@ -92,6 +92,7 @@ pub(crate) struct NetworkView {
     pub own: BTreeMap<String, Member>,
     /// True if the plugins queried this party's nodes, but no node responded. In that case, only the status of the pods is known.
     pub is_blind: bool,
+    /// The members of other parties.
     pub parties: OtherParties,
     /// The reasons not to destroy this party's keys. Each reason explains why other parties still need the keys.
     pub vetoes: Vec<Veto>,
@@ -102,6 +103,7 @@ pub(crate) struct NetworkView {
 }
 
 impl NetworkView {
+    /// Merges the answers of the hook `quorum`.
     pub fn new(answers: Vec<HookAnswer<Table>>, subjects: &[Subject]) -> Self {
         let (mut view, mut members) = (Self::default(), BTreeMap::new());
         for HookAnswer {
@@ -265,7 +267,7 @@ impl NetworkView {
     }
 
     /// Returns the IDs of the voters of other parties.
-    pub(crate) fn other_voters(&self) -> Nodes {
+    pub fn other_voters(&self) -> Nodes {
         let voters = self.parties.members.iter().filter(|member| member.votes);
         voters.map(|member| member.id.clone()).collect()
     }
@@ -273,7 +275,7 @@ impl NetworkView {
     /// If no voter of any other party can be observed, returns the IDs of all these voters. If at least one of them has a known state,
     /// returns an empty set. Callers assume that the returned voters are running. This lets a party restart its own nodes even if it can
     /// never observe the other parties.
-    pub(crate) fn unobservable(&self) -> Nodes {
+    pub fn unobservable(&self) -> Nodes {
         let mut voters = self.parties.members.iter().filter(|member| member.votes);
         if voters.all(|member| member.state == Liveness::Unknown) {
             self.other_voters()

@@ -1,27 +1,21 @@
 //! Runs the operations that plugins provide. A user can request an operation, or the engine can call it as a hook.
 
 pub mod cluster_executor;
-mod file_names;
+pub(crate) mod file_names;
 pub mod health;
 pub mod hooks;
 pub mod network_hooks;
-pub mod observed_chain;
-mod run;
+pub mod request;
 pub mod test_transaction;
-pub mod undo;
 
 use chain_plugin_sdk::descriptor::Operation;
 
-use self::hooks::HookCall;
 use chain_cluster::status::{Fault, repair_command};
 use chain_diagnostic::{Diagnose, suggest};
 use chain_operate::inheritance::is_listed;
 use chain_render::ResolvedService;
-use chain_runtime::Note;
-use chain_runtime::contract::Subject;
 
 pub use chain_cluster::attach::{Streams, Terminal};
-pub use run::Request;
 
 /// A plugin's operation, paired with the chain service that uses the plugin.
 pub type ServiceOperation<'a> = (&'a ResolvedService, &'a Operation);
@@ -39,34 +33,13 @@ pub fn operations<'a>(
     declared.filter(move |(service, operation)| is_listed(service, operation, &services))
 }
 
-/// Something that happened while an operation or a hook ran.
-#[derive(Debug)]
-#[allow(missing_docs, reason = "each variant documents its fields")]
-pub enum OperationEvent<'a> {
-    /// A step starts. `text` comes from the plugin.
-    Step { subject: &'a Subject, text: &'a str },
-    /// A plugin hook starts. `name` is the name of the node or other subject that the hook is called for.
-    Hook {
-        hook: &'a str,
-        call: HookCall,
-        name: &'a str,
-    },
-    /// A plugin asks the engine to restart a node after all other nodes. `name` is the name of that node.
-    RestartLast { name: &'a str, reason: &'a str },
-    /// The network cannot commit transactions yet.
-    NotHealthy(&'a Note),
-    /// The network is healthy, and a plugin has a warning.
-    HealthWarning(Note),
-    /// The network committed a test transaction.
-    Committed(&'a test_transaction::Commit),
-    /// The operation changed the voters, and the disruption budgets could not be updated.
-    BudgetsOutdated(&'a anyhow::Error),
-}
-
 /// Why an operation was refused, or a network is not healthy.
 #[derive(Debug, thiserror::Error, Diagnose)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum OperationError {
+    #[error("operation `{0}` is part of a key rotation")]
+    #[hint("see `{}`", suggest!("rotate", "--help"))]
+    PartOfRotation(String),
     #[error("operation `{operation}` is part of a repair")]
     #[hint("to repair the node, run: {}", repair_command(node, chain, home))]
     PartOfRepair {

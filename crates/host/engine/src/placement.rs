@@ -1,13 +1,14 @@
 //! Determines which failures a chain survives, such as the loss of a Kubernetes node or a zone. Also moves pods so that the chain survives
 //! more failures.
 
-mod advice;
+pub mod advice;
 mod first;
-mod layout;
+pub mod layout;
+
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use anyhow::Result;
 use chain_cluster::labels::{label, meta};
@@ -21,86 +22,17 @@ use chain_render::quorum::Needs;
 use chain_verdict::{Change, Outcome};
 use futures::future::try_join_all;
 
-pub(crate) use self::first::FirstPlacement;
-pub(crate) use self::layout::Layout;
-use self::layout::{Freedom, Host, Member};
-use crate::change::{ChangeError, Options, Request};
+pub use self::first::FirstPlacement;
+pub use self::layout::Layout;
+use self::layout::{Host, Member};
 use crate::network_view::{Liveness, NetworkView};
-use crate::operate::OperationEvent;
 use crate::operate::network_hooks::NetworkHooks;
-use crate::status::Selection;
 use crate::status::network::stopped_quorum_faults;
 use crate::stored::chain_context::ChainContext;
-use crate::stored::live_nodes::{self, LiveNode};
-use crate::transaction::exclusive;
-use crate::{Engine, Progress};
-
-impl Engine {
-    /// Spreads the pods of each group across zones and Kubernetes nodes. A pod is restarted if it shares its location with another pod of
-    /// its group and a better location exists. Pods restart one at a time, and the scheduler chooses the new location. Returns the IDs of
-    /// the restarted nodes, and the remaining warnings.
-    pub async fn rebalance(
-        &self,
-        chain: &ChainContext,
-        options: &Options,
-        progress: &Progress,
-    ) -> Result<(BTreeSet<String>, Vec<Finding>)> {
-        exclusive(async {
-            let chain = &self.own(chain, "restart", progress).await?;
-            let (name, quiet) = (&chain.head.chain, &Progress::default());
-            let request =
-                async || Result::<_>::Ok(Request::new(chain.file().await?, options.clone()));
-            let plan = Box::pin(self.plan_nodes(chain, options.clone(), quiet)).await?;
-            // First finish any pending health checks. An interrupted command may have restarted a node that has not caught up yet.
-            plan.finish_health_checks(true, progress).await?;
-            let mut restarted = BTreeSet::new();
-            loop {
-                let status = self
-                    .status(chain.clusters.of("")?, &Selection::named(Some(name)), quiet)
-                    .await?
-                    .chains
-                    .pop()
-                    .unwrap_or_default();
-                let mut layout = Layout::of_hosts(chain, false)
-                    .await?
-                    .with_members(chain, &status);
-                let needs = layout.view(chain, true).await?.needs;
-                layout
-                    .add_constraints(&live_nodes::read(chain, &|_| true).await?, &needs)
-                    .await?;
-                if layout.is_outdated() {
-                    return Err(ChangeError::UpgradePending(name.clone()).into());
-                }
-                let next = layout.next_move(Freedom::Restart, &restarted);
-                let Some(node) = next.and_then(|(id, _)| chain.nodes().find(|node| node.id == id))
-                else {
-                    return Ok((
-                        restarted,
-                        advice::placement(&layout, &needs, name, &chain.resolved.namespace, true),
-                    ));
-                };
-                progress.emit(OperationEvent::Step {
-                    subject: node,
-                    text: "moving the pod away from the others of its group",
-                });
-                let moving = BTreeSet::from([node.id.clone()]);
-                Box::pin(self.restart(request().await?, &moving, progress)).await?;
-                // If the node is a Deployment, run its health checks here. The restart above does not wait for a Deployment unless that
-                // Deployment is part of a rollout group.
-                if crate::backup::volumes::workload_id(node)
-                    .is_some_and(|id| id.kind == "Deployment")
-                {
-                    plan.pass_health_checks(&moving, progress).await?;
-                }
-                restarted.extend(moving);
-            }
-        })
-        .await
-    }
-}
+use crate::stored::live_nodes::LiveNode;
 
 /// Returns the warnings about lost fault tolerance.
-pub(crate) async fn check(
+pub async fn check(
     chain: &ChainContext,
     status: &ChainStatus,
     nodes: &[LiveNode<'_>],
@@ -159,7 +91,7 @@ fn host_name(cluster: &str, name: &str) -> String {
 impl Layout {
     /// Reads the Kubernetes nodes of all the chain's clusters. If `labels_only` is true, reads less detail: the result shows the zone of
     /// each Kubernetes node, but cannot predict where pods can move.
-    pub(crate) async fn of_hosts(chain: &ChainContext, labels_only: bool) -> Result<Self> {
+    pub async fn of_hosts(chain: &ChainContext, labels_only: bool) -> Result<Self> {
         let mut layout = Self::default();
         for (cluster, connection) in chain.clusters.all() {
             let hosts = scheduling::hosts(connection, labels_only).await?;
@@ -182,7 +114,9 @@ impl Layout {
         Ok(layout)
     }
 
-    pub(crate) fn with_members(mut self, chain: &ChainContext, status: &ChainStatus) -> Self {
+    /// Adds the nodes of a chain, with the Kubernetes nodes on which they run.
+    #[must_use]
+    pub fn with_members(mut self, chain: &ChainContext, status: &ChainStatus) -> Self {
         let working = status
             .nodes
             .iter()
@@ -235,13 +169,14 @@ impl Layout {
         Some(tolerance)
     }
 
-    async fn view(&self, chain: &ChainContext, probe: bool) -> Result<NetworkView> {
+    /// Returns the voters. If `probe` is true, queries the nodes for them.
+    pub async fn view(&self, chain: &ChainContext, probe: bool) -> Result<NetworkView> {
         let ready: Vec<String> = self.members.keys().filter(|_| probe).cloned().collect();
         Ok(Box::pin(NetworkHooks::new(chain)?.view(&ready)).await?)
     }
 
     /// Adds the constraints that determine where each pod can move.
-    async fn add_constraints(&mut self, nodes: &[LiveNode<'_>], needs: &Needs) -> Result<()> {
+    pub async fn add_constraints(&mut self, nodes: &[LiveNode<'_>], needs: &Needs) -> Result<()> {
         let volumes = try_join_all(
             nodes
                 .iter()

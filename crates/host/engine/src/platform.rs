@@ -32,7 +32,7 @@ pub(crate) async fn detect_new(
 
 /// Detects the platform of every cluster, and updates the spec to match. A restore needs this, because the target clusters may have a
 /// different platform than the original clusters.
-pub(crate) async fn detect_all(spec: &mut ChainSpec, clusters: &Clusters) -> Result<()> {
+pub async fn detect_all(spec: &mut ChainSpec, clusters: &Clusters) -> Result<()> {
     for (cluster, platform) in spec.platforms_mut() {
         let detected = detect(clusters.of(cluster)?).await?;
         if detected != platform.unwrap_or_default() {

@@ -2,6 +2,7 @@
 //! when a different build is available or selected.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::Result;
 use chain_cluster::{ClusterStore, ConnectFlags, Connection};
@@ -18,12 +19,11 @@ use chain_runtime::recorded::{
 
 use crate::Engine;
 use crate::acceptance::{Builds, Declined, flag};
-use crate::local::Folder;
 use crate::stored::home_connection::follow_reference;
-use crate::target::LOOKUP_TIMEOUT;
 use crate::{Event, Progress};
 use chain_model::spec::{ChainSpec, Services};
 use chain_model::state::Head;
+use chain_workspace::output_folder::Folder;
 
 /// Where [`select`] looks for the chain.
 #[derive(Debug, Clone, Copy)]
@@ -352,3 +352,6 @@ pub fn check_locked(pins: &[OutsidePlugin], resolved: &Resolved) -> Result<(), P
         None => Ok(()),
     }
 }
+
+/// How long a client dry run waits for a cluster that may be unreachable.
+pub const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);

@@ -10,23 +10,23 @@ use chain_runtime::contract::Subject;
 #[derive(Debug)]
 pub enum Event<'a> {
     /// A change is being planned or applied.
-    Change(crate::change::ChangeEvent<'a>),
+    Change(crate::event::change::ChangeEvent<'a>),
     /// A stored chain was read or checked.
-    Stored(crate::stored::StoredEvent<'a>),
+    Stored(crate::event::stored::StoredEvent<'a>),
     /// An operation or a hook runs.
-    Operation(crate::operate::OperationEvent<'a>),
+    Operation(crate::event::operation::OperationEvent<'a>),
     /// Ports are being forwarded for an application.
-    Connect(crate::connect::ConnectEvent<'a>),
+    Connect(crate::event::commands::ConnectEvent<'a>),
     /// A chain is being deleted.
-    Delete(crate::delete::DeleteEvent<'a>),
+    Delete(crate::event::commands::DeleteEvent<'a>),
     /// A chain is being backed up or restored.
-    Backup(crate::backup::BackupEvent<'a>),
+    Backup(crate::event::backup::BackupEvent<'a>),
     /// A node is being moved from another deployment tool's workload to the chain's workload, or back.
-    TakeOver(crate::take_over::TakeOverEvent<'a>),
+    TakeOver(crate::event::commands::TakeOverEvent<'a>),
     /// The command has found the lock or the unfinished work of another command.
-    Transaction(crate::transaction::TransactionEvent<'a>),
+    Transaction(crate::event::stored::TransactionEvent<'a>),
     /// The status of chains is being read.
-    Status(crate::status::StatusEvent<'a>),
+    Status(crate::event::status::StatusEvent<'a>),
     /// A node was repaired.
     Repaired(&'a Subject),
     /// A node that was selected for a repair is intact.
@@ -51,56 +51,56 @@ pub enum Event<'a> {
     },
 }
 
-impl<'a> From<crate::change::ChangeEvent<'a>> for Event<'a> {
-    fn from(event: crate::change::ChangeEvent<'a>) -> Self {
+impl<'a> From<crate::event::change::ChangeEvent<'a>> for Event<'a> {
+    fn from(event: crate::event::change::ChangeEvent<'a>) -> Self {
         Self::Change(event)
     }
 }
 
-impl<'a> From<crate::stored::StoredEvent<'a>> for Event<'a> {
-    fn from(event: crate::stored::StoredEvent<'a>) -> Self {
+impl<'a> From<crate::event::stored::StoredEvent<'a>> for Event<'a> {
+    fn from(event: crate::event::stored::StoredEvent<'a>) -> Self {
         Self::Stored(event)
     }
 }
 
-impl<'a> From<crate::operate::OperationEvent<'a>> for Event<'a> {
-    fn from(event: crate::operate::OperationEvent<'a>) -> Self {
+impl<'a> From<crate::event::operation::OperationEvent<'a>> for Event<'a> {
+    fn from(event: crate::event::operation::OperationEvent<'a>) -> Self {
         Self::Operation(event)
     }
 }
 
-impl<'a> From<crate::connect::ConnectEvent<'a>> for Event<'a> {
-    fn from(event: crate::connect::ConnectEvent<'a>) -> Self {
+impl<'a> From<crate::event::commands::ConnectEvent<'a>> for Event<'a> {
+    fn from(event: crate::event::commands::ConnectEvent<'a>) -> Self {
         Self::Connect(event)
     }
 }
 
-impl<'a> From<crate::delete::DeleteEvent<'a>> for Event<'a> {
-    fn from(event: crate::delete::DeleteEvent<'a>) -> Self {
+impl<'a> From<crate::event::commands::DeleteEvent<'a>> for Event<'a> {
+    fn from(event: crate::event::commands::DeleteEvent<'a>) -> Self {
         Self::Delete(event)
     }
 }
 
-impl<'a> From<crate::backup::BackupEvent<'a>> for Event<'a> {
-    fn from(event: crate::backup::BackupEvent<'a>) -> Self {
+impl<'a> From<crate::event::backup::BackupEvent<'a>> for Event<'a> {
+    fn from(event: crate::event::backup::BackupEvent<'a>) -> Self {
         Self::Backup(event)
     }
 }
 
-impl<'a> From<crate::take_over::TakeOverEvent<'a>> for Event<'a> {
-    fn from(event: crate::take_over::TakeOverEvent<'a>) -> Self {
+impl<'a> From<crate::event::commands::TakeOverEvent<'a>> for Event<'a> {
+    fn from(event: crate::event::commands::TakeOverEvent<'a>) -> Self {
         Self::TakeOver(event)
     }
 }
 
-impl<'a> From<crate::transaction::TransactionEvent<'a>> for Event<'a> {
-    fn from(event: crate::transaction::TransactionEvent<'a>) -> Self {
+impl<'a> From<crate::event::stored::TransactionEvent<'a>> for Event<'a> {
+    fn from(event: crate::event::stored::TransactionEvent<'a>) -> Self {
         Self::Transaction(event)
     }
 }
 
-impl<'a> From<crate::status::StatusEvent<'a>> for Event<'a> {
-    fn from(event: crate::status::StatusEvent<'a>) -> Self {
+impl<'a> From<crate::event::status::StatusEvent<'a>> for Event<'a> {
+    fn from(event: crate::event::status::StatusEvent<'a>) -> Self {
         Self::Status(event)
     }
 }

@@ -90,7 +90,7 @@ impl RunEntropy {
     }
 
     /// Builds the request with which this command takes a chain's lock. `operation` is the command name to record in the lock.
-    pub(crate) fn lock_request(&self, operation: &str) -> LockRequest {
+    pub fn lock_request(&self, operation: &str) -> LockRequest {
         LockRequest {
             holder: chain_transaction::holder::current_process(&self.random),
             by: self.by.clone(),

@@ -1,20 +1,20 @@
 //! Reads the status of chains from their objects, and from their nodes.
 
-pub(crate) mod certificates;
+pub mod certificates;
 mod everywhere;
 pub(crate) mod network;
 mod overview;
-pub(crate) mod probe;
+pub mod probe;
 mod selection;
-pub(crate) mod survey;
-pub(crate) mod volumes;
+pub mod survey;
+pub mod volumes;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::{Engine, Progress};
 use anyhow::Result;
-use chain_cluster::{ClusterError, Connection};
+
+use chain_cluster::Connection;
 use chain_diagnostic::{Diagnose, Diagnostic, suggest};
 use chain_model::state::{Head, Phase};
 
@@ -23,29 +23,6 @@ pub use self::probe::{Examination, Probe};
 pub use self::selection::{SeenChains, Selection, has_labels};
 pub use self::survey::{CommitState, Commits, Survey};
 pub use chain_cluster::status::*;
-
-/// Something that happened while a status was read or awaited.
-#[derive(Debug)]
-pub enum StatusEvent<'a> {
-    /// The chain's primary namespace cannot be read, so the status covers only the given namespace.
-    PartialView(&'a str, &'a ClusterError),
-    /// This namespace cannot be read.
-    NamespaceSkipped(&'a str, &'a ClusterError),
-    /// The user may not list these resources.
-    NotListed(&'a [&'a str]),
-    /// These nodes are being probed.
-    ProbeStarted(&'a BTreeSet<String>),
-    /// The probe of this node has ended.
-    Probed(&'a str),
-    /// All probes have ended, or were canceled.
-    ProbeEnded,
-    /// A condition is not met yet, for this reason.
-    Waiting(&'a str),
-    /// `doctor --fix` applies the stored spec of this chain.
-    Reapplying(&'a str),
-    /// `doctor --fix` has changed nothing.
-    NothingToFix,
-}
 
 /// An error from reading a status, or from waiting for a status.
 #[derive(Debug, thiserror::Error, Diagnose)]
@@ -81,12 +58,7 @@ impl Engine {
 /// Returns the name and version of the software that a chain runs, as a plugin name followed by an image tag. In the stack's options
 /// schema, the keyword `x-chain-program` names the service role to report. Returns `None` if the schema lacks that keyword.
 pub fn program(resolved: &chain_render::Resolved) -> Option<String> {
-    let role = resolved
-        .stack
-        .plugin
-        .descriptor
-        .options
-        .get("x-chain-program")?;
+    let role = resolved.stack.plugin.keywords().program.as_ref()?;
     let service = resolved
         .services
         .iter()
@@ -107,4 +79,9 @@ pub fn program(resolved: &chain_render::Resolved) -> Option<String> {
 /// Returns whether a chain was created completely and is not deleted.
 pub fn can_be_probed(head: &Head) -> bool {
     head.revision > 0 && head.phase != Phase::Tombstone
+}
+
+/// Returns the subject ID of a node.
+pub fn id_of(node: &NodeStatus) -> String {
+    format!("{}/{}", node.kind, node.name)
 }

@@ -5,52 +5,18 @@ pub mod chain_context;
 pub mod given_by_path;
 pub mod home_connection;
 pub mod key_check;
-pub(crate) mod live_nodes;
+pub mod live_nodes;
 pub mod local_folders;
 pub mod lost_volumes;
-pub(crate) mod node_files;
 pub mod other_copies;
+pub mod ready_pod;
 pub mod stored_spec;
 
-use self::key_check::MissingKeys;
-use crate::backup::Origin;
+use crate::event::stored::MissingKeys;
+use crate::origin::Origin;
 use chain_diagnostic::{Diagnose, Suggestion, suggest};
-use chain_model::state::HomeReference;
 
 pub use chain_context::ChainContext;
-
-/// Something that happened while a stored chain was read or checked.
-#[derive(Debug)]
-#[allow(missing_docs, reason = "each variant documents its fields")]
-pub enum StoredEvent<'a> {
-    /// The command switches to the chain's primary namespace. The value is the reference ConfigMap that points to that namespace.
-    UsingHome(&'a HomeReference),
-    /// The installed build of a plugin (`available`) has a different digest than the build that the chain has recorded.
-    OtherBuild {
-        chain: &'a str,
-        plugin: &'a str,
-        available: &'a str,
-        recorded: &'a str,
-    },
-    /// The file at `path` takes precedence over a built-in plugin.
-    BuiltInOverridden { plugin: &'a str, path: &'a str },
-    /// The plugin file at `path` could not be copied to the user's data directory. The user must pass the path again in later commands.
-    PluginNotCopied {
-        path: &'a str,
-        error: &'a (dyn std::error::Error + 'static),
-    },
-    /// The user may not list the Secrets in `place`.
-    KeysUnchecked { chain: &'a str, place: &'a str },
-    /// Some key Secrets are missing, but the change may continue, for example because it only stops nodes.
-    KeysMissing(&'a MissingKeys),
-    /// This chain was restored from a backup, and the command cannot check whether the original chain is still running. `place` is the
-    /// location of the original chain.
-    OriginalUnchecked {
-        chain: &'a str,
-        place: &'a Origin,
-        reason: &'a str,
-    },
-}
 
 /// Why a stored chain cannot be used.
 #[derive(Debug, thiserror::Error, Diagnose)]

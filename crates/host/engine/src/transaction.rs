@@ -6,16 +6,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Error, Result};
+use anyhow::Result;
 use chain_diagnostic::Diagnose;
 use futures::future::{BoxFuture, LocalBoxFuture};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::backup::BackupEvent;
-use crate::journal::conflicts;
+use crate::event::backup::BackupEvent;
+use crate::event::stored::TransactionEvent;
 use crate::run_inputs::draw;
-use crate::stored::{ChainContext, StoredError};
 use crate::{Engine, Progress};
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::write_guard::guarded;
@@ -23,7 +22,7 @@ use chain_cluster::{ClusterStore, Connection};
 use chain_model::object::text;
 use chain_model::state::labels::head_name;
 use chain_model::state::lock::{LockError, LockRequest};
-use chain_model::state::{Head, Lock, ObjectId, Store, StoreError};
+use chain_model::state::{Head, Store, StoreError};
 use chain_process::log_target::STEP;
 use chain_transaction::Transaction;
 
@@ -42,23 +41,6 @@ struct Session {
     store: ClusterStore,
     /// Dropping this value stops the renewal of the lock.
     _renewal: JoinSet<()>,
-}
-
-/// An event about another command's lock or unfinished work.
-#[derive(Debug)]
-pub enum TransactionEvent<'a> {
-    /// This command has taken over the lock of another command. The other command was killed, or it is still running and has now lost the
-    /// lock.
-    Replaced(&'a Lock),
-    /// A temporary object of an earlier command is being deleted.
-    Deleting(&'a ObjectId),
-    /// Nodes that an earlier command left stopped are being started again. The fields are the names of the nodes and the name of that
-    /// command.
-    Resuming(&'a [&'a str], &'a str),
-    /// An unfinished operation was undone. The fields are its name and its plugin's report.
-    Undone(&'a str, &'a str),
-    /// The cleanup failed. The command continues, and the next command tries again.
-    CleanupFailed(&'a Error),
 }
 
 /// An error from taking, holding or releasing a chain's lock.
@@ -116,7 +98,7 @@ fn session() -> Option<Arc<Session>> {
 }
 
 /// Returns the transaction of the running command.
-pub(crate) fn current() -> Result<Transaction> {
+pub fn current() -> Result<Transaction> {
     Ok(session()
         .ok_or(TransactionError::OutOfScope)?
         .transaction
@@ -150,7 +132,7 @@ fn before_write<'a>(
 
 /// Checks that the command still holds the lock. If the lock is lost, the command is canceled and this never returns. Object writes
 /// call this automatically. Call it before any other side effect, such as a plugin step.
-pub(crate) async fn fence() -> Result<(), StoreError> {
+pub async fn fence() -> Result<(), StoreError> {
     match session() {
         Some(session) => unless_lost(session.transaction.check(&session.store).await).await,
         None => Ok(()),
@@ -158,10 +140,7 @@ pub(crate) async fn fence() -> Result<(), StoreError> {
 }
 
 /// Edits the chain's state. If the running command holds the chain's lock, uses that lock. If not, takes the lock for this edit only.
-pub(crate) async fn edit_head<S: Store>(
-    store: &S,
-    edit: impl FnMut(&mut Head),
-) -> Result<(), StoreError> {
+pub async fn edit_head<S: Store>(store: &S, edit: impl FnMut(&mut Head)) -> Result<(), StoreError> {
     match session() {
         Some(session) => unless_lost(session.transaction.edit(store, edit).await).await,
         None => edit_separately(store, "apply", edit).await,
@@ -170,7 +149,7 @@ pub(crate) async fn edit_head<S: Store>(
 
 /// Edits the state of a chain that the running command has not locked. Takes that chain's lock for this edit only, and fails if another
 /// command holds the lock.
-pub(crate) async fn edit_separately<S: Store>(
+pub async fn edit_separately<S: Store>(
     store: &S,
     command: &str,
     edit: impl FnMut(&mut Head),
@@ -223,7 +202,7 @@ fn start_session(transaction: Transaction, store: ClusterStore) -> Result<()> {
 }
 
 /// Creates the state record of a new chain, and holds its lock. Returns false if the name is taken.
-pub(crate) async fn create(
+pub async fn create(
     store: &ClusterStore,
     head: Head,
     command: &str,
@@ -241,81 +220,9 @@ pub(crate) async fn create(
 }
 
 impl Engine {
-    /// Locks a chain until the enclosing call of [`exclusive`] ends, and cleans up after any interrupted command. Call this before you read
-    /// a spec that you will change.
-    ///
-    /// `home` must be a connection to the chain's primary namespace. If that namespace has no such chain, this function does nothing.
-    pub async fn lock(&self, home: &Connection, chain: &str, progress: &Progress) -> Result<()> {
-        let is_first = !is_locked();
-        let head = self.take_lock(home, chain, &self.command, progress).await?;
-        if is_first && head.is_some_and(|head| crate::journal::needs_cleanup(&head)) {
-            let cleaning = async {
-                self.clean_up(
-                    &ChainContext::current(self, home, chain).await?,
-                    &[].into(),
-                    progress,
-                )
-                .await
-            };
-            report_cleanup(Box::pin(cleaning).await, progress);
-        }
-        Ok(())
-    }
-
-    /// Like [`Engine::lock`], for a chain that was read earlier. Returns the latest state of the chain. Fails during a restore.
-    pub async fn own(
-        &self,
-        chain: &ChainContext,
-        command: &str,
-        progress: &Progress,
-    ) -> Result<ChainContext> {
-        let is_first = !is_locked();
-        let chain = self.own_as_it_is(chain, command, progress).await?;
-        conflicts::check_restore(
-            &chain.head,
-            &chain.revision,
-            &chain.resolved.namespace,
-            command,
-        )?;
-        if !is_first || !crate::journal::needs_cleanup(&chain.head) {
-            return Ok(chain);
-        }
-        report_cleanup(
-            Box::pin(self.clean_up(&chain, &[].into(), progress)).await,
-            progress,
-        );
-        self.own_as_it_is(&chain, command, progress).await
-    }
-
-    /// Like [`Engine::own`], but does not clean up after an interrupted command.
-    pub(crate) async fn own_as_it_is(
-        &self,
-        chain: &ChainContext,
-        command: &str,
-        progress: &Progress,
-    ) -> Result<ChainContext> {
-        let name = &chain.head.chain;
-        let head = self
-            .take_lock(chain.clusters.of("")?, name, command, progress)
-            .await?;
-        let head = head
-            .filter(|head| head.uid == chain.head.uid)
-            .ok_or_else(|| StoredError::Deleted(name.clone()))?;
-        if head.revision == chain.head.revision && head.subjects == chain.head.subjects {
-            return Ok(ChainContext {
-                head,
-                ..chain.clone()
-            });
-        }
-        Ok(ChainContext {
-            from: chain.from.clone(),
-            ..chain.reload(self).await?
-        })
-    }
-
     /// Takes the chain's lock, unless the running command already holds it. Returns the chain's latest state. If the lock is busy and the
     /// command is a scheduled task, waits until the lock is free.
-    pub(crate) async fn take_lock(
+    pub async fn take_lock(
         &self,
         home: &Connection,
         chain: &str,
@@ -388,7 +295,7 @@ impl Engine {
 }
 
 /// Reports a failed cleanup without failing the command. The user may be running this command to fix the cause of the failure.
-pub(crate) fn report_cleanup(result: Result<()>, progress: &Progress) {
+pub fn report_cleanup(result: Result<()>, progress: &Progress) {
     if let Err(error) = result {
         progress.emit(TransactionEvent::CleanupFailed(&error));
     }

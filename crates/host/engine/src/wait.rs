@@ -9,9 +9,10 @@ use chain_diagnostic::with_causes;
 use tokio::time::Instant;
 
 pub use self::condition::Condition;
+use crate::event::status::StatusEvent;
 use crate::operate::{OperationError, health};
 use crate::status::network::halts_by_stopped_nodes;
-use crate::status::{SeenChains, Selection, StatusError, StatusEvent, can_be_probed};
+use crate::status::{SeenChains, Selection, StatusError, can_be_probed};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress};
 use chain_cluster::Connection;

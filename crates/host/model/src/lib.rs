@@ -5,7 +5,6 @@ pub mod finding;
 pub mod gitops_annotations;
 pub mod node_ports;
 pub mod object;
-pub mod output_folder;
 pub mod reasons;
 pub mod redact;
 pub mod spec;

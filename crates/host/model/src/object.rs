@@ -200,6 +200,34 @@ pub fn override_with(target: &mut Value, over: &Value) {
     }
 }
 
+/// Searches `value` recursively, and returns every JSON object that has a field named `key`.
+pub fn objects_with<'a>(value: &'a Value, key: &str) -> Vec<&'a Value> {
+    let children: Vec<&Value> = match value {
+        Value::Object(fields) => fields.values().collect(),
+        Value::Array(items) => items.iter().collect(),
+        _ => Vec::new(),
+    };
+    let inner = children
+        .into_iter()
+        .flat_map(|child| objects_with(child, key));
+    value
+        .get(key)
+        .map(|_| value)
+        .into_iter()
+        .chain(inner)
+        .collect()
+}
+
+/// All strings in a value, at any depth.
+pub fn strings(value: &Value) -> Vec<&str> {
+    match value {
+        Value::String(text) => vec![text],
+        Value::Array(items) => items.iter().flat_map(strings).collect(),
+        Value::Object(fields) => fields.values().flat_map(strings).collect(),
+        _ => Vec::new(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

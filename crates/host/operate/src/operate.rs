@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chain_plugin_sdk::descriptor::{Operation, Phase};
+use chain_runtime::keywords::OperationKeywords;
 use futures::future::FutureExt as _;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use serde_json::{Value, json};
@@ -267,7 +268,7 @@ async fn run_in_sandbox<A: StepExecutor>(
     let plugin = service.plugin.name().to_owned();
     let operation = start.operation;
     let mut secrets = start.secrets;
-    if authenticates(operation) && secrets.values().next().is_none() {
+    if OperationKeywords::of(operation).authenticates && secrets.values().next().is_none() {
         let user = SecretsUser {
             service,
             operation,
@@ -357,12 +358,6 @@ async fn run_in_sandbox<A: StepExecutor>(
         operation: operation.name.clone(),
         plugin,
     })
-}
-
-/// Returns whether an operation needs its secrets to authenticate to the nodes. Some plugin hooks normally run without secrets, but such an
-/// operation always receives them.
-pub fn authenticates(operation: &Operation) -> bool {
-    operation.args.get(chain_runtime::AUTHENTICATES) == Some(&Value::Bool(true))
 }
 
 /// Builds the `ServiceView` through which a plugin reads data during an operation. The view contains the chain's stored data and the

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use chain_plugin_sdk::descriptor::{Operation, Phase};
+use chain_runtime::keywords::OperationKeywords;
 
 use super::run_state::{SecretReader, covers};
 use crate::service::{ResolvedService, split_key};
@@ -118,7 +119,7 @@ impl Secrets {
             return Ok(secrets);
         }
         let ids = if operation.secrets_of == WHOLE_CHAIN
-            && operation.args.get("x-chain-removed") == Some(&true.into())
+            && OperationKeywords::of(operation).sees_removed
         {
             head.subjects.keys().map(String::as_str).collect()
         } else if operation.secrets_of == WHOLE_CHAIN {

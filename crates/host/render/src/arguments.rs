@@ -1,6 +1,11 @@
 //! Protects the command-line arguments that a plugin depends on. Users may not replace these arguments, either through the plugin's option
 //! for extra arguments or through a patch.
 
+/// Returns whether a plugin checks the variables of its main container itself.
+pub(crate) fn is_read_by(service: &ResolvedService) -> bool {
+    service.plugin.descriptor.options.get(KEYWORD) == Some(&Value::Bool(true))
+}
+
 #[cfg(test)]
 mod tests;
 
@@ -9,6 +14,7 @@ use std::fmt;
 use std::path::Path;
 
 use chain_diagnostic::{AsHints, Diagnostic, Suggestion, Text, text};
+use chain_model::object::objects_with;
 use chain_model::object::{list, text};
 use chain_plugin_sdk::container::INVALID_SETTING;
 use chain_runtime::Note;
@@ -16,8 +22,6 @@ use chain_runtime::contract::Subject;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::chain_update::ChainUpdateError;
-use crate::main_container;
 use crate::manifest::PATCHES;
 use crate::options::properties;
 use crate::resolve::{Resolved, ResolvedService};
@@ -91,7 +95,7 @@ pub(crate) fn flag_of_variable(
     let flag = conventional_flag(service, variable)?;
     let is_reserved = declared(service).any(|(_, rules)| rules.contains_key(&flag));
     let is_set = is_reserved || !values(arguments, &flag).is_empty();
-    (is_set && !main_container::is_read_by(service)).then_some(flag)
+    (is_set && !is_read_by(service)).then_some(flag)
 }
 
 /// Returns every value that `arguments` passes for `flag`. Accepts `--flag=value` and `--flag value`, with one dash or two.
@@ -108,24 +112,6 @@ fn values<'a>(arguments: &'a [Value], flag: &str) -> Vec<&'a str> {
         }
     }
     found
-}
-
-/// Searches `value` recursively, and returns every JSON object that has a field named `key`.
-pub fn objects_with<'a>(value: &'a Value, key: &str) -> Vec<&'a Value> {
-    let children: Vec<&Value> = match value {
-        Value::Object(fields) => fields.values().collect(),
-        Value::Array(items) => items.iter().collect(),
-        _ => Vec::new(),
-    };
-    let inner = children
-        .into_iter()
-        .flat_map(|child| objects_with(child, key));
-    value
-        .get(key)
-        .map(|_| value)
-        .into_iter()
-        .chain(inner)
-        .collect()
 }
 
 /// A reserved flag that the user has replaced or removed. `value` is `None` if the user has removed the flag.
@@ -253,7 +239,7 @@ pub(crate) fn check(
     resolved: &Resolved,
     stored: Option<&Value>,
     subjects: &[Subject],
-) -> Result<Vec<(String, Note)>, ChainUpdateError> {
+) -> Result<Vec<(String, Note)>, Diagnostic> {
     let (patches, stored) = (json!(resolved.spec.patches), stored.unwrap_or(&Value::Null));
     let replacements = objects_with(&patches, "args");
     let patched_before = objects_with(stored.get("patches").unwrap_or(&Value::Null), "args");
@@ -282,7 +268,7 @@ pub(crate) fn check(
             json!(service.options.public),
         );
         let is_own = |patch: &&&Value| text(patch, &["name"]) == container;
-        let is_collected = main_container::is_read_by(service);
+        let is_collected = is_read_by(service);
         for (name, rules) in declared(service) {
             if is_collected {
                 warnings.extend(of_variables(service, &rules, &options));
@@ -309,9 +295,7 @@ pub(crate) fn check(
                     continue;
                 }
                 if !conflict.is_stored {
-                    return Err(ChainUpdateError::Fixed(
-                        Diagnostic::from(message).hint(hint),
-                    ));
+                    return Err(Diagnostic::from(message).hint(hint));
                 }
                 let mut hints = vec![Text::from(hint)];
                 if let Some(node) = node.filter(|_| conflict.rule.ledger) {

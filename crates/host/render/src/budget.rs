@@ -12,8 +12,6 @@ use chain_runtime::contract::{
     Configured, Content, Place, Provisioned, Ref, Rendered, Source, Subject, Target,
 };
 
-use crate::resolve::ResolvedService;
-
 /// The memory budget of one render, in bytes.
 const MAX_BYTES: u64 = 4 << 30;
 /// The estimated overhead of one file, item, mount or note in the host, in bytes.
@@ -54,12 +52,7 @@ impl Budget {
 
     /// Adds the estimated size of a plugin call's `result` to the memory total, and returns `result`. Fails if the total exceeds the
     /// limit.
-    pub fn hold<T: Held>(
-        &self,
-        service: &ResolvedService,
-        subject: &str,
-        result: T,
-    ) -> Result<T, PluginError> {
+    pub fn hold<T: Held>(&self, plugin: &str, subject: &str, result: T) -> Result<T, PluginError> {
         // Increase the estimate if the subject's ID is very long, because the host stores a copy of the ID with each entry of the
         // result.
         let copies = 1 + subject.len() / ENTRY_BYTES;
@@ -67,7 +60,7 @@ impl Budget {
         charged
             .map(|()| result)
             .map_err(|exceeded| PluginError::Refused {
-                plugin: service.plugin.name().to_owned(),
+                plugin: plugin.to_owned(),
                 what: format!("{subject:.100}"),
                 why: exceeded.diagnose(),
             })

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_plugin_sdk::descriptor::{Descriptor, Role};
 use serde_json::{Map, Value, json};
 
-use super::options::{is_secret, properties};
+use super::options::properties;
 use super::resolve::STACK_ROLE;
 use chain_model::spec::schema::{host_schema, service, services};
 use chain_model::spec::shared_keys;
+use chain_runtime::keywords::is_secret;
 use chain_runtime::{Catalog, SharedPlugin};
 
 /// Returns the complete schema. The allowed `options` depend on the stack that the file names and on the plugin of each role.

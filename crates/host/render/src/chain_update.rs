@@ -4,6 +4,8 @@
 //! trace. A transaction then stores [`Prepared::records`]. If the transaction is interrupted, the next run completes it. That run finds
 //! the new subjects in the chain's state, and reuses their existing private keys.
 
+pub(crate) mod addon_layout;
+pub mod addon_settings;
 mod advice;
 mod changed_options;
 mod checks;
@@ -15,11 +17,16 @@ pub mod draining;
 mod entries;
 mod error;
 mod external_keys;
+pub mod folders;
 mod head;
 mod hosts;
 mod known;
 mod old_defaults;
 mod own_secrets;
+pub(crate) mod party_guard;
+pub mod party_update;
+pub mod recorded_quorums;
+pub mod rendered_files;
 pub(crate) mod replacement;
 mod returning;
 mod selectors;
@@ -39,7 +46,6 @@ use self::known::{load_last_revision, unpruned_objects};
 use self::stages::Run;
 use super::parties::PartyChange;
 use super::quorum::{self, NodeChanges};
-use super::release_images;
 use super::resolve::Resolved;
 use super::run::{Outcome, RunInputs};
 use super::shape::Identity;
@@ -51,7 +57,6 @@ use chain_model::state::{
 use chain_runtime::Runtime;
 
 pub use chain_transaction::LOCK_MS;
-pub(crate) use checks::recorded_entry;
 pub use defaults::keep_previous;
 pub use differs::differs;
 pub use error::ChainUpdateError;
@@ -160,9 +165,7 @@ pub async fn prepare_from<S: Store>(
         .clone()
         .unwrap_or_else(|| new_head(resolved, settings));
     let (last, mut public) = load_last_revision(store, &head).await?;
-    let last = last.map(|last| release_images::migrated(last, resolved));
-    public.init_limits |= super::init_limits::can_enable(&resolved.spec, last.as_ref());
-    public.architecture_affinity |= last.is_none();
+    let last = crate::migrate::before_change(last, &mut public, resolved);
     head::forget_purged(&head, &mut public);
     let run = Run {
         store,

@@ -1,10 +1,9 @@
 //! Collects the settings that applications need to connect to a chain, such as endpoints and credentials. The settings come from the
 //! plugins' `connect` hooks, without querying any node.
 
+pub mod addons;
 mod keys;
 mod prefix;
-pub mod secret;
-pub(crate) mod secret_users;
 mod validate;
 pub mod variables;
 
@@ -19,13 +18,15 @@ use self::keys::LoadedKeys;
 use self::prefix::Prefix;
 pub use self::validate::{ENV_FILE, InvalidAnswer};
 pub use self::variables::Receiver;
-use super::metrics::Notes;
-use super::operate::{CONNECT, OperateError, OperationCall, OperationScope, hooks, run_operation};
-use super::refusing::NOT_ASKED;
 use super::resolve::ResolvedService;
-use super::secrets::SecretsUser;
 use chain_model::state::memory::MemoryStore;
 use chain_model::state::{Store, StoreError};
+use chain_operate::metrics::Notes;
+use chain_operate::operate::{
+    CONNECT, OperateError, OperationCall, OperationScope, hooks, run_operation,
+};
+use chain_operate::refusing::NOT_ASKED;
+use chain_operate::secrets::SecretsUser;
 use chain_runtime::Runtime;
 
 /// The ID of the subject that represents the whole chain.

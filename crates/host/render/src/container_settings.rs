@@ -13,11 +13,11 @@ use serde_json::Value;
 
 use self::rules::Rule;
 pub(crate) use self::rules::presets;
-use crate::arguments::{flag_of_variable, objects_with};
-use crate::chain_update::ChainUpdateError;
+use crate::arguments::flag_of_variable;
 use crate::manifest::Finished;
 use crate::resolve::{Resolved, ResolvedService};
 use crate::run::{Outcome, node_of};
+use chain_model::object::objects_with;
 
 /// A setting that has no effect, or that breaks the node.
 struct Problem {
@@ -55,7 +55,7 @@ pub(crate) fn check(
     with_pods: &BTreeSet<String>,
     subjects: &[Subject],
     objects: &[Finished],
-) -> Result<Vec<(String, Note)>, ChainUpdateError> {
+) -> Result<Vec<(String, Note)>, Diagnostic> {
     let (mut warnings, mut errors) = (Vec::new(), Vec::<Problem>::new());
     let stored = stored.unwrap_or(&Value::Null);
     let of_nodes = resolved.overrides.iter();
@@ -66,14 +66,13 @@ pub(crate) fn check(
         .chain(of_nodes)
     {
         let mut names = service.env.iter().flat_map(env::references);
-        if let Some((_, name)) = names.find(|(_, name)| crate::shape::is_vault_name(name)) {
-            return Err(ChainUpdateError::Fixed(
-                diagnostic!(
-                    "`env` of {} refers to {name}, which stores the keys of a chain",
-                    service.instance
-                )
-                .hint("create a Secret of your own for the variable"),
-            ));
+        if let Some((_, name)) = names.find(|(_, name)| crate::manifest::names::is_vault_name(name))
+        {
+            return Err(diagnostic!(
+                "`env` of {} refers to {name}, which stores the keys of a chain",
+                service.instance
+            )
+            .hint("create a Secret of your own for the variable"));
         }
         // Skip a plugin that declares a container but has no pods yet. Its pods may appear later, for example with the first chaincode.
         let is_known =
@@ -102,7 +101,7 @@ pub(crate) fn check(
 }
 
 /// Combines all invalid settings into one error. Returns `None` if `problems` is empty.
-fn refusal(problems: &[Problem]) -> Option<ChainUpdateError> {
+fn refusal(problems: &[Problem]) -> Option<Diagnostic> {
     let message = match problems {
         [] => return None,
         [only] => Diagnostic::from(&only.message),
@@ -117,7 +116,7 @@ fn refusal(problems: &[Problem]) -> Option<ChainUpdateError> {
     let hinted = problems
         .iter()
         .fold(message, |message, problem| message.hint(&problem.hints));
-    Some(ChainUpdateError::Fixed(hinted))
+    Some(hinted)
 }
 
 fn is_stored(stored: &Value, variable: &Value) -> bool {

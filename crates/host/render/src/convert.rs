@@ -17,13 +17,13 @@ use serde_json::Value;
 
 use super::expand::topology;
 use super::resolve::Resolved;
-use super::restore_state::restore_facts;
-use super::run_state::{RunState, ServiceView};
-use super::secrets::Consents;
+use crate::run::restore_state::restore_facts;
 use chain_diagnostic::{Diagnose, suggest};
 use chain_model::spec::{ChainFile, ChainSpec};
 use chain_model::spec::{LoadedSpec, RawFile, SpecError};
 use chain_model::state::bundle::{self, Bundle};
+use chain_operate::run_state::{RunState, ServiceView};
+use chain_operate::secrets::Consents;
 use chain_runtime::Note;
 use chain_runtime::contract::{Blob, Subject};
 use chain_runtime::sandbox::EmptyView;

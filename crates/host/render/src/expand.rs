@@ -1,6 +1,8 @@
 //! Calls the stack plugin to expand the user's spec into subjects, such as nodes and organizations. Also checks that existing subjects
 //! keep their immutable fields.
 
+pub(crate) mod addon_subjects;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -11,8 +13,8 @@ use chain_plugin_sdk::spec::{ExpandSpec, ForeignSpec, NodeSpec, ServiceSpec};
 use serde_json::{Value, json};
 
 use super::cluster_addresses;
-use super::output_dir::is_own_folder;
 use super::resolve::Resolved;
+use crate::manifest::names::is_own_folder;
 use chain_model::addon::is_addon_kind;
 use chain_model::spec::Source;
 use chain_model::spec::names::{invalid_label, invalid_namespace, is_system_namespace};
@@ -97,7 +99,7 @@ pub fn expand(
     if let Some(head) = head {
         cluster_addresses::restore_observed(&mut subjects, head);
     }
-    super::addons::subjects::append(&mut subjects, resolved, head, now_ms)?;
+    addon_subjects::append(&mut subjects, resolved, head, now_ms)?;
     subjects.extend(foreign);
     Ok(subjects)
 }
@@ -172,7 +174,7 @@ fn stack_services(resolved: &Resolved) -> impl Iterator<Item = ServiceSpec> {
 }
 
 /// Builds the description of the whole chain for plugins: its subjects, services and options. Each plugin receives only [its
-/// part](super::addons::view::topology_for).
+/// part](chain_operate::view::topology_for).
 pub fn topology(resolved: &Resolved, subjects: Vec<Subject>) -> Topology {
     let services: Vec<Value> = stack_services(resolved)
         .map(|service| json!(service))
@@ -409,3 +411,15 @@ fn in_system_namespace(resolved: &Resolved, subject: &Subject) -> PluginError {
         hint,
     }
 }
+
+/// Returns the subject's plugin-defined data (`extra`) if it has a `digest` field. Only such data is saved in the chain's state.
+pub(crate) fn extra_to_record(subject: &Subject) -> Option<Value> {
+    // Check the text before parsing it. Most subjects have no digest, and large chains have thousands of subjects.
+    if subject.foreign || !subject.extra.contains(DIGEST) {
+        return None;
+    }
+    let extra: Value = serde_json::from_str(&subject.extra).ok()?;
+    extra.get(DIGEST).is_some().then_some(extra)
+}
+
+pub(crate) const DIGEST: &str = "digest";

@@ -94,22 +94,9 @@ pub(crate) fn size(
     head.set_mark(CHAIN, MARK, (!sizings.is_empty()).then(|| json!(sizings)));
 }
 
-/// Doubles `size` until it holds `needed` bytes. Doubling keeps expansions rare, because providers limit how often a volume can grow.
-pub(crate) fn at_least(size: &str, needed: f64) -> String {
-    let Some(bytes) = quantity(size).filter(|bytes| *bytes > 0.0 && *bytes < needed) else {
-        return size.to_owned();
-    };
-    let mebibytes = (bytes * (needed / bytes).log2().ceil().exp2() / 1_048_576.0).ceil();
-    if mebibytes % 1024.0 < 1.0 {
-        format!("{}Gi", mebibytes / 1024.0)
-    } else {
-        format!("{mebibytes}Mi")
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use crate::manifest::volumes::at_least;
 
     #[test]
     fn a_size_doubles_until_it_is_enough() {

@@ -8,7 +8,6 @@
 //!
 //! `prepare` does all of this in memory. A [`chain_transaction::Transaction`] then stores the records of the chain.
 
-pub mod addons;
 pub mod advisories;
 pub mod arguments;
 mod budget;
@@ -21,28 +20,26 @@ pub mod convert;
 pub mod disruption;
 pub mod exclusive;
 pub mod expand;
-mod facts;
 pub mod file_kind;
-pub mod gitops;
 pub mod graph;
 pub mod growing_volumes;
-mod init_limits;
-pub mod local_folder;
+
+pub mod connect_secrets;
 pub mod local_inputs;
 pub mod main_container;
 pub mod manifest;
+pub mod migrate;
+pub mod missing_permission;
 pub mod node_claims;
 pub mod node_history;
 pub mod offline;
 pub mod options;
-pub mod output_dir;
 pub mod parties;
 pub mod platform;
 pub mod profile;
 pub mod quorum;
 pub mod release_images;
 pub mod resolve;
-pub mod restore_state;
 pub mod run;
 pub mod schedules;
 pub mod settings;
@@ -52,14 +49,6 @@ mod stored_builds;
 pub mod undeclared;
 mod unused;
 mod user_text;
-
-use chain_operate::refusing;
-
-// These modules have moved out of this crate. The re-exports keep their public paths.
-pub use chain_operate::{
-    chain_hook, inheritance, metrics, observe, operate, run_state, secrets, subject_changes,
-};
-pub use chain_transaction::holder;
 
 pub use resolve::outside::resolve_pinned;
 pub use resolve::{Inputs, ResolveError, Resolved, ResolvedService, resolve};

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_diagnostic::suggestion::quote;
-use chain_diagnostic::{diagnostic, text};
+use chain_diagnostic::{Diagnostic, diagnostic, text};
 use chain_model::object::list;
 use chain_model::spec::{ChainSpec, LoadedSpec, LocalInput, env};
 use chain_model::state::store::digest_of;
@@ -21,12 +21,12 @@ use plugin_yaml::json_pointer::escape;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::chain_update::ChainUpdateError;
 use crate::options::{
-    LIST_FILE, aliases, existing_kind, is_file, is_folder, is_key_folder, is_secret, properties,
+    LIST_FILE, aliases, existing_kind, is_file, is_folder, is_key_folder, properties,
     referenced_kind,
 };
-use crate::{Resolved, ResolvedService, settings, undeclared};
+use crate::{Resolved, ResolvedService, settings};
+use chain_runtime::keywords::is_secret;
 
 /// The key in the chain's state under which its [`History`] is stored.
 const MARK: &str = "chain.dev/references";
@@ -298,7 +298,7 @@ pub(crate) fn check(
     resolved: &Resolved,
     (head, last): (&Head, Option<&Revision>),
     granted: &BTreeMap<String, BTreeSet<String>>,
-) -> Result<Vec<(String, Note)>, ChainUpdateError> {
+) -> Result<Vec<(String, Note)>, Diagnostic> {
     let inputs = resolved.spec.local_inputs();
     let history: Option<History> = head.parsed_mark("chain", MARK);
     let last = last.filter(|_| !inputs.is_empty());
@@ -361,15 +361,16 @@ pub(crate) fn check(
             } else {
                 "comes from a plugin"
             };
-            return Err(ChainUpdateError::Fixed(diagnostic!(
+            return Err(diagnostic!(
                     "plugin {plugin} would receive your {what} {source}, but `{key}` {origin}"
                 ).hint(text!(
                     "remove `{key}` from the chain file, or to let the plugin read the {what}, add: --grant {}",
                     quote(&format!("{plugin}={permission}"))
-                ))));
+                )));
         }
         let effect = format!("receives your {what} {source}, from `{key}`");
-        let (plugin, mut note) = undeclared::warning(&service.plugin, permission, &effect);
+        let (plugin, mut note) =
+            crate::missing_permission::warning(&service.plugin, permission, &effect);
         if is_accepted || !kind.is_empty() {
             (note.severity, note.hints) = (Severity::Info, Vec::new());
             "local-input".clone_into(&mut note.code);

@@ -12,23 +12,15 @@ use chain_model::spec::ChainSpec;
 use chain_runtime::Note;
 use chain_runtime::contract::Subject;
 
-use crate::chain_update::ChainUpdateError;
-use crate::manifest::input::{ChainLayout, Storage};
+use crate::manifest::input::ChainLayout;
+use crate::manifest::volumes::KIND;
 use crate::resolve::Resolved;
-
-const KIND: &str = "PersistentVolumeClaim";
 
 /// Returns the name of the PVC that `nodeClaims` assigns to a node, if any.
 pub fn of<'a>(spec: &'a ChainSpec, node: &Subject) -> Option<&'a String> {
     let is_node = !node.foreign && chain_runtime::addon::addon_of(node).is_none();
     let claim = spec.node_claims.get(&node.name);
     claim.filter(|_| is_node && node.workload.is_some())
-}
-
-/// Returns whether a subject's storage is an existing PVC from `nodeClaims`.
-pub(crate) fn is_used(layout: &ChainLayout, storage: &Storage) -> bool {
-    let claim = storage.claim.as_deref();
-    claim.is_some_and(|claim| layout.is_given("", KIND, claim))
 }
 
 pub(crate) fn add_to_layout(layout: &mut ChainLayout, spec: &ChainSpec) {
@@ -46,7 +38,7 @@ pub(crate) fn add_to_layout(layout: &mut ChainLayout, spec: &ChainSpec) {
 pub(crate) fn check(
     resolved: &Resolved,
     subjects: &[Subject],
-) -> Result<Vec<(String, Note)>, ChainUpdateError> {
+) -> Result<Vec<(String, Note)>, Diagnostic> {
     let spec = &resolved.spec;
     let mut unused = spec.node_claims.clone();
     let mut users = BTreeMap::new();
@@ -96,9 +88,7 @@ pub(crate) fn check(
         };
         let hint =
             "name one PVC for each node; to share a PVC, use `storage.claim` instead".to_owned();
-        return Err(ChainUpdateError::Fixed(
-            Diagnostic::from(message).hint(hint),
-        ));
+        return Err(Diagnostic::from(message).hint(hint));
     }
     let names: Vec<&str> = unused.keys().map(String::as_str).collect();
     let note = (!names.is_empty()).then(|| {

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::expand::{expand, topology};
-use super::operate::{OperateError, OperationCall, OperationScope, run_operation};
-use super::refusing::Refusing;
 use super::resolve::Resolved;
-use super::secrets::Consents;
 use chain_model::state::PublicData;
+use chain_operate::operate::{OperateError, OperationCall, OperationScope, run_operation};
+use chain_operate::refusing::Refusing;
+use chain_operate::secrets::Consents;
 use chain_runtime::Runtime;
 use chain_runtime::contract::operate::Report;
 

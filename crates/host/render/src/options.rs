@@ -16,6 +16,7 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use chain_runtime::keywords::is_secret;
 use jsonschema::{PatternOptions, ValidationError, Validator};
 use serde_json::{Map, Value};
 
@@ -48,18 +49,6 @@ fn fault(pointer: impl Into<String>, message: impl Into<String>) -> OptionFault 
         hint: None,
     }
 }
-
-/// Returns whether a property's schema marks it as a secret.
-pub fn is_secret(schema: &Value) -> bool {
-    schema
-        .get("x-chain-secret")
-        .and_then(Value::as_bool)
-        .unwrap_or(false)
-}
-
-/// The schema keyword for a stack's advice on name conflicts. The host shows the advice if another chain already has Kubernetes objects
-/// with the same names. A stack needs this keyword if its object names do not start with the chain's name.
-pub const NAME_TAKEN: &str = "x-chain-name-taken";
 
 /// The schema keyword that holds an option's default from earlier releases. An existing chain that uses the old default keeps it.
 pub const PREVIOUS_DEFAULT: &str = "x-chain-previous-default";
@@ -125,13 +114,6 @@ pub(crate) fn deserialize_name<'de, D: serde::Deserializer<'de>>(
 ) -> Result<Option<String>, D::Error> {
     let name: Option<String> = serde::Deserialize::deserialize(from)?;
     Ok(name.filter(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')))
-}
-
-/// Returns the stack's advice on name conflicts (the keyword [`NAME_TAKEN`]), or "" if the schema has none.
-pub fn name_taken(schema: &Value) -> &str {
-    properties(schema)
-        .find_map(|(_, property)| property.get(NAME_TAKEN)?.as_str())
-        .unwrap_or_default()
 }
 
 /// Returns the properties of an options schema.
@@ -337,7 +319,7 @@ fn read_key_folder(
     let path = path.ok_or_else(|| refuse("expected a path".to_owned()))?;
     let patterns = property.get(KEY_FILES).cloned().unwrap_or_default();
     let patterns: Vec<String> = serde_json::from_value(patterns).unwrap_or_default();
-    match crate::local_folder::read_keys(&user_input(loaded, name, path)?.path(), &patterns) {
+    match chain_pack::read_keys(&user_input(loaded, name, path)?.path(), &patterns) {
         Ok(files) => Ok(Value::from_iter(files).to_string()),
         Err(error) => Err(OptionFault {
             hint: error.hint(),

@@ -1,23 +1,20 @@
 //! Adds and removes parties. A party is an independent operator that runs some nodes of the same blockchain. Each party describes its nodes
 //! in a file, called a bundle. This module also checks that a bundle belongs to the same blockchain.
 
-pub(crate) mod guard;
 pub mod rules;
-pub mod update;
 
 use std::collections::BTreeMap;
 
 use super::resolve::Resolved;
-use super::restore_state::restore_facts;
-use super::run_state::{FactConflict, RunState};
 use crate::options::private_fields::remove_from_configured;
+use crate::run::restore_state::foreign_id;
 use chain_diagnostic::Diagnose;
 use chain_model::state::bundle::{Bundle, Party};
 use chain_model::state::{Head, PublicData, SubjectRecord};
 use chain_runtime::contract::{Endpoint, Subject};
 
 /// The subject ID and kind of the chain itself.
-const CHAIN: &str = "chain";
+pub(crate) const CHAIN: &str = "chain";
 
 /// An error from adding or removing a party.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Diagnose)]
@@ -76,15 +73,6 @@ pub enum PartyChange {
     Leaves(String),
 }
 
-/// Returns the local ID of another party's subject: `node/node0` of party `beta` becomes `node/beta/node0`. An ID without a name part,
-/// such as `chain`, is shared by all parties and stays the same.
-pub(crate) fn foreign_id(party: &str, id: &str) -> String {
-    match id.split_once('/') {
-        Some((kind, rest)) => format!("{kind}/{party}/{rest}"),
-        None => id.to_owned(),
-    }
-}
-
 /// Returns the subjects of all other parties, in the form that plugins receive.
 pub fn subjects(parties: &BTreeMap<String, Party>) -> Vec<Subject> {
     let of_party = |(name, party): (&String, &Party)| {
@@ -129,19 +117,6 @@ fn port_of(address: &str) -> u16 {
         .rsplit_once(':')
         .and_then(|(_, port)| port.parse().ok())
         .unwrap_or_default()
-}
-
-/// Loads the facts (public data, such as public keys) of other parties' nodes into `run_state`, so that plugins can read them.
-pub(crate) fn restore_party_facts(
-    run_state: &RunState,
-    parties: &BTreeMap<String, Party>,
-) -> Result<(), FactConflict> {
-    for (name, party) in parties {
-        for subject in &party.subjects {
-            restore_facts(run_state, &foreign_id(name, &subject.id), &subject.facts)?;
-        }
-    }
-    Ok(())
 }
 
 /// Adds the party that sent `bundle` to the chain. If the local chain is still being created, also copies the party's `configure` output,

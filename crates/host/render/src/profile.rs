@@ -219,7 +219,7 @@ pub(crate) fn key(path: &str) -> String {
 fn is_stored_default(tree: &SpecTree, path: &str, last: &Revision) -> bool {
     tree.option(path).is_some_and(|option| {
         let setting = format!("options/{}", option.name);
-        let place = settings::place(option.role, option.plugin.name(), &setting);
+        let place = crate::resolve::service::place(option.role, option.plugin.name(), &setting);
         settings::was_default(
             last,
             &place,

@@ -5,7 +5,6 @@
 //! while a chain runs. The host implements no consensus algorithm. It only passes the hooks' numbers to [`chain_verdict`].
 
 mod changes;
-mod recorded;
 mod shortfall;
 mod table;
 mod tolerance;
@@ -16,19 +15,18 @@ use chain_diagnostic::diagnostic;
 use chain_plugin_sdk::quorum::{Arguments, Group, Groups};
 use serde_json::json;
 
-use super::chain_hook::{HookAnswer, call};
 use super::expand::topology;
-use super::operate::{OperateError, OperationScope, QUORUM, StepExecutor, hooks};
-use super::refusing::NOT_ASKED;
 use super::resolve::{Resolved, ResolvedService};
 use super::run::Outcome;
-use super::secrets::Consents;
 use chain_model::state::{Head, PublicData};
+use chain_operate::chain_hook::{HookAnswer, call};
+use chain_operate::operate::{OperateError, OperationScope, QUORUM, StepExecutor, hooks};
+use chain_operate::refusing::NOT_ASKED;
+use chain_operate::secrets::Consents;
 use chain_runtime::Note;
 use chain_runtime::{PluginError, Runtime};
 
 pub use changes::{NodeChanges, leaving};
-pub use recorded::broken_quorums;
 pub use shortfall::{Running, Shortfall, max_new_nodes, shortfall};
 pub use table::{Table, Veto};
 pub use tolerance::{Need, Needs};

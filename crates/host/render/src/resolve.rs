@@ -1,8 +1,9 @@
 //! Resolves the user's spec: selects the plugin for each role of the stack, and determines its options and images.
 
-mod addons;
+pub(crate) mod addons;
 mod clusters;
 mod fill_in;
+pub mod images;
 mod kinds;
 #[cfg(test)]
 mod origin_tests;
@@ -11,8 +12,8 @@ mod paths;
 mod resolver;
 mod roles;
 mod selected;
-mod service;
-mod values;
+pub(crate) mod service;
+pub(crate) mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -158,7 +159,7 @@ impl Resolved {
         // Exclude the Secrets that store the chain's private keys. Only the host may mount these Secrets.
         objects
             .chain(of_variables)
-            .filter(|(_, _, name)| !crate::shape::is_vault_name(name))
+            .filter(|(_, _, name)| !crate::manifest::names::is_vault_name(name))
             .collect()
     }
 

@@ -1,13 +1,16 @@
 //! Calls a chain's plugins on several threads: first `provision` and `configure` in dependency order, and then `render`.
 
 mod call;
+pub(crate) mod facts;
 mod given;
 mod inputs;
 mod jobs;
 mod new_items;
 pub mod replace;
+pub mod restore_state;
 mod url_passwords;
 
+use std::collections::BTreeSet;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,22 +18,22 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_diagnostic::Diagnose;
 use chain_plugin_sdk::descriptor::Phase;
+use chain_plugin_sdk::folder::ROLE;
 use serde_json::Value;
 
 use self::new_items::{NewItems, new_vaults, unused_secret_options};
-use super::addons::connect::{AddonConnectError, public_settings};
+use self::restore_state::restore_party_facts;
+use self::restore_state::{operation_states, restore};
 use super::budget::Budget;
 use super::expand::topology;
-use super::facts;
 use super::graph::{GraphError, levels};
-use super::operate::OperationScope;
-use super::parties::restore_party_facts;
 use super::resolve::{Resolved, ResolvedService, service_key, split_key};
-use super::restore_state::{operation_states, restore};
-use super::run_state::{FactConflict, Item, RunState, SecretReader};
-use super::shape::vault_name;
+use crate::connect::addons::{AddonConnectError, public_settings};
+use crate::manifest::names::vault_name;
 use chain_model::state::revision::ConfiguredResult;
 use chain_model::state::{Head, ItemAddress, PublicData, Vault};
+use chain_operate::operate::OperationScope;
+use chain_operate::run_state::{FactConflict, Item, RunState, SecretReader};
 use chain_process::log_target::STEP;
 use chain_runtime::Note;
 use chain_runtime::contract::{Rendered, Subject, Topology};
@@ -137,7 +140,7 @@ pub(crate) fn run_within(
     runtime: &Runtime,
     budget: &Budget,
 ) -> Result<Outcome, PipelineError> {
-    let subjects = budget.hold(&resolved.stack, "chain", subjects)?;
+    let subjects = budget.hold(resolved.stack.plugin.name(), "chain", subjects)?;
     let password_warnings = url_passwords::check(resolved, known)?;
     let services: Vec<ResolvedService> = resolved.all().cloned().collect();
     let uid = known
@@ -216,7 +219,7 @@ pub(crate) fn run_within(
         &subjects,
         known.vaults.iter().chain(&vaults),
     ));
-    public.folders = super::local_folder::in_use(resolved, &parts);
+    public.folders = in_use(resolved, &parts);
     let (items, connect) = (run_state.take_items(), run.connect);
     Ok(Outcome {
         subjects,
@@ -328,4 +331,14 @@ fn depths(subjects: &[Subject]) -> Vec<usize> {
         .count()
     };
     subjects.iter().map(depth).collect()
+}
+
+/// Returns the digests of all packed folders that the spec lists or that a pod mounts. The two sets can differ, because a pod that is
+/// being replaced may still mount a folder from an earlier spec.
+pub(crate) fn in_use(resolved: &Resolved, parts: &[RenderedPart]) -> BTreeSet<String> {
+    let references = parts.iter().flat_map(|part| part.rendered.references());
+    let bound = references
+        .filter(|from| from.role == ROLE)
+        .map(|from| &from.name);
+    bound.chain(&resolved.folders.digests).cloned().collect()
 }

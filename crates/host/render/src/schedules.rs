@@ -35,7 +35,7 @@ pub fn image(schedule: &Schedule, images: &Images) -> String {
 /// Returns whether this is the plugin operation that a `renew` schedule runs to renew certificates.
 pub fn is_renewal(operation: &Operation) -> bool {
     operation.name == RENEW_OPERATION
-        && crate::operate::about(operation) == "chain"
+        && chain_operate::operate::about(operation) == "chain"
         && get(&operation.args, &["properties", RENEW_ARGUMENT]).is_some()
 }
 
@@ -193,7 +193,7 @@ fn pod(key: &str, schedule: &Schedule, spec: &ChainSpec, layout: &ChainLayout) -
     if let Some(affinity) = placement.affinity.as_object_mut() {
         affinity.remove("podAntiAffinity");
     }
-    override_with(&mut pod, &crate::shape::placement(&[&placement]));
+    override_with(&mut pod, &crate::manifest::input::placement(&[&placement]));
     for name in &spec.images.pull_secrets {
         push(&mut pod, &[], "imagePullSecrets", json!({"name": name}));
     }

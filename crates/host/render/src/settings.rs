@@ -18,23 +18,13 @@ use chain_runtime::recorded::Direction;
 use chain_runtime::{Catalog, Plugin};
 use serde_json::{Value, json};
 
-use crate::chain_update::recorded_entry;
-use crate::chain_update::replacement::{declared_formats, replaced_plugin};
 use crate::options::{aliases, is_fixed, properties};
-use crate::release_images;
+use crate::resolve::service::image_path;
+use crate::resolve::service::place;
 use crate::resolve::{Resolved, ResolvedService, STACK_ROLE};
 
 pub use entries::unset;
 pub use reset::reset_replaced;
-
-/// Returns the path of an image setting within a service's spec entry: `image` for the main container, and `images/NAME` for others.
-pub(crate) fn image_path(plugin: &Descriptor, name: &str) -> String {
-    if name == plugin.container {
-        "image".to_owned()
-    } else {
-        format!("images/{name}")
-    }
-}
 
 fn is_image(path: &str) -> bool {
     !path.starts_with("options/")
@@ -46,11 +36,6 @@ fn built_in_owner<'a>(plugin: &'a Plugin, path: &str) -> Option<&'a Plugin> {
     let name = path.strip_prefix("images/");
     let name = name.or((path == "image").then_some(&descriptor.container))?;
     plugin.built_in_for_image(name)
-}
-
-/// Returns the key under which a revision records a setting, in the format `SERVICE:PLUGIN/PATH`.
-pub(crate) fn place(key: &str, plugin: &str, path: &str) -> String {
-    format!("{key}:{plugin}/{path}")
 }
 
 /// Returns a plugin's default for an option or image. `path` is `options/NAME`, `image` or `images/NAME`.
@@ -72,7 +57,7 @@ pub(crate) fn default_of(
         .images
         .iter()
         .find(|image| image_path(plugin, &image.name) == path)?;
-    let default = release_images::default(plugin, image, release);
+    let default = crate::resolve::images::default(plugin, image, release);
     Some(json!(format!("{image_prefix}{default}")))
 }
 
@@ -428,7 +413,7 @@ pub(crate) fn describe_changes(resolved: &Resolved, last: &Revision) -> Vec<Stri
 /// Finds outdated default images. An image is outdated if the chain still uses a built-in plugin's old default, and the plugin now has a
 /// different default. Returns tuples of (plugin, old image, new image).
 pub fn newer_images(resolved: &Resolved, last: &Revision) -> BTreeSet<(String, String, String)> {
-    let last = &release_images::migrated(last.clone(), resolved);
+    let last = &crate::migrate::image_keys::migrated(last.clone(), resolved);
     let outdated = fields(resolved).into_iter().filter_map(|field| {
         let owner = field.built_in_owner()?.name().to_owned();
         let old = field
@@ -442,4 +427,60 @@ pub fn newer_images(resolved: &Resolved, last: &Revision) -> BTreeSet<(String, S
         (!old.ends_with(&new)).then(|| (owner, old.to_owned(), new))
     });
     outdated.collect()
+}
+
+/// Returns the settings that the given revision (`last`) stored for `service`, such as its plugin name and options.
+pub(crate) fn recorded_entry<'a>(
+    last: &'a Revision,
+    service: &crate::ResolvedService,
+) -> Option<&'a Value> {
+    let (role, instance) = (&service.role, &service.instance);
+    let all = if service.is_addon() {
+        chain_model::spec::shared_keys::host_value(&last.spec, "addons")
+            .filter(|entries| entries.is_array())
+    } else {
+        last.spec.get("services").and_then(|all| all.get(role))
+    };
+    all.and_then(|stored| recorded_instance(stored, role, instance))
+}
+
+/// Finds the settings of one service instance. `stored` holds the settings of the whole role: either a list of instances or a single
+/// instance.
+pub(crate) fn recorded_instance<'a>(
+    stored: &'a Value,
+    role: &str,
+    instance: &str,
+) -> Option<&'a Value> {
+    let Some(all) = stored.as_array() else {
+        return Some(stored);
+    };
+    let name = |one: &'a Value| one.get("name").and_then(Value::as_str);
+    all.iter().find(|one| name(one).unwrap_or(role) == instance)
+}
+
+/// Returns the on-disk data format that each plugin declares. Each format is returned as a `Setting`, so that the revision can store
+/// it.
+pub(crate) fn declared_formats(resolved: &Resolved) -> impl Iterator<Item = (String, Setting)> {
+    let services = resolved.all().chain(resolved.overrides.values());
+    services.filter_map(|service| {
+        let format = service.plugin.descriptor.options.get(FORMAT)?;
+        let place = place(&service.key(), service.plugin.name(), FORMAT);
+        Some((place, Setting::Default(format.clone())))
+    })
+}
+
+/// If the user has switched `service` to another plugin, returns the name of the previous plugin.
+pub(crate) fn replaced_plugin<'a>(
+    last: &'a Revision,
+    service: &ResolvedService,
+) -> Option<&'a str> {
+    let old = recorded_entry(last, service)?.get("plugin")?.as_str()?;
+    (!is_named(service, old)).then_some(old)
+}
+
+pub(crate) const FORMAT: &str = "x-chain-data-format";
+
+pub(crate) fn is_named(service: &ResolvedService, name: &str) -> bool {
+    let plugin = &service.plugin.descriptor;
+    plugin.name == name || plugin.aliases.iter().any(|alias| alias == name)
 }

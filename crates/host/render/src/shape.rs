@@ -4,14 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::quorum::Group;
-use serde_json::{Map, Value, json};
-use sha2::{Digest, Sha256};
+use serde_json::{Value, json};
 
 use super::disruption::groups;
 use super::options::properties;
 use super::resolve::{Resolved, ResolvedService, service_key};
 use super::run::{Outcome, node_of};
 use super::user_text::UserWords;
+use crate::manifest::input::placement;
 use crate::manifest::input::{
     ChainLayout, Consent, Expose, KeptPlace, Owner, Part, Patch, RoleSettings, Service, Storage,
     SubjectSettings, VolumeDecl, VolumeMedium,
@@ -19,32 +19,6 @@ use crate::manifest::input::{
 use chain_model::spec::{self, Placement};
 use chain_model::state::{ItemAddress, Vault};
 use chain_runtime::contract::Subject;
-
-/// Returns the name of a Secret that stores a subject's generated keys and certificates. Each `version` is a separate Secret. The name is
-/// deterministic, so that a run can find the Secret that an interrupted run has written.
-pub fn vault_name(chain: &str, subject: &str, version: u32) -> String {
-    let clean = |c: char| {
-        if c.is_ascii_alphanumeric() {
-            c.to_ascii_lowercase()
-        } else {
-            '-'
-        }
-    };
-    let slug: String = subject.chars().map(clean).take(120).collect();
-    let hash = hex::encode(Sha256::digest(subject.as_bytes()));
-    format!(
-        "{chain}-vault-{}-{}-{version}",
-        slug.trim_matches('-'),
-        hash.get(..6).unwrap_or_default()
-    )
-}
-
-/// Returns whether a name has the form that [`vault_name`] returns.
-pub(crate) fn is_vault_name(name: &str) -> bool {
-    let words: Vec<&str> = name.split('-').collect();
-    name.contains("-vault-")
-        && matches!(words.as_slice(), [.., hash, version] if hash.len() == 6 && hex::decode(hash).is_ok() && version.parse::<u32>().is_ok())
-}
 
 /// The inputs for building Kubernetes objects that come from neither the spec nor the rendered output. These are the chain's UID, the
 /// granted permissions, the stopped nodes and the voters.
@@ -169,7 +143,7 @@ pub fn shape(
         shape.configured.insert(address.clone(), bytes.clone());
     }
     for (digest, folder) in &resolved.folders.packed {
-        let address = super::local_folder::address(digest);
+        let address = chain_pack::address(digest);
         shape.configured.insert(address, folder.archive.to_vec());
     }
     (shape, parts)
@@ -339,41 +313,6 @@ fn apply_addon_settings(
         .expose
         .annotations
         .clone_from(&addon.expose.annotations);
-}
-
-/// Merges layers of placement settings, typically chain-wide, per kind and per node. Later layers override earlier layers, except that node
-/// selectors are combined.
-pub(crate) fn placement(said: &[&Placement]) -> Value {
-    let mut out = Map::new();
-    let mut selector = BTreeMap::new();
-    for one in said {
-        selector.extend(one.node_selector.clone());
-        if !one.affinity.is_null() {
-            out.insert("affinity".to_owned(), one.affinity.clone());
-        }
-        for (key, list) in [
-            ("tolerations", &one.tolerations),
-            (
-                "topologySpreadConstraints",
-                &one.topology_spread_constraints,
-            ),
-        ] {
-            if !list.is_empty() {
-                out.insert(key.to_owned(), json!(list));
-            }
-        }
-        if let Some(class) = &one.priority_class_name {
-            out.insert("priorityClassName".to_owned(), json!(class));
-        }
-    }
-    if !selector.is_empty() {
-        out.insert("nodeSelector".to_owned(), json!(selector));
-    }
-    if out.is_empty() {
-        Value::Null
-    } else {
-        Value::Object(out)
-    }
 }
 
 /// Returns the user-created Secrets that the chain's options refer to, as (namespace, name). Such options have `format: secret-ref`. Lists

@@ -5,20 +5,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_diagnostic::{suggest, text};
+use chain_diagnostic::text;
 use chain_model::object::{get, list, text};
 use chain_model::state::labels::{IMAGES, KEEP};
 use chain_runtime::Note;
 use chain_runtime::contract::{Place, Source};
-use chain_runtime::{Plugin, is_file_name};
 use serde_json::Value;
 
 use crate::manifest::{ChainLayout, Problem, allow_list, pod_templates};
+use crate::missing_permission::warning;
 use crate::run::{RenderedPart, node_of};
 use crate::{Outcome, Resolved, ResolvedService};
-
-/// The diagnostic code for a warning about a missing permission. The diagnostic's `path` holds the name of the permission.
-pub const CODE: &str = "not-granted";
 
 /// Substrings of label and annotation keys. A label or annotation with such a key gives a pod an identity outside the cluster, such as a
 /// cloud IAM role.
@@ -31,26 +28,6 @@ const IDENTITY_KEYS: [&str; 7] = [
     "alibabacloud.com/",
     "vault.hashicorp.com/",
 ];
-
-/// Builds the warning that a plugin does something without the required permission. `effect` describes the action, such as "creates an
-/// Ingress for example.com".
-pub fn warning(plugin: &Plugin, permission: String, effect: &str) -> (String, Note) {
-    let source = if is_file_name(&plugin.origin) {
-        &plugin.origin
-    } else {
-        plugin.name()
-    };
-    let grant = suggest!("plugin", "grant", source, permission.as_str());
-    let note = Note {
-        path: permission,
-        ..Note::warning(
-            CODE,
-            format!("{:.400}", effect.replace(char::is_control, " ")),
-        )
-        .hint(text!("to accept it, run: {grant}"))
-    };
-    (plugin.name().to_owned(), note)
-}
 
 /// Checks the output of third-party plugins for actions that need a permission, such as creating an Ingress. Returns a warning for each
 /// action, unless the user has granted the permission or requested the action in the spec. Each warning is paired with the plugin's name.

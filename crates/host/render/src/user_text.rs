@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use chain_model::object::strings;
 use serde_json::Value;
 
 use super::resolve::{Resolved, ResolvedService};
@@ -105,16 +106,6 @@ fn changed_options(service: &ResolvedService) -> impl Iterator<Item = &Value> {
         let default = properties.and_then(|all| all.get(name)?.get("default"));
         (default != Some(value)).then_some(value)
     })
-}
-
-/// All strings in a value, at any depth.
-pub(super) fn strings(value: &Value) -> Vec<&str> {
-    match value {
-        Value::String(text) => vec![text],
-        Value::Array(items) => items.iter().flat_map(strings).collect(),
-        Value::Object(fields) => fields.values().flat_map(strings).collect(),
-        _ => Vec::new(),
-    }
 }
 
 #[cfg(test)]

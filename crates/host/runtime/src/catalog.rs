@@ -189,7 +189,7 @@ impl Catalog {
             .or_else(|| self.built_in_first().find(alias))
             .cloned()
             .ok_or_else(|| match self.unusable.get(name) {
-                Some(why) => PluginError::Unusable(why.clone().into()),
+                Some(why) => PluginError::Unusable(why.clone()),
                 None => PluginError::Unknown {
                     name: name.to_owned(),
                     suggestion: nearest(name, self.plugins.keys().map(String::as_str)),

@@ -20,6 +20,7 @@ use super::engine::Runtime;
 use super::error::PluginError;
 use super::flags;
 use super::installed::InstalledPlugin;
+use super::keywords::Keywords;
 use super::limits::{DEFAULT_CALL_TIME, DEFAULT_MEMORY, MAX_CALL_TIME, MAX_FILE_BYTES, MAX_MEMORY};
 use super::recorded;
 use super::sandbox::StoreData;
@@ -89,6 +90,7 @@ pub struct Plugin {
     /// The bundle that holds a template plugin's templates and settings. It is set when the plugin is loaded, but only if the plugin runs
     /// in the precompiled template engine of this binary.
     bundle: OnceLock<Arc<str>>,
+    keywords: OnceLock<Keywords>,
     pub(crate) derivation: Option<Arc<Derivation>>,
 }
 
@@ -155,6 +157,7 @@ impl Plugin {
             prepared: OnceLock::new(),
             preparing: Mutex::default(),
             bundle: OnceLock::new(),
+            keywords: OnceLock::new(),
             derivation: None,
         }
     }
@@ -264,6 +267,11 @@ impl Plugin {
         let mut value = serde_json::json!(descriptor);
         super::plugin_text::mark_json(&descriptor.name, &mut value);
         serde_json::from_value(value).unwrap_or_default()
+    }
+
+    /// Returns the keywords of the descriptor.
+    pub fn keywords(&self) -> &Keywords {
+        self.keywords.get_or_init(|| Keywords::parse(self))
     }
 
     pub(crate) fn placeholder(descriptor: Descriptor, digest: String) -> Self {

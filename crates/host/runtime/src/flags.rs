@@ -156,7 +156,7 @@ pub fn added(descriptor: &Descriptor) -> Vec<Flag> {
             continue;
         }
         let name = format!("{}-{}", kebab(&descriptor.role), kebab(option));
-        if schema.get("x-chain-secret").and_then(Value::as_bool) == Some(true) {
+        if crate::keywords::is_secret(schema) {
             all.push(flag(format!("{name}-file"), path.clone()));
         }
         all.push(flag(name, path));

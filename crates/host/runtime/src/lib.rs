@@ -15,6 +15,7 @@ pub mod engine;
 pub mod error;
 pub mod flags;
 pub mod installed;
+pub mod keywords;
 pub mod limits;
 mod note;
 mod placeholder;

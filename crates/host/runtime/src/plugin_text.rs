@@ -4,8 +4,6 @@ use serde_json::Value;
 
 use crate::contract::Diagnostic;
 
-/// The JSON keys whose values the host prints as hints. These keys occur in plugin descriptors, and in the JSON results of plugin hooks.
-const HINT_KEYS: [&str; 3] = ["hint", "x-chain-change-hint", "x-chain-name-taken"];
 /// The JSON keys whose values are data for the plugin itself, instead of text for the user.
 const DATA_KEYS: [&str; 2] = ["default", "x-chain-previous-default"];
 
@@ -37,17 +35,6 @@ fn attributed(plugin: &str, hint: &str) -> String {
     format!("{lead}{}", quoted(hint.strip_prefix(&lead).unwrap_or(hint)))
 }
 
-impl crate::Plugin {
-    /// Returns a hint that contains text of this plugin. The hint names a third-party plugin as its author.
-    pub fn attribute(&self, hint: &str) -> String {
-        if self.is_built_in() {
-            hint.to_owned()
-        } else {
-            attributed(self.name(), hint)
-        }
-    }
-}
-
 /// Marks a plugin's diagnostics (`notes`) as third-party text. Adds the plugin's name to each hint, and quotes other lines that look like a
 /// hint.
 pub(crate) fn mark_notes(plugin: &str, notes: &mut [Diagnostic]) {
@@ -68,7 +55,7 @@ pub(crate) fn mark_json(plugin: &str, value: &mut Value) {
             for (key, mut field) in std::mem::take(fields) {
                 let is_data = DATA_KEYS.contains(&&*key) && !field.is_object();
                 match &mut field {
-                    Value::String(hint) if HINT_KEYS.contains(&&*key) && !hint.is_empty() => {
+                    Value::String(hint) if key == "hint" && !hint.is_empty() => {
                         *hint = attributed(plugin, hint);
                     }
                     _ if is_data => {}

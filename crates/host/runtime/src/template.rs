@@ -106,6 +106,6 @@ fn bundle_of(plugin: &crate::Plugin) -> Option<serde_json::Value> {
 fn invalid(path: &Path, message: impl Into<Diagnostic>) -> PluginError {
     PluginError::Template {
         location: path.display().to_string(),
-        message: message.into().into(),
+        message: message.into(),
     }
 }

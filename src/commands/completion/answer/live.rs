@@ -18,7 +18,7 @@ use chain_cluster::labels::{CHAIN, HEAD, HOME_REFERENCE, RECORD, label};
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::ListQuery;
 use chain_cluster::{ClusterError, ConnectFlags, Connection, home_of, records};
-use chain_engine::node_arguments::leading_chain;
+use chain_commands::node_arguments::leading_chain;
 use chain_engine::stored::home_connection::sole_reference;
 use chain_model::state::Phase;
 

@@ -9,7 +9,7 @@ use super::command_line::CommandLine;
 use super::plugins::{Plugins, schema_values};
 use crate::cli::arguments::positional;
 use crate::commands::run::is_internal;
-use chain_render::operate::about;
+use chain_operate::operate::about;
 use chain_render::options::properties;
 
 /// Returns the candidates for the next word. If the cluster did not respond, offers the operations of all stacks.

@@ -8,9 +8,10 @@ use serde_json::Value;
 use super::candidates::{Candidates, Files};
 use chain_engine::grants::take_permission;
 use chain_registry::index::{PluginIndex, PluginIndexes};
-use chain_render::options::{is_secret, properties};
+use chain_render::options::properties;
 use chain_render::resolve::STACK_ROLE;
 use chain_runtime::flags::{has_image, kebab};
+use chain_runtime::keywords::is_secret;
 use chain_runtime::{Catalog, SharedPlugin, is_made_for};
 
 /// The plugins that a command line may refer to.

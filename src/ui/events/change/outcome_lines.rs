@@ -66,10 +66,7 @@ impl OutcomeLines {
             Some(Comparison::Client) => " (dry run)",
             Some(Comparison::Server) => " (server dry run)",
         };
-        printer.line(&format!(
-            "{name} {outcome}{}{mode}",
-            cluster_suffix(cluster)
-        ))
+        printer.line(format!("{name} {outcome}{}{mode}", cluster_suffix(cluster)))
     }
 }
 

@@ -1,6 +1,7 @@
 //! The `plan:` lines, and the output of `diff`.
 
-use chain_engine::change::{Diff, Downtime, ObjectChange, Summary};
+use chain_engine::change::ObjectChange;
+use chain_engine::event::plan::{Diff, Downtime, Summary};
 use chain_model::reasons::{group_by_reason, list};
 use chain_render::manifest::yaml;
 use serde_json::Value;
@@ -60,7 +61,7 @@ pub(super) fn print_downtime(downtime: &Downtime, printer: &Printer) {
         .map(|names| list(&names.iter().map(String::as_str).collect::<Vec<_>>()));
     let line = format!("plan: the downtime of {nodes} interrupts commits (affected: {affected})");
     if printer.is_first(&line) {
-        printer.note(&crate::ui::sanitize::one_line(&line));
+        printer.note(crate::ui::sanitize::one_line(&line));
     }
 }
 

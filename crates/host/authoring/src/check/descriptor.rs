@@ -5,9 +5,9 @@ use chain_plugin_sdk::descriptor::Phase;
 
 use super::{Check, CheckedPlugin, first_duplicate};
 use chain_model::spec::names::{invalid_image, invalid_label, invalid_quantity};
+use chain_operate::run_state::covers;
 use chain_render::graph::phase_name;
 use chain_render::manifest::check_relative_path;
-use chain_render::run_state::covers;
 use chain_runtime::limits::{MAX_CALL_TIME, MAX_MEMORY};
 
 /// The permissions that the host knows. See `manifest::gate`.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use chain_diagnostic::diagnostic;
 use chain_model::state::{ItemAddress, Vault};
+use chain_operate::run_state::SecretReader;
 use chain_render::run::{CallOrder, Known, Outcome, run};
-use chain_render::run_state::SecretReader;
 use chain_render::{Resolved, expand::expand};
 use chain_runtime::contract::Content;
 use chain_runtime::template::key_formats;

@@ -2,15 +2,16 @@
 //! export the interfaces that they need.
 
 use chain_plugin_sdk::descriptor::{Operation, Phase};
+use chain_runtime::keywords::OperationKeywords;
 
 use super::contract::interface;
 use super::options::check_schema;
 use super::{Check, CheckedPlugin, first_duplicate, is_word};
-use chain_render::operate::{
+use chain_operate::operate::{
     AFTER_START, BACKUP, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, CONNECT, GATE, HOOKS,
-    METRICS, OBSERVE, QUORUM, READY, STATUS, authenticates,
+    METRICS, OBSERVE, QUORUM, READY, STATUS,
 };
-use chain_render::run_state::covers;
+use chain_operate::run_state::covers;
 use chain_runtime::Runtime;
 
 /// The hooks that receive no secrets, because they run during `apply`, `status` and monitoring.
@@ -204,7 +205,7 @@ fn check_operation(
         }
     }
     if !operation.secrets.is_empty()
-        && !authenticates(operation)
+        && !OperationKeywords::of(operation).authenticates
         && HOOKS_WITHOUT_SECRETS.contains(&operation.hook.as_str())
     {
         let message = format!("the hook `{}` cannot read secrets", operation.hook);

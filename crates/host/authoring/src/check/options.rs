@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, json};
 
 use super::{Check, CheckedPlugin};
+use chain_operate::inheritance;
+use chain_operate::inheritance::Inheritance;
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::rotate;
-use chain_render::inheritance::{self, Inheritance};
-use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties, validator};
+use chain_render::options::{PREVIOUS_DEFAULT, properties, validator};
 use chain_render::profile::access::{self, Access};
 use chain_render::{advisories, exclusive};
 use chain_runtime::flags;
+use chain_runtime::keywords::is_secret;
 
 /// The `x-chain-` schema keywords that this host understands.
 const KEYS: &[&str] = &[
@@ -39,7 +41,7 @@ const KEYS: &[&str] = &[
     "x-chain-single-namespace",
     chain_plugin_sdk::descriptor::Operation::CHANGES,
     exclusive::CLAIM_KEY,
-    NAME_TAKEN,
+    "x-chain-name-taken",
     PREVIOUS_DEFAULT,
     chain_render::profile::KEYWORD,
     access::KEYWORD,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::SubjectExample;
 use crate::sample_chain::SampleChain;
-use chain_render::run_state::covers;
+use chain_operate::run_state::covers;
 use chain_runtime::contract::Content;
 
 /// Finds the keys, certificates and files that `role` provides to other plugins in the sample chain. Copies them into the example values

@@ -13,10 +13,10 @@ use super::{Arguments, CallInput, Function};
 use crate::check::rehearsal::CREATED_MS;
 use crate::role_example;
 use crate::sample_chain::{SEED, SampleChain, SampleChainError};
-use chain_render::addons::view::topology_for;
+use chain_operate::run_state::covers;
+use chain_operate::view::topology_for;
 use chain_render::expand::{spec_for_stack, topology};
 use chain_render::resolve::{ResolvedService, service_key, split_key};
-use chain_render::run_state::covers;
 use chain_runtime::contract::{Blob, Call, Subject, operate};
 use chain_runtime::{Catalog, Runtime, SharedPlugin};
 

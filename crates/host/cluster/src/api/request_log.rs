@@ -32,7 +32,7 @@ impl RequestLog {
     ) {
         self.result = match result {
             Ok(response) => response.status().to_string(),
-            Err(error) => format!("failed ({})", with_causes(error).to_string()),
+            Err(error) => format!("failed ({})", with_causes(error)),
         };
     }
 }

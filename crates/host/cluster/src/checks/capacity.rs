@@ -191,7 +191,7 @@ mod tests {
 
     use super::*;
 
-    fn told(findings: &[Finding]) -> Vec<&str> {
+    fn told(findings: &[Finding]) -> Vec<String> {
         findings
             .iter()
             .map(|finding| finding.message.to_string())

@@ -65,8 +65,7 @@ mod tests {
             "statefulset.apps/c-0: apply failed with 1 conflict with \"kubectl\" with subresource \"scale\": .spec.replicas"
         );
         assert!(
-            error
-                .hint()
+            chain_diagnostic::joined_hints(&chain_diagnostic::with_causes(&error).hints)
                 .is_some_and(|h| h.contains("--force-conflicts") && h.contains("stop"))
         );
     }

@@ -260,10 +260,8 @@ mod tests {
         let erased = head.without_items("node/erased", listed);
         let error = chain_model::state::store::check_vault(&erased, "node/erased", listed, "n");
         assert!(
-            error
-                .unwrap_err()
-                .hint()
-                .unwrap()
+            chain_diagnostic::with_causes(&error.unwrap_err()).hints[0]
+                .to_string()
                 .starts_with("commit and apply the folder")
         );
         let there = BTreeMap::from([

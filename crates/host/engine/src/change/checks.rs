@@ -12,15 +12,16 @@ use chain_model::finding::Code;
 use chain_model::state::{Head, Phase};
 use chain_render::chain_update::Prepared;
 use chain_render::exclusive::is_node_port;
-use chain_render::options::properties;
 use chain_runtime::flags::kebab;
 use futures::future::{join3, try_join, try_join_all};
 use tokio::task::JoinHandle;
 
+use super::free_values;
 use super::free_values::Replacement;
 use super::part::Part;
-use super::{ChangeError, ChangeEvent, Plan};
+use super::{ChangeError, Plan};
 use crate::Progress;
+use crate::event::change::ChangeEvent;
 use crate::operate::hooks::pod_rights;
 
 /// A background task that reads the state of the chain's primary namespace.
@@ -68,7 +69,7 @@ impl<'a> ClusterChecks<'a> {
         }
         Ok((
             states,
-            Some(plan.choose_free_values(&self.replaceable).await?),
+            Some(free_values::choose_free_values(plan, &self.replaceable).await?),
         ))
     }
 
@@ -144,19 +145,16 @@ impl<'a> ClusterChecks<'a> {
         let is_denied = |finding: &Finding| {
             finding.code == Code::Permissions && finding.severity == Severity::Error
         };
-        let flag = self
-            .plan
-            .single_namespace_flag()
-            .filter(|_| findings.iter().any(is_denied));
+        let flag = single_namespace_flag(self.plan).filter(|_| findings.iter().any(is_denied));
         let narrowing =
             flag.map(|flag| text!("if you have permissions in one namespace only, add {flag}"));
         for mut finding in findings {
-            if self.plan.may_replace(&finding) {
+            if free_values::may_replace(self.plan, &finding) {
                 self.replaceable.push(finding);
                 continue;
             }
             if let (Some(claim), Severity::Error) = (&finding.claim, finding.severity) {
-                finding.hints = vec![self.plan.conflict_hint(claim).await?.into()];
+                finding.hints = vec![free_values::conflict_hint(self.plan, claim).await?.into()];
             }
             if !cluster.is_empty() {
                 finding.message = text!("cluster {cluster:?}: {}", finding.message);
@@ -182,17 +180,20 @@ impl<'a> ClusterChecks<'a> {
     }
 }
 
-impl Plan {
-    /// Returns the flag that creates the chain in a single namespace. Returns `None` if the chain already exists, or if the stack plugin
-    /// has no such option.
-    pub(super) fn single_namespace_flag(&self) -> Option<String> {
-        let mut options = properties(&self.request.resolved.stack.plugin.descriptor.options);
-        let (name, value) = options.find_map(|(name, schema)| {
-            Some((name, schema.get("x-chain-single-namespace")?.as_str()?))
-        })?;
-        (self.prepared.stored.is_none() && self.parts.iter().any(|part| part.namespaces.len() > 1))
-            .then(|| format!("--{} {value}", kebab(name)))
-    }
+/// Returns the flag that creates the chain in a single namespace. Returns `None` if the chain already exists, or if the stack plugin
+/// has no such option.
+pub(super) fn single_namespace_flag(plan: &Plan) -> Option<String> {
+    let mut options = plan.request.resolved.stack.plugin.keywords().options.iter();
+    let (name, value) =
+        options.find_map(|(name, option)| Some((name, option.single_namespace.as_ref()?)))?;
+    (plan.prepared.stored.is_none() && plan.parts.iter().any(|part| part.namespaces.len() > 1))
+        .then(|| {
+            format!(
+                "--{} {}",
+                kebab(name),
+                chain_diagnostic::suggestion::quote(value)
+            )
+        })
 }
 
 /// Checks the platform and the CPU architectures of one cluster.

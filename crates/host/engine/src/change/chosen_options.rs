@@ -9,12 +9,14 @@ use chain_plugin_sdk::container;
 use chain_render::chain_update::Verb;
 use chain_render::exclusive::place_of;
 use chain_render::node_history::NodeSpecs;
-use chain_render::options::{is_secret, properties, validator};
+use chain_render::options::{properties, validator};
 use chain_render::profile::access::Access;
 use chain_render::run::node_of;
 use chain_render::{ResolvedService, main_container};
+use chain_runtime::keywords::is_secret;
 use serde_json::{Value, json};
 
+use super::safety;
 use super::{ChangeError, OptionHooks, Plan, ResolvedRequest};
 use crate::Progress;
 
@@ -42,23 +44,20 @@ impl ResolvedRequest {
     }
 }
 
-impl Plan {
-    /// Calls the hook `choose-options` once per request. Returns whether the request has changed and must be planned again.
-    pub(super) async fn choose_options(&mut self, progress: &Progress) -> Result<bool> {
-        if std::mem::replace(&mut self.request.attempts.has_chosen_options, true) {
-            return Ok(false);
-        }
-        let (values, again) = self
-            .option_hooks(progress)
-            .choose(&self.chain.store, self.chain.verb)
-            .await?;
-        for (place, value) in &values {
-            self.request.resolved.choose(place, value);
-        }
-        self.request.attempts.needs_follow_up = again;
-        self.request.options.wait |= again;
-        Ok(!values.is_empty())
+/// Calls the hook `choose-options` once per request. Returns whether the request has changed and must be planned again.
+pub(super) async fn choose_options(plan: &mut Plan, progress: &Progress) -> Result<bool> {
+    if std::mem::replace(&mut plan.request.attempts.has_chosen_options, true) {
+        return Ok(false);
     }
+    let (values, again) = safety::option_hooks(plan, progress)
+        .choose(&plan.chain.store, plan.chain.verb)
+        .await?;
+    for (place, value) in &values {
+        plan.request.resolved.choose(place, value);
+    }
+    plan.request.attempts.needs_follow_up = again;
+    plan.request.options.wait |= again;
+    Ok(!values.is_empty())
 }
 
 impl<E: StepExecutor> OptionHooks<'_, E> {

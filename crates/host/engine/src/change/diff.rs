@@ -8,14 +8,15 @@ use chain_cluster::prune::{self, PrunePlan};
 use chain_cluster::{ClusterError, Connection};
 use chain_model::reasons::Reason;
 use chain_model::spec::changes;
+use chain_model::state::Store as _;
 use chain_model::state::store::digest_of;
-use chain_model::state::{ObjectId, Store as _};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::Value;
 
 use super::Plan;
 use super::part::Part;
 use super::wait::name_of;
+use crate::event::plan::{Diff, RestartGroup};
 
 /// The maximum number of pod template differences to list as the reason for a restart.
 const MAX_NAMED: usize = 2;
@@ -26,131 +27,105 @@ const MAX_SHOWN_BASE64: usize = 4096;
 /// The maximum number of concurrent requests when reading the objects that would be pruned.
 const MAX_CONCURRENT: usize = 64;
 
-/// The differences between a plan and the live objects.
-#[derive(Debug, Default)]
-pub struct Diff {
-    /// The objects that would be created, changed or deleted.
-    pub changes: Vec<ObjectChange>,
-    /// The objects that are no longer part of the chain, but would not be deleted. Each object is paired with a boolean that is true
-    /// if the object holds data.
-    pub kept: Vec<(ObjectId, bool)>,
-    /// The nodes whose pods would restart, each with the reason.
-    pub restarts: Vec<(String, Reason)>,
-    /// The nodes that would restart, grouped by disruption group. Each group has its own limit on how many nodes may be down at
-    /// once.
-    pub groups: Vec<RestartGroup>,
+/// Returns what applying the plan would change, according to a server dry run.
+pub async fn diff(plan: &Plan) -> Result<Diff> {
+    let mut diff = Diff::default();
+    for part in &plan.parts {
+        let changed = Box::pin(changed_objects(plan, part)).await;
+        diff.changes
+            .extend(changed.map_err(|error| error.of_cluster(&part.cluster))?);
+    }
+    for (part, unused) in plan.prune_plans() {
+        let added = Box::pin(diff.add_unused(&part.connection, &unused)).await;
+        added.map_err(|error| error.of_cluster(&part.cluster))?;
+    }
+    for change in &mut diff.changes {
+        change
+            .live
+            .iter_mut()
+            .chain(&mut change.merged)
+            .for_each(abbreviate_binary_data);
+    }
+    let subjects = &plan.prepared.outcome.subjects;
+    let mut restarted = Vec::new();
+    for change in &diff.changes {
+        let fields = change.template_changes();
+        if !fields.is_empty() {
+            let reason = Reason::new(changes::summary(&fields, MAX_NAMED), &[&change.id.name]);
+            diff.restarts.push((name_of(subjects, &change.id), reason));
+            restarted.push(&change.id);
+        }
+    }
+    for group in &plan.groups {
+        let members = restarted.iter().filter(|id| group.members.contains(id));
+        diff.groups.push(RestartGroup {
+            nodes: members.map(|id| name_of(subjects, id)).collect(),
+            max_unavailable: group.max_unavailable.max(1),
+        });
+    }
+    Ok(diff)
 }
 
-/// The nodes of one disruption group that would restart.
-#[derive(Debug)]
-pub struct RestartGroup {
-    /// The names of the nodes.
-    pub nodes: Vec<String>,
-    /// The number of these nodes that may be down at once.
-    pub max_unavailable: usize,
+/// Describes each field that differs between the stored spec and the planned spec.
+pub async fn spec_changes(plan: &Plan) -> Result<Vec<String>> {
+    let stored = plan.prepared.stored.as_ref().map(|stored| &stored.head);
+    let Some(head) = stored.filter(|head| head.revision > 0) else {
+        return Ok(Vec::new());
+    };
+    let last = plan.chain.store.read_revision(head.revision).await?;
+    let last = chain_render::migrate::image_keys::migrated(last, plan.resolved());
+    Ok(changes::changes(&last.spec, &plan.prepared.revision.spec))
 }
 
-impl Plan {
-    /// Returns what applying the plan would change, according to a server dry run.
-    pub async fn diff(&self) -> Result<Diff> {
-        let mut diff = Diff::default();
-        for part in &self.parts {
-            let changed = Box::pin(self.changed_objects(part)).await;
-            diff.changes
-                .extend(changed.map_err(|error| error.of_cluster(&part.cluster))?);
-        }
-        for (part, plan) in self.prune_plans() {
-            let added = Box::pin(diff.add_unused(&part.connection, &plan)).await;
-            added.map_err(|error| error.of_cluster(&part.cluster))?;
-        }
-        for change in &mut diff.changes {
-            change
-                .live
-                .iter_mut()
-                .chain(&mut change.merged)
-                .for_each(abbreviate_binary_data);
-        }
-        let subjects = &self.prepared.outcome.subjects;
-        let mut restarted = Vec::new();
-        for change in &diff.changes {
-            let fields = change.template_changes();
-            if !fields.is_empty() {
-                let reason = Reason::new(changes::summary(&fields, MAX_NAMED), &[&change.id.name]);
-                diff.restarts.push((name_of(subjects, &change.id), reason));
-                restarted.push(&change.id);
+/// Returns the objects that applying would create or change in one cluster.
+pub(super) async fn changed_objects(
+    plan: &Plan,
+    part: &Part,
+) -> Result<Vec<ObjectChange>, ClusterError> {
+    // Report the objects in a missing namespace as new, without asking the API server. A server dry run would fail for these
+    // objects.
+    let is_absent = |object: &&Value| {
+        let namespace = object
+            .pointer("/metadata/namespace")
+            .and_then(Value::as_str);
+        let namespace = namespace.unwrap_or(&part.connection.namespace);
+        let place = (part.cluster.clone(), namespace.to_owned());
+        plan.preflight.absent.contains(&place)
+    };
+    let (new, existing): (Vec<&Value>, Vec<&Value>) = part.objects.iter().partition(is_absent);
+    let mut changes = Vec::new();
+    for object in new {
+        let namespace = &part.connection.namespace;
+        let id = identify(object, &part.cluster, namespace)?;
+        changes.extend(ObjectChange::new(&id, None, Some(object)));
+    }
+    let objects: Vec<Value> = existing.into_iter().cloned().collect();
+    let mut plan = plan.apply_plan(part);
+    plan.objects = &objects;
+    for mut preview in apply::preview(&part.connection, &plan, false).await? {
+        let result = std::mem::replace(&mut preview.result, Ok(Value::Null));
+        let merged = match result {
+            Ok(merged) => merged,
+            // If the API server reports a node port conflict, show the object as it was rendered. The port may be moving between
+            // two Services of this chain, and becomes free once the old Service is updated.
+            Err(error) if error.is_about_node_ports() => {
+                let is_same = |object: &&Value| {
+                    let namespace = &part.connection.namespace;
+                    let id = identify(object, &part.cluster, namespace);
+                    id.is_ok_and(|id| id == preview.id)
+                };
+                objects.iter().find(is_same).cloned().unwrap_or_default()
             }
-        }
-        for group in &self.groups {
-            let members = restarted.iter().filter(|id| group.members.contains(id));
-            diff.groups.push(RestartGroup {
-                nodes: members.map(|id| name_of(subjects, id)).collect(),
-                max_unavailable: group.max_unavailable.max(1),
-            });
-        }
-        Ok(diff)
-    }
-
-    /// Describes each field that differs between the stored spec and the planned spec.
-    pub async fn spec_changes(&self) -> Result<Vec<String>> {
-        let stored = self.prepared.stored.as_ref().map(|stored| &stored.head);
-        let Some(head) = stored.filter(|head| head.revision > 0) else {
-            return Ok(Vec::new());
+            Err(error) => return Err(error),
         };
-        let last = self.chain.store.read_revision(head.revision).await?;
-        let last = chain_render::release_images::migrated(last, self.resolved());
-        Ok(changes::changes(&last.spec, &self.prepared.revision.spec))
-    }
-
-    /// Returns the objects that applying would create or change in one cluster.
-    pub(super) async fn changed_objects(
-        &self,
-        part: &Part,
-    ) -> Result<Vec<ObjectChange>, ClusterError> {
-        // Report the objects in a missing namespace as new, without asking the API server. A server dry run would fail for these
-        // objects.
-        let is_absent = |object: &&Value| {
-            let namespace = object
-                .pointer("/metadata/namespace")
-                .and_then(Value::as_str);
-            let namespace = namespace.unwrap_or(&part.connection.namespace);
-            let place = (part.cluster.clone(), namespace.to_owned());
-            self.preflight.absent.contains(&place)
+        let live = match preview.outcome(&merged) {
+            Outcome::Unchanged => continue,
+            Outcome::Created => None,
+            _ => preview.live.as_ref(),
         };
-        let (new, existing): (Vec<&Value>, Vec<&Value>) = part.objects.iter().partition(is_absent);
-        let mut changes = Vec::new();
-        for object in new {
-            let namespace = &part.connection.namespace;
-            let id = identify(object, &part.cluster, namespace)?;
-            changes.extend(ObjectChange::new(&id, None, Some(object)));
-        }
-        let objects: Vec<Value> = existing.into_iter().cloned().collect();
-        let mut plan = self.apply_plan(part);
-        plan.objects = &objects;
-        for mut preview in apply::preview(&part.connection, &plan, false).await? {
-            let result = std::mem::replace(&mut preview.result, Ok(Value::Null));
-            let merged = match result {
-                Ok(merged) => merged,
-                // If the API server reports a node port conflict, show the object as it was rendered. The port may be moving between
-                // two Services of this chain, and becomes free once the old Service is updated.
-                Err(error) if error.is_about_node_ports() => {
-                    let is_same = |object: &&Value| {
-                        let namespace = &part.connection.namespace;
-                        let id = identify(object, &part.cluster, namespace);
-                        id.is_ok_and(|id| id == preview.id)
-                    };
-                    objects.iter().find(is_same).cloned().unwrap_or_default()
-                }
-                Err(error) => return Err(error),
-            };
-            let live = match preview.outcome(&merged) {
-                Outcome::Unchanged => continue,
-                Outcome::Created => None,
-                _ => preview.live.as_ref(),
-            };
-            changes.extend(ObjectChange::new(&preview.id, live, Some(&merged)));
-        }
-        Ok(changes)
+        changes.extend(ObjectChange::new(&preview.id, live, Some(&merged)));
     }
+    Ok(changes)
 }
 
 /// Replaces long binary values of a `ConfigMap`, such as the parts of a large file, with their length and digest.

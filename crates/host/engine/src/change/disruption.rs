@@ -1,11 +1,11 @@
 //! Builds the groups that limit how many workloads may be down at once.
 
+use crate::workloads::workload;
 use chain_cluster::apply::DisruptionGroup;
 use chain_model::state::ObjectId;
 use chain_render::Resolved;
 use chain_render::chain_update::Prepared;
 use chain_render::disruption::{max_unavailable, members};
-use chain_runtime::contract::Subject;
 
 pub(super) fn disruption_groups(resolved: &Resolved, prepared: &Prepared) -> Vec<DisruptionGroup> {
     let subjects = &prepared.outcome.subjects;
@@ -19,21 +19,4 @@ pub(super) fn disruption_groups(resolved: &Resolved, prepared: &Prepared) -> Vec
         }
     });
     groups.filter(|group| !group.members.is_empty()).collect()
-}
-
-/// Returns the ID of a subject's workload.
-pub(super) fn workload(subject: &Subject) -> Option<ObjectId> {
-    let (kind, name) = subject.workload.as_deref()?.split_once('/')?;
-    let kind = if kind == "deployment" {
-        "Deployment"
-    } else {
-        "StatefulSet"
-    };
-    Some(ObjectId {
-        group: "apps".to_owned(),
-        kind: kind.to_owned(),
-        namespace: subject.namespace.clone(),
-        name: name.to_owned(),
-        cluster: subject.cluster.clone(),
-    })
 }

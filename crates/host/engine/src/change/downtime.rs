@@ -1,7 +1,5 @@
 //! Predicts whether a stop or a restart interrupts commits, so that the plan can warn about it.
 
-use std::collections::BTreeSet;
-
 use anyhow::Result;
 use chain_cluster::readiness::readiness;
 use chain_model::object::text;
@@ -11,22 +9,16 @@ use chain_render::quorum::NodeChanges;
 use chain_runtime::contract::Subject;
 use chain_verdict::Change;
 
-use super::disruption::workload;
-use super::{ChangeEvent, Plan, with_descendants};
+use super::quorum;
+use super::replicas;
+use super::{Plan, with_descendants};
 use crate::Progress;
+use crate::event::change::ChangeEvent;
+use crate::event::plan::Downtime;
 use crate::network_view::{NetworkView, Nodes};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
-
-/// Describes a period in which the network cannot commit transactions, because some nodes are stopped or restarting.
-#[derive(Debug, Default)]
-#[non_exhaustive]
-pub struct Downtime {
-    /// The names of the nodes whose absence causes the interruption.
-    pub nodes: BTreeSet<String>,
-    /// What fails without these nodes, such as `endorsement on channel trade`.
-    pub affected: BTreeSet<String>,
-}
+use crate::workloads::workload;
 
 impl Downtime {
     /// Simulates stopping each batch of nodes in `batches`, one batch at a time. Records what would fail as a result, such as
@@ -62,7 +54,7 @@ impl Downtime {
 }
 
 /// Warns if pausing these nodes, one at a time, would temporarily prevent the network from committing transactions.
-pub(crate) async fn report_pauses(
+pub async fn report_pauses(
     chain: &ChainContext,
     paused: impl IntoIterator<Item = &String>,
     progress: &Progress,
@@ -81,67 +73,64 @@ pub(crate) async fn report_pauses(
     Ok(())
 }
 
-impl Plan {
-    /// Warns if the plan would temporarily prevent the network from committing transactions. Considers the nodes that the plan
-    /// stops, and a rolling restart of the workloads for which `restarts` returns true.
-    pub(super) async fn report_downtime(
-        &self,
-        restarts: impl Fn(&ObjectId) -> bool,
-        progress: &Progress,
-    ) -> Result<()> {
-        let changes = &self.prepared.changes;
-        let restarted = self
-            .own_subjects()
-            .filter(|node| workload(node).is_some_and(|id| restarts(&id) && !self.surges(&id)));
-        let mut batches: Vec<Nodes> = restarted.map(|node| [node.id.clone()].into()).collect();
-        if batches.is_empty() && changes.stopping.is_empty() {
-            return Ok(());
-        }
-        let (mut downtime, none) = (Downtime::default(), Nodes::new());
-        let down = self.unready_nodes().await?;
-        let view = self.view(&NodeChanges::default(), &none, progress).await?;
-        let view = view.with_pods(|id| !down.contains(id));
-        downtime.add(&view, &none, std::slice::from_ref(&changes.stopping));
-        let view = view.with_pods(|id| !changes.stopping.contains(id));
-        downtime.add(&view, &none, &batches);
-        if !changes.added.is_empty() {
-            // Check the restarts again, this time counting the new nodes as running. The network may depend on the new nodes to
-            // commit, for example after an organization has joined.
-            batches.retain(|batch| batch.is_disjoint(&changes.added));
-            downtime.add(&view, &changes.added, &batches);
-        }
-        downtime.report(progress);
-        Ok(())
+/// Warns if the plan would temporarily prevent the network from committing transactions. Considers the nodes that the plan
+/// stops, and a rolling restart of the workloads for which `restarts` returns true.
+pub(super) async fn report_downtime(
+    plan: &Plan,
+    restarts: impl Fn(&ObjectId) -> bool,
+    progress: &Progress,
+) -> Result<()> {
+    let changes = &plan.prepared.changes;
+    let restarted = plan
+        .own_subjects()
+        .filter(|node| workload(node).is_some_and(|id| restarts(&id) && !surges(plan, &id)));
+    let mut batches: Vec<Nodes> = restarted.map(|node| [node.id.clone()].into()).collect();
+    if batches.is_empty() && changes.stopping.is_empty() {
+        return Ok(());
     }
+    let (mut downtime, none) = (Downtime::default(), Nodes::new());
+    let down = unready_nodes(plan).await?;
+    let view = quorum::view(plan, &NodeChanges::default(), &none, progress).await?;
+    let view = view.with_pods(|id| !down.contains(id));
+    downtime.add(&view, &none, std::slice::from_ref(&changes.stopping));
+    let view = view.with_pods(|id| !changes.stopping.contains(id));
+    downtime.add(&view, &none, &batches);
+    if !changes.added.is_empty() {
+        // Check the restarts again, this time counting the new nodes as running. The network may depend on the new nodes to
+        // commit, for example after an organization has joined.
+        batches.retain(|batch| batch.is_disjoint(&changes.added));
+        downtime.add(&view, &changes.added, &batches);
+    }
+    downtime.report(progress);
+    Ok(())
+}
 
-    /// Whether a workload starts its new pod before it stops the old pod.
-    fn surges(&self, id: &ObjectId) -> bool {
-        let mut objects = self.parts.iter().flat_map(|part| &part.objects);
-        id.kind == "Deployment"
-            && !objects.any(|object| {
-                text(object, &["spec", "strategy", "type"]) == "Recreate"
-                    && text(object, &["metadata", "name"]) == id.name
-            })
-    }
+/// Whether a workload starts its new pod before it stops the old pod.
+fn surges(plan: &Plan, id: &ObjectId) -> bool {
+    let mut objects = plan.parts.iter().flat_map(|part| &part.objects);
+    id.kind == "Deployment"
+        && !objects.any(|object| {
+            text(object, &["spec", "strategy", "type"]) == "Recreate"
+                && text(object, &["metadata", "name"]) == id.name
+        })
+}
 
-    /// Returns the nodes that are not ready. Sends no API request if the plan has already listed the workloads.
-    async fn unready_nodes(&self) -> Result<Nodes> {
-        let mut nodes: Vec<Subject> = self
-            .own_subjects()
-            .filter(|node| node.workload.is_some())
-            .cloned()
-            .collect();
-        if self.parts.iter().all(|part| part.listed.is_some()) {
-            nodes.retain(|node| {
-                self.live_workload(node)
-                    .is_none_or(|live| readiness(live).available == 0)
-            });
-        } else {
-            let ready = self.ready_nodes(&nodes).await?;
-            nodes.retain(|node| !ready.contains(&node.id));
-        }
-        Ok(nodes.into_iter().map(|node| node.id).collect())
+/// Returns the nodes that are not ready. Sends no API request if the plan has already listed the workloads.
+async fn unready_nodes(plan: &Plan) -> Result<Nodes> {
+    let mut nodes: Vec<Subject> = plan
+        .own_subjects()
+        .filter(|node| node.workload.is_some())
+        .cloned()
+        .collect();
+    if plan.parts.iter().all(|part| part.listed.is_some()) {
+        nodes.retain(|node| {
+            replicas::live_workload(plan, node).is_none_or(|live| readiness(live).available == 0)
+        });
+    } else {
+        let ready = quorum::ready_nodes(plan, &nodes).await?;
+        nodes.retain(|node| !ready.contains(&node.id));
     }
+    Ok(nodes.into_iter().map(|node| node.id).collect())
 }
 
 #[cfg(test)]

@@ -4,8 +4,9 @@ use anyhow::Error;
 use chain_diagnostic::{Diagnose, Diagnostic, Suggestion, Text, suggest, text};
 use chain_model::state::ObjectId;
 
+use super::FailedRevision;
 use super::quorum::OVERRIDE_FLAG;
-use super::{FailedRevision, RemovedVoter};
+use crate::event::plan::RemovedVoter;
 
 /// Why a change was refused or failed.
 #[derive(Debug, thiserror::Error, Diagnose)]
@@ -149,6 +150,10 @@ pub enum ChangeError {
         advice: Vec<Text>,
         source: Error,
     },
+    #[error(
+        "plugins cannot change `schedules`, or the `images` and `patches` of a chain with schedules"
+    )]
+    SchedulesChangedByPlugin,
     /// The rollout failed, and a rollback can undo it.
     #[error("{revision}")]
     #[hint(revision.undo_hint())]

@@ -58,7 +58,7 @@ impl fmt::Display for FailedRevision {
 
 /// Returns whether the error means that nodes failed to start or to become healthy. Returns false for other causes, such as API
 /// server or permission errors.
-pub(crate) fn is_about_nodes(error: &ClusterError) -> bool {
+pub fn is_about_nodes(error: &ClusterError) -> bool {
     match error {
         ClusterError::NotReady { .. }
         | ClusterError::ManyNotReady { .. }
@@ -71,106 +71,101 @@ pub(crate) fn is_about_nodes(error: &ClusterError) -> bool {
     }
 }
 
-impl Plan {
-    /// Records the result of applying the revision. `applied` is the last revision that was applied before this command.
-    pub(super) async fn record_result(&self, result: Result<()>, applied: u32) -> Result<()> {
-        let number = self.prepared.revision.number;
-        let Err(error) = result else {
-            let is_verified = self.request.options.wait || applied < number;
-            if is_verified && self.prepared.head.has_failed(number) {
-                self.clear_failures().await?;
-            }
-            return Ok(());
-        };
-        let command = self.request.command.name.split(' ').next();
-        let is_reversible = command.is_some_and(|name| REVERSIBLE.contains(&name));
-        // Decide whether the nodes caused the failure. Any error that is not a `ClusterError` counts as a node failure, because it
-        // comes from a plugin hook or the health check.
-        let blames_nodes = error.downcast_ref().is_none_or(is_about_nodes);
-        if !is_reversible || !blames_nodes {
-            return Err(error);
+/// Records the result of applying the revision. `applied` is the last revision that was applied before this command.
+pub(super) async fn record_result(plan: &Plan, result: Result<()>, applied: u32) -> Result<()> {
+    let number = plan.prepared.revision.number;
+    let Err(error) = result else {
+        let is_verified = plan.request.options.wait || applied < number;
+        if is_verified && plan.prepared.head.has_failed(number) {
+            clear_failures(plan).await?;
         }
-        // Mark the revision as failed. If that write fails too, return the original error.
-        match self.mark_failed(applied).await {
-            Ok(Some(revision)) => {
-                let head = Head {
-                    applied,
-                    revision: number,
-                    ..self.prepared.head.clone()
-                };
-                let versions = Versions {
-                    resolved: &self.request.resolved,
-                    head: &head,
-                    subjects: &self.prepared.outcome.subjects,
-                    store: &self.chain.store,
-                    clusters: Some(&self.chain.clusters),
-                };
-                if let Some(advice) =
-                    Box::pin(versions.refusal_of_rollback(revision.rollback_to)).await
-                {
-                    // Record that the revision cannot be rolled back. Ignore a write error, because it is more important to show the
-                    // advice to the user.
-                    let _ =
-                        edit_head(&self.chain.store, |head| head.mark_irreversible(number)).await;
-                    return Err(ChangeError::Irreversible {
-                        revision,
-                        advice,
-                        source: error,
-                    }
-                    .into());
-                }
-                Err(ChangeError::RevisionFailed {
+        return Ok(());
+    };
+    let command = plan.request.command.name.split(' ').next();
+    let is_reversible = command.is_some_and(|name| REVERSIBLE.contains(&name));
+    // Decide whether the nodes caused the failure. Any error that is not a `ClusterError` counts as a node failure, because it
+    // comes from a plugin hook or the health check.
+    let blames_nodes = error.downcast_ref().is_none_or(is_about_nodes);
+    if !is_reversible || !blames_nodes {
+        return Err(error);
+    }
+    // Mark the revision as failed. If that write fails too, return the original error.
+    match mark_failed(plan, applied).await {
+        Ok(Some(revision)) => {
+            let head = Head {
+                applied,
+                revision: number,
+                ..plan.prepared.head.clone()
+            };
+            let versions = Versions {
+                resolved: &plan.request.resolved,
+                head: &head,
+                subjects: &plan.prepared.outcome.subjects,
+                store: &plan.chain.store,
+                clusters: Some(&plan.chain.clusters),
+            };
+            if let Some(advice) = Box::pin(versions.refusal_of_rollback(revision.rollback_to)).await
+            {
+                // Record that the revision cannot be rolled back. Ignore a write error, because it is more important to show the
+                // advice to the user.
+                let _ = edit_head(&plan.chain.store, |head| head.mark_irreversible(number)).await;
+                return Err(ChangeError::Irreversible {
                     revision,
+                    advice,
                     source: error,
                 }
-                .into())
+                .into());
             }
-            Ok(None) | Err(_) => Err(error),
-        }
-    }
-
-    /// Clears the "failed" status of recent revisions, because their configuration now works. Only revisions with the same
-    /// configuration as the current revision are affected. There can be several, because `stop` and `start` copy the latest
-    /// revision.
-    async fn clear_failures(&self) -> Result<(), StoreError> {
-        let (store, current) = (&self.chain.store, &self.prepared.revision);
-        for number in (1..=current.number)
-            .rev()
-            .take_while(|number| self.prepared.head.has_failed(*number))
-        {
-            let revision = store.read_revision(number).await;
-            if revision.is_ok_and(|revision| revision.configuration() == current.configuration()) {
-                edit_head(store, |head| head.clear_failure(number)).await?;
+            Err(ChangeError::RevisionFailed {
+                revision,
+                source: error,
             }
+            .into())
         }
-        Ok(())
+        Ok(None) | Err(_) => Err(error),
     }
+}
 
-    /// Marks the revision as failed. Does nothing if the same configuration has worked before.
-    async fn mark_failed(&self, applied: u32) -> Result<Option<FailedRevision>, StoreError> {
-        let (head, revision) = (&self.prepared.head, &self.prepared.revision);
-        let stored = self.prepared.stored.as_ref();
-        if applied == 0 || stored.is_some_and(|stored| stored.version.is_from_git()) {
-            return Ok(None);
+/// Clears the "failed" status of recent revisions, because their configuration now works. Only revisions with the same
+/// configuration as the current revision are affected. There can be several, because `stop` and `start` copy the latest
+/// revision.
+async fn clear_failures(plan: &Plan) -> Result<(), StoreError> {
+    let (store, current) = (&plan.chain.store, &plan.prepared.revision);
+    for number in (1..=current.number)
+        .rev()
+        .take_while(|number| plan.prepared.head.has_failed(*number))
+    {
+        let revision = store.read_revision(number).await;
+        if revision.is_ok_and(|revision| revision.configuration() == current.configuration()) {
+            edit_head(store, |head| head.clear_failure(number)).await?;
         }
-        let working = self.chain.store.read_revision(applied).await?;
-        if working.configuration() == revision.configuration() && !head.has_failed(applied) {
-            return Ok(None);
-        }
-        let Some(rollback_to) = previous_configuration(&self.chain.store, head, revision).await?
-        else {
-            return Ok(None);
-        };
-        let number = revision.number;
-        edit_head(&self.chain.store, |head| {
-            head.mark_failure(number, rollback_to);
-        })
-        .await?;
-        Ok(Some(FailedRevision {
-            chain: head.chain.clone(),
-            namespace: self.chain.primary.namespace.clone(),
-            number,
-            rollback_to,
-        }))
     }
+    Ok(())
+}
+
+/// Marks the revision as failed. Does nothing if the same configuration has worked before.
+async fn mark_failed(plan: &Plan, applied: u32) -> Result<Option<FailedRevision>, StoreError> {
+    let (head, revision) = (&plan.prepared.head, &plan.prepared.revision);
+    let stored = plan.prepared.stored.as_ref();
+    if applied == 0 || stored.is_some_and(|stored| stored.version.is_from_git()) {
+        return Ok(None);
+    }
+    let working = plan.chain.store.read_revision(applied).await?;
+    if working.configuration() == revision.configuration() && !head.has_failed(applied) {
+        return Ok(None);
+    }
+    let Some(rollback_to) = previous_configuration(&plan.chain.store, head, revision).await? else {
+        return Ok(None);
+    };
+    let number = revision.number;
+    edit_head(&plan.chain.store, |head| {
+        head.mark_failure(number, rollback_to);
+    })
+    .await?;
+    Ok(Some(FailedRevision {
+        chain: head.chain.clone(),
+        namespace: plan.chain.primary.namespace.clone(),
+        number,
+        rollback_to,
+    }))
 }

@@ -16,25 +16,16 @@ use chain_render::chain_update::{ChainUpdateError, Verb};
 use chain_render::exclusive::{FIRST_PORT, Source, is_node_port, is_settled};
 use serde_json::Value;
 
-use super::{ChangeError, ChangeEvent, Plan, ResolvedRequest};
+use super::{ChangeError, Plan, ResolvedRequest};
 use crate::Progress;
+use crate::event::change::ChangeEvent;
+use crate::event::plan::Choice;
 
 /// The maximum number of conflicting values to replace in one request.
 const MAX_REPLACED: usize = 16;
 
 /// The maximum number of retries after an API server refused the request's node ports.
 const MAX_REFUSALS: u32 = 8;
-
-/// An automatically chosen value, such as a node port. It replaces a default value that another chain already uses.
-#[derive(Debug)]
-pub struct Choice {
-    /// The JSON pointer of the value in the spec.
-    pub place: String,
-    /// The new value.
-    pub value: Value,
-    /// The message that describes the conflict between the default value and another chain.
-    pub conflict: String,
-}
 
 /// The values to use in the next planning attempt, instead of the default values that other chains already use.
 #[derive(Default)]
@@ -48,7 +39,7 @@ pub(super) struct Replacement {
 #[derive(Default)]
 pub(super) struct Attempts {
     /// What the attempts have seen of the chain.
-    pub liveness: super::Liveness,
+    pub halt_risk: super::HaltRisk,
     pub has_reported_notes: bool,
     pub has_chosen_options: bool,
     /// True if a plugin has set temporary option values for this rollout. A second revision must then set the final values.
@@ -165,131 +156,129 @@ impl ResolvedRequest {
     }
 }
 
-impl Plan {
-    /// Returns the stored state record if the chain was created earlier.
-    fn existing_head(&self) -> Option<&Head> {
-        let stored = self.prepared.stored.as_ref().map(|stored| &stored.head);
-        stored.filter(|head| head.revision > 0)
-    }
+/// Returns the stored state record if the chain was created earlier.
+fn existing_head(plan: &Plan) -> Option<&Head> {
+    let stored = plan.prepared.stored.as_ref().map(|stored| &stored.head);
+    stored.filter(|head| head.revision > 0)
+}
 
-    fn claim_source(&self, claim: &str) -> Option<Source> {
-        self.request
-            .resolved
-            .source_of(claim, self.existing_head().is_some())
-    }
+fn claim_source(plan: &Plan, claim: &str) -> Option<Source> {
+    plan.request
+        .resolved
+        .source_of(claim, existing_head(plan).is_some())
+}
 
-    /// Returns whether the command can resolve a conflict by choosing another value, such as another node port. That is possible
-    /// only for a default value that is still allowed to change.
-    pub(super) fn may_replace(&self, finding: &Finding) -> bool {
-        finding.claim.as_ref().is_some_and(|claim| {
-            let is_default = self.claim_source(claim).is_some_and(|source| !source.given);
-            is_default && !is_settled(claim, self.existing_head())
-        })
-    }
+/// Returns whether the command can resolve a conflict by choosing another value, such as another node port. That is possible
+/// only for a default value that is still allowed to change.
+pub(super) fn may_replace(plan: &Plan, finding: &Finding) -> bool {
+    finding.claim.as_ref().is_some_and(|claim| {
+        let is_default = claim_source(plan, claim).is_some_and(|source| !source.given);
+        is_default && !is_settled(claim, existing_head(plan))
+    })
+}
 
-    /// Returns the hint for a conflict that cannot be resolved automatically.
-    pub(super) async fn conflict_hint(&self, claim: &str) -> Result<String, ClusterError> {
-        let Some(source) = self.claim_source(claim) else {
-            return Ok(
-                "change the value in one of the two chains, or delete the other chain".to_owned(),
-            );
+/// Returns the hint for a conflict that cannot be resolved automatically.
+pub(super) async fn conflict_hint(plan: &Plan, claim: &str) -> Result<String, ClusterError> {
+    let Some(source) = claim_source(plan, claim) else {
+        return Ok(
+            "change the value in one of the two chains, or delete the other chain".to_owned(),
+        );
+    };
+    let (flag, settled) = (&source.flag, is_settled(claim, existing_head(plan)));
+    if !is_node_port(claim) {
+        return Ok(if settled {
+            "the value cannot change after the chain is created; delete one of the two chains"
+                .to_owned()
+        } else {
+            format!(
+                "choose another value with {flag}, or omit {flag} to select a free value automatically"
+            )
+        });
+    }
+    Ok(match free_port(plan).await? {
+        None => format!(
+            "no free block of ports is large enough: use fewer nodes, or --expose-type ClusterIP, or set the first port with {flag}"
+        ),
+        Some(port) if settled => {
+            format!("ports from {port} are free; use {flag} {port} to move all ports of the chain")
+        }
+        Some(port) => format!(
+            "ports from {port} are free; use {flag} {port}, or omit {flag} to select free ports automatically"
+        ),
+    })
+}
+
+/// Chooses an unused value for each conflict in `taken`, such as a node port that another chain uses. Fails if no unused value
+/// is available.
+pub(super) async fn choose_free_values(plan: &Plan, taken: &[Finding]) -> Result<Replacement> {
+    let mut replacement = Replacement::default();
+    for finding in taken {
+        let Some((claim, source)) = finding
+            .claim
+            .as_ref()
+            .and_then(|claim| Some((claim, claim_source(plan, claim)?)))
+        else {
+            continue;
         };
-        let (flag, settled) = (&source.flag, is_settled(claim, self.existing_head()));
-        if !is_node_port(claim) {
-            return Ok(if settled {
-                "the value cannot change after the chain is created; delete one of the two chains"
-                    .to_owned()
-            } else {
-                format!(
-                    "choose another value with {flag}, or omit {flag} to select a free value automatically"
-                )
-            });
-        }
-        Ok(match self.free_port().await? {
-            None => format!(
-                "no free block of ports is large enough: use fewer nodes, or --expose-type ClusterIP, or set the first port with {flag}"
-            ),
-            Some(port) if settled => format!(
-                "ports from {port} are free; use {flag} {port} to move all ports of the chain"
-            ),
-            Some(port) => format!(
-                "ports from {port} are free; use {flag} {port}, or omit {flag} to select free ports automatically"
-            ),
-        })
-    }
-
-    /// Chooses an unused value for each conflict in `taken`, such as a node port that another chain uses. Fails if no unused value
-    /// is available.
-    pub(super) async fn choose_free_values(&self, taken: &[Finding]) -> Result<Replacement> {
-        let mut replacement = Replacement::default();
-        for finding in taken {
-            let Some((claim, source)) = finding
-                .claim
-                .as_ref()
-                .and_then(|claim| Some((claim, self.claim_source(claim)?)))
-            else {
-                continue;
-            };
-            replacement.claims.insert(claim.clone());
-            if replacement
-                .choices
-                .iter()
-                .any(|choice| choice.place == source.place)
-            {
-                continue;
-            }
-            let value = if source.place == FIRST_PORT {
-                self.free_port().await?.map(Value::from)
-            } else {
-                self.request.resolved.another(claim)
-            };
-            let conflict = finding.message.to_string();
-            let Some(value) = value else {
-                let problem = Diagnostic::from(conflict).hint(self.conflict_hint(claim).await?);
-                return Err(ChangeError::Preflight(vec![problem]).into());
-            };
-            replacement.choices.push(Choice {
-                place: source.place,
-                value,
-                conflict,
-            });
-        }
-        Ok(replacement)
-    }
-
-    /// Finds a range of node ports that is free in every cluster of the chain. Returns the first port of the range.
-    async fn free_port(&self) -> Result<Option<u16>, ClusterError> {
-        let blocks: Vec<NodePortBlock<'_>> = self
-            .parts
+        replacement.claims.insert(claim.clone());
+        if replacement
+            .choices
             .iter()
-            .map(|part| NodePortBlock {
-                connection: &part.connection,
-                namespaces: &part.namespaces,
-                ports: part.objects.iter().flat_map(fixed_node_ports).collect(),
-            })
-            .collect();
-        let ports = blocks.iter().flat_map(|block| &block.ports);
-        let Some(first) = self.request.resolved.first_port().or(ports.min().copied()) else {
-            return Ok(None);
-        };
-        let head = &self.prepared.head;
-        // After a conflict, skip a pseudo-random number of unused port ranges, based on the chain's UID. Chains that are created
-        // concurrently see the same unused ranges, and would otherwise all choose the first range.
-        let skip = match self.request.attempts.refusals {
-            0 => 0,
-            times => {
-                head.uid
-                    .bytes()
-                    .fold(times, |sum, byte| sum * 31 % 251 + u32::from(byte))
-                    % 8
-            }
-        };
-        let find = |skip| find_free_node_ports(&head.chain, &head.uid, first, &blocks, skip);
-        match find(skip).await? {
-            // If the search returns the port range that has just caused the conflict, take the next range. A range still looks
-            // unused while the other chain's Service is being created.
-            Some(port) if port == first => find(skip + 1).await,
-            port => Ok(port),
+            .any(|choice| choice.place == source.place)
+        {
+            continue;
         }
+        let value = if source.place == FIRST_PORT {
+            free_port(plan).await?.map(Value::from)
+        } else {
+            plan.request.resolved.another(claim)
+        };
+        let conflict = finding.message.to_string();
+        let Some(value) = value else {
+            let problem = Diagnostic::from(conflict).hint(conflict_hint(plan, claim).await?);
+            return Err(ChangeError::Preflight(vec![problem]).into());
+        };
+        replacement.choices.push(Choice {
+            place: source.place,
+            value,
+            conflict,
+        });
+    }
+    Ok(replacement)
+}
+
+/// Finds a range of node ports that is free in every cluster of the chain. Returns the first port of the range.
+async fn free_port(plan: &Plan) -> Result<Option<u16>, ClusterError> {
+    let blocks: Vec<NodePortBlock<'_>> = plan
+        .parts
+        .iter()
+        .map(|part| NodePortBlock {
+            connection: &part.connection,
+            namespaces: &part.namespaces,
+            ports: part.objects.iter().flat_map(fixed_node_ports).collect(),
+        })
+        .collect();
+    let ports = blocks.iter().flat_map(|block| &block.ports);
+    let Some(first) = plan.request.resolved.first_port().or(ports.min().copied()) else {
+        return Ok(None);
+    };
+    let head = &plan.prepared.head;
+    // After a conflict, skip a pseudo-random number of unused port ranges, based on the chain's UID. Chains that are created
+    // concurrently see the same unused ranges, and would otherwise all choose the first range.
+    let skip = match plan.request.attempts.refusals {
+        0 => 0,
+        times => {
+            head.uid
+                .bytes()
+                .fold(times, |sum, byte| sum * 31 % 251 + u32::from(byte))
+                % 8
+        }
+    };
+    let find = |skip| find_free_node_ports(&head.chain, &head.uid, first, &blocks, skip);
+    match find(skip).await? {
+        // If the search returns the port range that has just caused the conflict, take the next range. A range still looks
+        // unused while the other chain's Service is being created.
+        Some(port) if port == first => find(skip + 1).await,
+        port => Ok(port),
     }
 }

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use futures::stream::{self, StreamExt as _};
 
-use super::ChangeEvent;
 use crate::Progress;
+use crate::event::change::ChangeEvent;
 
 /// The total timeout for all DNS lookups. A name whose lookup times out is not reported as unresolved.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,24 +1,11 @@
 //! Finds the images that a cluster cannot pull.
 
+use crate::event::plan::UnpulledImage;
 use std::collections::BTreeSet;
 
 use chain_cluster::readiness::is_image_pull_error;
 use chain_render::ResolvedService;
 use chain_runtime::flags::image_flag;
-
-/// An image that the cluster cannot pull.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct UnpulledImage<'a> {
-    /// The image reference.
-    pub image: &'a str,
-    /// The command-line flag that sets the image, without the leading dashes. `None` unless the image belongs to a plugin's main
-    /// container, because other containers have no flag.
-    pub flag: Option<String>,
-    /// The role of the plugin that uses the image, such as `consensus`.
-    pub role: &'a str,
-    /// The name under which the plugin lists the image in its `images` map.
-    pub name: &'a str,
-}
 
 /// Finds the images of `services` that could not be pulled. `reason` is the Kubernetes error message, which names the images.
 pub(super) fn unpulled_images<'a>(

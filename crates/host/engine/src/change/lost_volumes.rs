@@ -7,21 +7,23 @@ use chain_runtime::contract::Subject;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::disruption::workload;
-use super::{ChangeEvent, Plan};
+use super::Plan;
+use super::replicas;
 use super::{Options, Request};
 use crate::Engine;
 use crate::Progress;
-use crate::backup::volumes::object_id;
+use crate::event::change::ChangeEvent;
 use crate::stored::ChainContext;
 use crate::stored::lost_volumes::{find, needs_repair};
 use crate::transaction::edit_head;
+use crate::workloads::object_id;
+use crate::workloads::workload;
 use chain_cluster::object_api::identify;
 use chain_model::state::store::digest_of;
 
 impl Engine {
     /// Creates an empty PVC for each lost volume of these nodes, and applies nothing else. Returns the nodes that now need `repair`.
-    pub(crate) async fn replace_lost_volumes(
+    pub async fn replace_lost_volumes(
         &self,
         chain: &ChainContext,
         nodes: &BTreeSet<String>,
@@ -82,7 +84,7 @@ impl Engine {
                     .is_ok_and(|id| claims.contains(&id))
             });
         }
-        plan.apply_objects(progress).await?;
+        replicas::apply_objects(&mut plan, progress).await?;
         let head = crate::transaction::current()?
             .read(&chain.store)
             .await?
@@ -91,67 +93,65 @@ impl Engine {
     }
 }
 
-impl Plan {
-    /// Returns a digest of the chain's configuration, computed from the rendered objects. The digest stays the same when nodes are
-    /// stopped or started, or when the set of voters changes.
-    pub(crate) fn configuration_digest(&self) -> String {
-        let objects = self.parts.iter().flat_map(|part| &part.objects);
-        let configuration =
-            objects.filter_map(
-                |object| match chain_model::object::text(object, &["kind"]) {
-                    "PodDisruptionBudget" | "CronJob" => None,
-                    _ => object.pointer("/spec/template").or(Some(object)),
-                },
-            );
-        digest_of(
-            configuration
-                .map(ToString::to_string)
-                .collect::<String>()
-                .as_bytes(),
-        )
-    }
-
-    /// Finds the nodes whose PVCs were deleted, and warns about them. Also records in the planned state that these nodes need
-    /// `repair`.
-    pub(super) async fn record_lost_volumes(&mut self, progress: &Progress) -> Result<()> {
-        let prepared = &self.prepared;
-        let (head, outcome) = (&prepared.head, &prepared.outcome);
-        let is_checked = |node: &Subject| needs_repair(&outcome.services, &node.kind);
-        if head.applied == 0 || !outcome.subjects.iter().any(is_checked) {
-            return Ok(());
-        }
-        // If the latest revision is unfinished, read the last fully applied revision. The interrupted command may not have created all PVCs
-        // of the latest revision.
-        let earlier = if head.applied < head.revision {
-            self.chain.store.read_revision(head.applied).await.ok()
-        } else {
-            None
-        };
-        let applied = earlier
-            .as_ref()
-            .map_or(&prepared.previous, |revision| &revision.inventory);
-        let applied = applied.intersection(&prepared.revision.inventory);
-        let found = find(
-            &self.chain.clusters,
-            &head.chain,
-            &outcome.subjects,
-            is_checked,
-            applied,
+/// Returns a digest of the chain's configuration, computed from the rendered objects. The digest stays the same when nodes are
+/// stopped or started, or when the set of voters changes.
+pub fn configuration_digest(plan: &Plan) -> String {
+    let objects = plan.parts.iter().flat_map(|part| &part.objects);
+    let configuration =
+        objects.filter_map(
+            |object| match chain_model::object::text(object, &["kind"]) {
+                "PodDisruptionBudget" | "CronJob" => None,
+                _ => object.pointer("/spec/template").or(Some(object)),
+            },
         );
-        let lost = match found.await {
-            // Ignore this error, because the preflight checks report all missing permissions at once.
-            Err(error) if error.is_forbidden() => return Ok(()),
-            lost => lost?,
-        };
-        if lost.is_empty() {
-            return Ok(());
-        }
-        for (node, volumes) in lost {
-            self.prepared.head.mark_lost_volumes(&node, volumes);
-        }
-        for problem in Fault::of_lost_volumes(&self.prepared.head, &self.chain.primary.namespace) {
-            progress.emit(ChangeEvent::LostVolume(&problem));
-        }
-        Ok(())
+    digest_of(
+        configuration
+            .map(ToString::to_string)
+            .collect::<String>()
+            .as_bytes(),
+    )
+}
+
+/// Finds the nodes whose PVCs were deleted, and warns about them. Also records in the planned state that these nodes need
+/// `repair`.
+pub(super) async fn record_lost_volumes(plan: &mut Plan, progress: &Progress) -> Result<()> {
+    let prepared = &plan.prepared;
+    let (head, outcome) = (&prepared.head, &prepared.outcome);
+    let is_checked = |node: &Subject| needs_repair(&outcome.services, &node.kind);
+    if head.applied == 0 || !outcome.subjects.iter().any(is_checked) {
+        return Ok(());
     }
+    // If the latest revision is unfinished, read the last fully applied revision. The interrupted command may not have created all PVCs
+    // of the latest revision.
+    let earlier = if head.applied < head.revision {
+        plan.chain.store.read_revision(head.applied).await.ok()
+    } else {
+        None
+    };
+    let applied = earlier
+        .as_ref()
+        .map_or(&prepared.previous, |revision| &revision.inventory);
+    let applied = applied.intersection(&prepared.revision.inventory);
+    let found = find(
+        &plan.chain.clusters,
+        &head.chain,
+        &outcome.subjects,
+        is_checked,
+        applied,
+    );
+    let lost = match found.await {
+        // Ignore this error, because the preflight checks report all missing permissions at once.
+        Err(error) if error.is_forbidden() => return Ok(()),
+        lost => lost?,
+    };
+    if lost.is_empty() {
+        return Ok(());
+    }
+    for (node, volumes) in lost {
+        plan.prepared.head.mark_lost_volumes(&node, volumes);
+    }
+    for problem in Fault::of_lost_volumes(&plan.prepared.head, &plan.chain.primary.namespace) {
+        progress.emit(ChangeEvent::LostVolume(&problem));
+    }
+    Ok(())
 }

@@ -13,7 +13,8 @@ use serde_json::Value;
 
 use super::part::parts;
 use super::rollout::Rollout;
-use super::{ChangeError, ChangeEvent, Plan};
+use super::{ChangeError, Plan};
+use crate::event::change::ChangeEvent;
 use crate::stored::address_finder::AddressFinder;
 use crate::transaction::edit_head;
 

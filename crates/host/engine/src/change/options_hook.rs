@@ -14,16 +14,21 @@ use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::Report;
 use serde_json::{Value, json};
 
-use super::{ChangeEvent, ResolvedRequest};
+use super::ResolvedRequest;
+use crate::event::change::ChangeEvent;
 use crate::{Event, Progress};
 
 /// Runs the hooks for a planned change.
-pub(crate) struct OptionHooks<'a, E> {
+pub struct OptionHooks<'a, E> {
+    /// The request that changes the options.
     pub request: &'a ResolvedRequest,
+    /// The chain after the change.
     pub prepared: &'a Prepared,
+    /// Runs the steps of the hooks.
     pub executor: E,
     /// Whether the change goes to an output folder. Only the hooks that are marked `offline` run then.
     pub is_offline: bool,
+    /// Receives the notes of the hooks.
     pub progress: &'a Progress,
 }
 

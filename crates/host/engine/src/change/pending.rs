@@ -4,8 +4,12 @@
 use anyhow::Result;
 use serde_json::Value;
 
-use super::{ChangeError, ChangeEvent, Diff, Options, Plan, Request};
-use crate::journal::conflicts;
+use super::before_apply;
+use super::diff;
+use super::{ChangeError, Options, Plan, Request};
+use crate::cleanup::conflicts;
+use crate::event::change::ChangeEvent;
+use crate::event::plan::Diff;
 use crate::stored::ChainContext;
 use crate::stored::stored_spec::file_of;
 use crate::{Engine, Progress};
@@ -24,7 +28,7 @@ struct Latest<'a> {
 
 impl Engine {
     /// Returns whether a revision was rendered by another version of this program, or by another build of a built-in plugin.
-    pub(crate) fn is_other_build(&self, revision: &Revision) -> bool {
+    pub fn is_other_build(&self, revision: &Revision) -> bool {
         let mut built_in = revision
             .lock
             .values()
@@ -38,13 +42,13 @@ impl Engine {
     }
 
     /// Returns whether this binary would change the objects of a chain without any change of its spec.
-    pub(crate) async fn has_pending_upgrade(&self, chain: &ChainContext) -> Result<bool> {
+    pub async fn has_pending_upgrade(&self, chain: &ChainContext) -> Result<bool> {
         Ok(Latest::of(chain)?.upgrade(self, &[]).await?.is_some())
     }
 
     /// Checks that `command` can safely render and apply the chain. Fails if that would also roll out unrelated changes, such as an
     /// unfinished revision. Also fails if the chain has an add-on plugin that the user has not accepted.
-    pub(crate) async fn check_may_render(&self, chain: &ChainContext, command: &str) -> Result<()> {
+    pub async fn check_may_render(&self, chain: &ChainContext, command: &str) -> Result<()> {
         if chain.resolved.placeholders().next().is_some() {
             self.resolve(
                 Request::new(chain.file().await?, Options::default()),
@@ -138,14 +142,14 @@ impl<'a> Latest<'a> {
         };
         let request = Request::new(file_of(self.home, self.head, self.revision).await?, options);
         let plan = Box::pin(engine.plan_unchecked(request, &Progress::default())).await?;
-        let diff = Box::pin(plan.diff()).await?;
+        let diff = Box::pin(diff::diff(&plan)).await?;
         // Ignore the differences that an unfinished key rotation causes. A rotation changes the node's workload and the disruption
         // budgets, and that is unrelated to the program version.
         let rotations = self.head.journal().rotations;
         let rotated = plan
             .own_subjects()
             .filter(|node| rotations.contains_key(&node.id));
-        let rotated: Vec<_> = rotated.filter_map(super::disruption::workload).collect();
+        let rotated: Vec<_> = rotated.filter_map(crate::workloads::workload).collect();
         let is_of_rotation = |id: &ObjectId| {
             rotated.contains(id) || (!rotated.is_empty() && id.kind == "PodDisruptionBudget")
         };
@@ -160,55 +164,53 @@ impl<'a> Latest<'a> {
     }
 }
 
-impl Plan {
-    /// Checks whether the plan would also roll out changes that the user did not ask for. If the option `refuse_pending` is set,
-    /// such changes are an error. Without that option, reports the changes that come from a new version of this program. It then
-    /// also marks the chain, so that older versions cannot revert these changes.
-    pub(super) async fn check_pending(
-        &mut self,
-        engine: &Engine,
-        progress: &Progress,
-    ) -> Result<()> {
-        // Skip the check for a chain that is being created, recreated or restored. Such a chain has no running pods to protect.
-        let stored = self.prepared.stored.as_ref();
-        let Some(stored) = stored.filter(|stored| {
-            stored.head.applied > 0
-                && !stored.version.is_from_git()
-                && !self.request.options.only_missing
-        }) else {
-            return Ok(());
-        };
-        let (store, options) = (&self.chain.store, &self.request.options);
-        let revision = &store.read_revision(stored.head.revision).await?;
-        let latest = Latest {
-            home: &self.chain.primary,
-            store,
-            head: &stored.head,
-            revision,
-        };
-        let (home, command) = (&latest.home.namespace, &self.request.command.name);
-        if command.split(' ').next() != Some(ROTATE) {
-            conflicts::check_members(&stored.head, &self.prepared.head, home)?;
-        }
-        if options.refuse_pending {
-            conflicts::check_restore(&stored.head, revision, home, command)?;
-            latest
-                .check_finished(&self.request.command.name, &self.prepared.revision.spec)
-                .await?;
-            return latest.check_same_output(engine, &options.grants).await;
-        }
-        match latest.upgrade(engine, &options.grants).await {
-            Ok(None) => return Ok(()),
-            Ok(Some(diff)) => progress.emit(ChangeEvent::Upgrading(&diff)),
-            // If the stored spec cannot be compared, assume that this version renders it differently. Do not fail, because this
-            // request may fix the stored spec.
-            Err(_) => {}
-        }
-        self.prepared.head.require_this_host();
-        self.is_upgrade = true;
-        if self.stored_chain.is_none() {
-            self.stored_chain = Box::pin(self.read_stored_chain(engine)).await?;
-        }
-        Ok(())
+/// Checks whether the plan would also roll out changes that the user did not ask for. If the option `refuse_pending` is set,
+/// such changes are an error. Without that option, reports the changes that come from a new version of this program. It then
+/// also marks the chain, so that older versions cannot revert these changes.
+pub(super) async fn check_pending(
+    plan: &mut Plan,
+    engine: &Engine,
+    progress: &Progress,
+) -> Result<()> {
+    // Skip the check for a chain that is being created, recreated or restored. Such a chain has no running pods to protect.
+    let stored = plan.prepared.stored.as_ref();
+    let Some(stored) = stored.filter(|stored| {
+        stored.head.applied > 0
+            && !stored.version.is_from_git()
+            && !plan.request.options.only_missing
+    }) else {
+        return Ok(());
+    };
+    let (store, options) = (&plan.chain.store, &plan.request.options);
+    let revision = &store.read_revision(stored.head.revision).await?;
+    let latest = Latest {
+        home: &plan.chain.primary,
+        store,
+        head: &stored.head,
+        revision,
+    };
+    let (home, command) = (&latest.home.namespace, &plan.request.command.name);
+    if command.split(' ').next() != Some(ROTATE) {
+        conflicts::check_members(&stored.head, &plan.prepared.head, home)?;
     }
+    if options.refuse_pending {
+        conflicts::check_restore(&stored.head, revision, home, command)?;
+        latest
+            .check_finished(&plan.request.command.name, &plan.prepared.revision.spec)
+            .await?;
+        return latest.check_same_output(engine, &options.grants).await;
+    }
+    match latest.upgrade(engine, &options.grants).await {
+        Ok(None) => return Ok(()),
+        Ok(Some(diff)) => progress.emit(ChangeEvent::Upgrading(&diff)),
+        // If the stored spec cannot be compared, assume that this version renders it differently. Do not fail, because this
+        // request may fix the stored spec.
+        Err(_) => {}
+    }
+    plan.prepared.head.require_this_host();
+    plan.is_upgrade = true;
+    if plan.stored_chain.is_none() {
+        plan.stored_chain = Box::pin(before_apply::read_stored_chain(plan, engine)).await?;
+    }
+    Ok(())
 }

@@ -12,16 +12,23 @@ use chain_operate::operate::OperationScope;
 use chain_render::Resolved;
 use chain_render::chain_update::{ChainUpdateError, Prepared, Verb};
 use chain_render::manifest::PATCHES;
-use chain_render::options::name_taken;
+
 use chain_runtime::contract::{Subject, Topology};
 
+use super::ResolvedRequest;
+use super::before_apply;
 use super::checks::NamespaceTask;
+use super::chosen_options;
 use super::disruption::disruption_groups;
 use super::initial_state::ConnectedChain;
 use super::part::{Part, parts};
 use super::patch_grants;
+use super::pending;
+use super::preflight;
 use super::preflight::Preflight;
-use super::{ChangeEvent, ResolvedRequest};
+use super::preview;
+use super::survivors;
+use crate::event::change::ChangeEvent;
 use crate::operate::cluster_executor::ClusterExecutor;
 use crate::operate::hooks::HookRun;
 use crate::stored::ChainContext;
@@ -61,11 +68,15 @@ impl ResolvedRequest {
     pub async fn plan(mut self, engine: &Engine, progress: &Progress) -> Result<Plan> {
         loop {
             let (mut plan, namespace) = Box::pin(Plan::read(self, engine, progress)).await?;
-            if Box::pin(plan.choose_options(progress)).await? {
+            if Box::pin(chosen_options::choose_options(&mut plan, progress)).await? {
                 self = plan.request;
                 continue;
             }
-            match Box::pin(plan.run_preflight(namespace, engine, progress)).await {
+            match Box::pin(preflight::run_preflight(
+                &mut plan, namespace, engine, progress,
+            ))
+            .await
+            {
                 Ok(None) => return Ok(plan),
                 Ok(Some(replacement)) => plan.request.use_replacement(replacement)?,
                 Err(error) => plan.request.prepare_retry(error)?,
@@ -82,16 +93,16 @@ impl ResolvedRequest {
         progress: &Progress,
     ) -> Result<(Plan, Option<anyhow::Error>)> {
         let (mut plan, _) = Box::pin(Plan::read(self, engine, progress)).await?;
-        let chosen = Box::pin(plan.choose_options(progress)).await;
+        let chosen = Box::pin(chosen_options::choose_options(&mut plan, progress)).await;
         if matches!(chosen, Ok(true)) {
             (plan, _) = Box::pin(Plan::read(plan.request, engine, progress)).await?;
         }
-        plan.report_notes(progress);
+        report_notes(&mut plan, progress);
         let checking = async {
             chosen?;
-            plan.check_other_copies(engine, progress).await?;
-            plan.check_pending(engine, progress).await?;
-            plan.report_dry_run(progress).await
+            preflight::check_other_copies(&plan, engine, progress).await?;
+            pending::check_pending(&mut plan, engine, progress).await?;
+            preview::report_dry_run(&mut plan, progress).await
         };
         let refusal = Box::pin(checking).await.err();
         Ok((plan, refusal))
@@ -100,7 +111,7 @@ impl ResolvedRequest {
     /// See [`Engine::plan_unchecked`].
     pub async fn plan_unchecked(self, engine: &Engine, progress: &Progress) -> Result<Plan> {
         let (mut plan, _) = Box::pin(Plan::read(self, engine, progress)).await?;
-        plan.report_notes(progress);
+        report_notes(&mut plan, progress);
         Ok(plan)
     }
 }
@@ -138,7 +149,7 @@ impl Plan {
         let apply_options = ApplyOptions {
             force_conflicts: options.force_conflicts,
             adopt: options.adopt,
-            name_taken: name_taken(&stack.options).to_owned(),
+            name_taken: name_taken(&request.resolved.stack.plugin),
             timeout: options.timeout,
             fresh: prepared.stored.is_none(),
             stop_order: StopOrder::new(stack.rollout.iter().map(|group| group.kinds.as_slice())),
@@ -157,53 +168,10 @@ impl Plan {
             apply_options,
         };
         if plan.request.options.only_missing {
-            Box::pin(plan.keep_existing()).await?;
+            Box::pin(survivors::keep_existing(&mut plan)).await?;
         }
-        plan.stored_chain = Box::pin(plan.read_stored_chain(engine)).await?;
+        plan.stored_chain = Box::pin(before_apply::read_stored_chain(&plan, engine)).await?;
         Ok((plan, namespace))
-    }
-
-    /// Removes the hints that suggest `kubectl chain run` if the chain is halted, because that command cannot work then. The user
-    /// gets advice on fixing the halt instead.
-    pub(super) async fn omit_futile_hints(&mut self, engine: &Engine) {
-        let advises_operation = |hint: &Text| hint.suggests("run");
-        let notes = &mut self.prepared.outcome.notes;
-        let mut hints = notes.iter().flat_map(|(_, note)| &note.hints);
-        if self.prepared.head.applied > 0
-            && !self.request.options.dry_run
-            && !self.request.attempts.has_reported_notes
-            && hints.any(advises_operation)
-            && engine
-                .is_halted(&self.chain.primary, &self.prepared.head.chain)
-                .await
-        {
-            self.request.attempts.liveness = super::Liveness::Doubtful;
-            for (_, note) in notes {
-                note.hints.retain(|hint| !advises_operation(hint));
-            }
-        }
-    }
-
-    /// Reports the plugins' messages. For `create`, also reports if the chain already exists. Reports only once, even if the request
-    /// is planned several times.
-    pub(super) fn report_notes(&mut self, progress: &Progress) {
-        if std::mem::replace(&mut self.request.attempts.has_reported_notes, true) {
-            return;
-        }
-        let prepared = &self.prepared;
-        progress.emit(
-            self.request
-                .notes_event(prepared, prepared.changes.added.is_empty()),
-        );
-        match prepared.stored.as_ref().map(|stored| &stored.head) {
-            Some(head) if head.phase == Phase::Tombstone => {
-                progress.emit(ChangeEvent::Recreating(head));
-            }
-            Some(head) if self.chain.verb == Verb::KeepRecordedSpec => {
-                progress.emit(ChangeEvent::AlreadyExists(head));
-            }
-            _ => {}
-        }
     }
 
     /// Replaces the objects with ones that were rendered from newer state.
@@ -293,4 +261,63 @@ impl Plan {
             consents: &self.request.consents,
         }
     }
+}
+
+/// Removes the hints that suggest `kubectl chain run` if the chain is halted, because that command cannot work then. The user
+/// gets advice on fixing the halt instead.
+pub(super) async fn omit_futile_hints(plan: &mut Plan, engine: &Engine) {
+    let advises_operation = |hint: &Text| hint.suggests("run");
+    let notes = &mut plan.prepared.outcome.notes;
+    let mut hints = notes.iter().flat_map(|(_, note)| &note.hints);
+    if plan.prepared.head.applied > 0
+        && !plan.request.options.dry_run
+        && !plan.request.attempts.has_reported_notes
+        && hints.any(advises_operation)
+        && engine
+            .is_halted(&plan.chain.primary, &plan.prepared.head.chain)
+            .await
+    {
+        plan.request.attempts.halt_risk = super::HaltRisk::Doubtful;
+        for (_, note) in notes {
+            note.hints.retain(|hint| !advises_operation(hint));
+        }
+    }
+}
+
+/// Reports the plugins' messages. For `create`, also reports if the chain already exists. Reports only once, even if the request
+/// is planned several times.
+pub(super) fn report_notes(plan: &mut Plan, progress: &Progress) {
+    if std::mem::replace(&mut plan.request.attempts.has_reported_notes, true) {
+        return;
+    }
+    let prepared = &plan.prepared;
+    progress.emit(
+        plan.request
+            .notes_event(prepared, prepared.changes.added.is_empty()),
+    );
+    match prepared.stored.as_ref().map(|stored| &stored.head) {
+        Some(head) if head.phase == Phase::Tombstone => {
+            progress.emit(ChangeEvent::Recreating(head));
+        }
+        Some(head) if plan.chain.verb == Verb::KeepRecordedSpec => {
+            progress.emit(ChangeEvent::AlreadyExists(head));
+        }
+        _ => {}
+    }
+}
+
+/// Returns the stack's advice on name conflicts, or an empty string.
+fn name_taken(stack: &chain_runtime::Plugin) -> String {
+    let mut options = stack.keywords().options.values();
+    options
+        .find_map(|option| {
+            Some(
+                option
+                    .name_taken
+                    .as_ref()?
+                    .text(|advice| advice.into())
+                    .to_string(),
+            )
+        })
+        .unwrap_or_default()
 }

@@ -10,8 +10,11 @@ use chain_model::state::ObjectId;
 use chain_process::log_target::STEP;
 use serde_json::Value;
 
-use super::ChangeEvent;
+use super::lost_ledgers;
+use super::quorum::restarts;
 use super::rollout::Rollout;
+use super::wait;
+use crate::event::change::ChangeEvent;
 use crate::operate::hooks::{HookRun, subject_of};
 use crate::placement::FirstPlacement;
 
@@ -100,8 +103,7 @@ impl Hooks for ApplyReporter<'_> {
         }
         if Box::pin(self.hooks.prepare_new_nodes(workloads, options.timeout)).await {
             // Wait for the new nodes to catch up, because the restarts that follow may rely on them to replace the old nodes.
-            plan.follow_catch_up(&|id| workloads.contains(&id), progress)
-                .await;
+            wait::follow_catch_up(plan, &|id| workloads.contains(&id), progress).await;
         }
     }
 
@@ -120,7 +122,8 @@ impl Hooks for ApplyReporter<'_> {
         down: &BTreeSet<ObjectId>,
     ) -> HookResult<Vec<DownLimit>> {
         let Rollout { plan, progress, .. } = self.rollout;
-        let (limits, broken) = Box::pin(plan.quorum_limits(members, down, progress)).await?;
+        let (limits, broken) =
+            Box::pin(restarts::quorum_limits(plan, members, down, progress)).await?;
         self.broken.borrow_mut().extend(broken);
         Ok(limits)
     }
@@ -134,9 +137,14 @@ impl Hooks for ApplyReporter<'_> {
         if let Some(node) = subject_of(&plan.prepared.outcome.subjects, member) {
             let nodes = BTreeSet::from([node.id.clone()]);
             let turn = async {
-                Box::pin(plan.wait_for_turn(&nodes, plan.request.options.timeout, progress))
-                    .await?;
-                let lost = Box::pin(plan.lost_by_restart(|id| id == member)).await?;
+                Box::pin(restarts::wait_for_turn(
+                    plan,
+                    &nodes,
+                    plan.request.options.timeout,
+                    progress,
+                ))
+                .await?;
+                let lost = Box::pin(lost_ledgers::lost_by_restart(plan, |id| id == member)).await?;
                 lost.map_or(Ok(()), |step| plan.request.consent.check_copies(&step))
             };
             turn.await.map_err(|error| {
@@ -158,7 +166,7 @@ impl Hooks for ApplyReporter<'_> {
 
     async fn extend_wait(&self, member: &ObjectId) -> bool {
         let Rollout { plan, progress, .. } = self.rollout;
-        plan.follow_catch_up(&|id| id == member, progress).await
+        wait::follow_catch_up(plan, &|id| id == member, progress).await
     }
 
     async fn gate(&self, _group: &str, member: &ObjectId) -> HookResult<()> {

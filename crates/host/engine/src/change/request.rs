@@ -18,8 +18,8 @@ use chain_render::run::Renewal;
 use chain_render::{Inputs, Resolved, resolve_pinned};
 use chain_runtime::{Catalog, Runtime};
 
-use super::ChangeEvent;
 use super::free_values::Attempts;
+use crate::event::change::ChangeEvent;
 use crate::grants::{self, Grants};
 use crate::run_inputs::{RunEntropy, draw};
 use crate::stored::given_by_path;
@@ -141,8 +141,10 @@ pub struct ResolvedRequest {
     pub resolved: Resolved,
     /// How to apply the spec.
     pub options: Options,
-    pub(crate) entropy: RunEntropy,
-    pub(crate) runtime: Runtime,
+    /// The random values and the time of this run.
+    pub entropy: RunEntropy,
+    /// Runs the plugins.
+    pub runtime: Runtime,
     /// The permissions that the user granted, plus the permissions that built-in plugins request.
     pub(super) permissions: Grants,
     pub(super) consents: Consents,
@@ -161,7 +163,7 @@ pub struct ResolvedRequest {
 }
 
 /// How [`ResolvedRequest::prepare`] renders the objects. One request may be rendered several times.
-pub(crate) struct PrepareOptions<'a> {
+pub struct PrepareOptions<'a> {
     /// If true, the result contains the rendered configuration files in addition to the Kubernetes objects. An output directory
     /// needs these files.
     pub keep_files: bool,
@@ -195,7 +197,7 @@ impl ResolvedRequest {
         options: Options,
         progress: &Progress,
     ) -> Result<Self> {
-        crate::schedule::check_recipients(&resolved.spec)?;
+        crate::encryption::schedules::check_recipients(&resolved.spec)?;
         let mut granted = grants::read(&resolved, &options.grants)?;
         granted
             .entry(chain_render::manifest::PATCHES.to_owned())
@@ -249,7 +251,8 @@ impl ResolvedRequest {
         }
     }
 
-    pub(crate) fn prepare_options<'a>(
+    /// Returns the options for an ordinary render of this request.
+    pub fn prepare_options<'a>(
         &'a self,
         clusters: &'a BTreeMap<String, ClusterRecord>,
     ) -> PrepareOptions<'a> {
@@ -262,7 +265,7 @@ impl ResolvedRequest {
     }
 
     /// Renders the chain's objects from the request and the state in `store`. Writes nothing.
-    pub(crate) async fn prepare<S: Store>(
+    pub async fn prepare<S: Store>(
         &self,
         store: &S,
         verb: Verb,
@@ -305,7 +308,7 @@ impl ResolvedRequest {
 
     /// Reports the messages and warnings that the plugins returned while rendering. For a new chain, also reports the notice in each
     /// plugin's descriptor.
-    pub(crate) fn report_notes(&self, prepared: &Prepared, progress: &Progress) {
+    pub fn report_notes(&self, prepared: &Prepared, progress: &Progress) {
         progress.emit(self.notes_event(prepared, false));
     }
 

@@ -9,10 +9,15 @@ use chain_cluster::object_api::identify;
 use chain_model::state::ObjectId;
 use serde_json::Value;
 
-use super::disruption::workload;
+use super::ChangeError;
+use super::downtime;
+use super::lost_ledgers;
+use super::quorum::restarts;
 use super::reporter::ApplyReporter;
 use super::rollout::Rollout;
-use super::{ChangeError, ChangeEvent};
+use super::safety;
+use crate::event::change::ChangeEvent;
+use crate::workloads::workload;
 
 impl Rollout<'_> {
     /// Restarts the pods of the subjects with these IDs.
@@ -33,20 +38,25 @@ impl Rollout<'_> {
         if workloads.is_empty() {
             return Err(ChangeError::NothingToRestart.into());
         }
-        Box::pin(self.plan.check_hosts(wanted, self.progress)).await?;
-        Box::pin(
-            self.plan
-                .check_restarts(|id| workloads.contains(id), self.progress),
-        )
+        Box::pin(safety::check_hosts(self.plan, wanted, self.progress)).await?;
+        Box::pin(restarts::check_restarts(
+            self.plan,
+            |id| workloads.contains(id),
+            self.progress,
+        ))
         .await?;
-        Box::pin(
-            self.plan
-                .report_downtime(|id| workloads.contains(id), self.progress),
-        )
+        Box::pin(downtime::report_downtime(
+            self.plan,
+            |id| workloads.contains(id),
+            self.progress,
+        ))
         .await?;
-        if let Some(step) = Box::pin(self.plan.lost_by_restart(|id| workloads.contains(id))).await?
+        if let Some(step) = Box::pin(lost_ledgers::lost_by_restart(self.plan, |id| {
+            workloads.contains(id)
+        }))
+        .await?
         {
-            self.plan.guard(step, self.progress).await?;
+            safety::guard(self.plan, step, self.progress).await?;
         }
         Box::pin(self.restart_workloads(&workloads)).await
     }

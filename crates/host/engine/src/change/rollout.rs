@@ -11,9 +11,17 @@ use chain_render::chain_update::{self, Verb};
 use chain_render::growing_volumes;
 use chain_render::run::Renewal;
 
+use super::before_apply;
+use super::exported;
+use super::failure;
+use super::health_checks;
 use super::preflight::namespace_uid;
 use super::reporter::ApplyReporter;
-use super::{ChangeEvent, Liveness, Plan, PrepareOptions};
+use super::safety;
+use super::survivors;
+use super::wait;
+use super::{HaltRisk, Plan, PrepareOptions};
+use crate::event::change::ChangeEvent;
 use crate::journal::edit_journal;
 use crate::operate::health;
 use crate::operate::test_transaction;
@@ -55,24 +63,24 @@ impl<'a> Rollout<'a> {
     }
 
     pub async fn run(mut self, engine: &Engine) -> Result<()> {
-        self.plan.check_safety(self.progress).await?;
+        safety::check_safety(self.plan, self.progress).await?;
         self.create_namespaces().await?;
         Box::pin(self.exchange_addresses()).await?;
-        let has_new_state = Box::pin(self.plan.update_ledger(self.progress)).await?;
+        let has_new_state = Box::pin(before_apply::update_ledger(self.plan, self.progress)).await?;
         let applied = self.plan.prepared.head.applied;
         tracing::info!(target: STEP, "storing the state and keys");
         self.write_state().await?;
         let result = Box::pin(self.apply_revision(engine, has_new_state)).await;
 
         if self.leaves_unverified(applied) {
-            let seen = &mut self.plan.request.attempts.liveness;
-            *seen = Liveness::Unverified.max(*seen);
+            let seen = &mut self.plan.request.attempts.halt_risk;
+            *seen = HaltRisk::Unverified.max(*seen);
         }
         let (current, result) = match result {
             Ok(current) => (current, Ok(())),
             Err(error) => (None, Err(error)),
         };
-        Box::pin(self.plan.record_result(result, applied)).await?;
+        Box::pin(failure::record_result(self.plan, result, applied)).await?;
         if let Some(current) = current {
             // Wait for volumes to expand. This happens after the revision's result is recorded, so a slow expansion does not mark
             // the revision as failed. A rollback could not shrink the volumes anyway.
@@ -170,9 +178,9 @@ impl<'a> Rollout<'a> {
         let is_new = self.plan.prepared.changed;
         Box::pin(self.call_hooks_before_apply(has_new_state)).await?;
         tracing::info!(target: STEP, "applying {} objects", self.plan.prepared.objects.len());
-        Box::pin(self.plan.keep_exported_ports()).await?;
+        Box::pin(exported::keep_exported_ports(self.plan)).await?;
         self.apply_and_prune(false).await?;
-        Box::pin(self.plan.report_addresses(engine, self.progress)).await;
+        Box::pin(exported::report_addresses(self.plan, engine, self.progress)).await;
         if !self
             .plan
             .prepared
@@ -190,7 +198,12 @@ impl<'a> Rollout<'a> {
         self.wait_until_ready(engine).await?;
         // Finish the health checks of earlier commands. For a new revision, skip the nodes that are not ready, so that their old problems
         // do not fail the revision.
-        Box::pin(self.plan.finish_health_checks(!is_new, self.progress)).await?;
+        Box::pin(health_checks::finish_health_checks(
+            self.plan,
+            !is_new,
+            self.progress,
+        ))
+        .await?;
         self.remove_drained().await?;
         tracing::info!(target: STEP, "recording revision {} as applied", self.plan.prepared.revision.number);
         self.finish(engine).await
@@ -217,7 +230,7 @@ impl<'a> Rollout<'a> {
         let prepared = request.prepare(&chain.store, Verb::Apply, &options).await?;
         self.plan.replace_objects(prepared)?;
         if self.plan.request.options.only_missing {
-            Box::pin(self.plan.keep_existing()).await?;
+            Box::pin(survivors::keep_existing(self.plan)).await?;
         }
         self.write_state().await
     }
@@ -286,7 +299,7 @@ impl<'a> Rollout<'a> {
         }
         tracing::info!(target: STEP, "waiting for the nodes to become ready");
         let waiting = async {
-            plan.wait_for_nodes(self.progress).await?;
+            wait::wait_for_nodes(plan, self.progress).await?;
             if has_due_hooks {
                 Box::pin(self.wait_for_room(engine)).await?;
                 hooks.run("after-ready").await?;
@@ -296,7 +309,7 @@ impl<'a> Rollout<'a> {
             }
             // Wait for add-ons after the hooks, because an add-on may need what the hooks create, such as a channel.
             if plan.request.options.wait {
-                plan.wait_for_addons(self.progress).await?;
+                wait::wait_for_addons(plan, self.progress).await?;
             }
             Result::<()>::Ok(())
         };
@@ -346,7 +359,7 @@ impl<'a> Rollout<'a> {
         let (store, revision) = (&self.plan.chain.store, &self.plan.prepared.revision);
         super::disposable_keys::delete(self.plan).await?;
         // Until now, a rollback would have returned to the outdated spec.
-        if self.plan.replaces_outdated_spec() {
+        if survivors::replaces_outdated_spec(self.plan) {
             transaction::edit_head(store, |head| head.mark_outdated_spec(false)).await?;
         }
         Ok(transaction::current()?

@@ -2,31 +2,15 @@
 //! checks listed, so it sends no request.
 
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 
 use super::part::Part;
+use crate::event::plan::Updates;
 use chain_cluster::apply::DisruptionGroup;
 use chain_cluster::compare::{is_copy_of, is_unchanged};
 use chain_cluster::object_api::identify;
-use chain_model::state::ObjectId;
 use chain_process::parallel;
 use chain_render::chain_update::Prepared;
 use chain_render::disruption::AllowedDown;
-
-/// The effect of a change on existing objects.
-#[derive(Debug, Default)]
-pub struct Updates {
-    /// The number of objects that are updated.
-    pub objects: usize,
-    /// The number of nodes whose running pods are replaced.
-    pub restarts: usize,
-    /// The workloads whose running pods are replaced.
-    pub restarted: BTreeSet<ObjectId>,
-    /// The number of running pods of add-ons that are replaced.
-    pub addon_restarts: usize,
-    /// Whether at most one of these workloads is down at a time.
-    pub is_sequential: bool,
-}
 
 impl Updates {
     /// Predicts the updates and restarts. Returns `None` if the live objects were not listed, which is the case for a chain in

@@ -12,11 +12,13 @@ use chain_render::expand::topology;
 use chain_runtime::contract::Subject;
 use futures::future::try_join_all;
 
-use super::disruption::workload;
+use super::Plan;
 use super::images::unpulled_images;
-use super::{ChangeEvent, Plan};
+use super::quorum;
+use crate::event::change::ChangeEvent;
 use crate::operate::hooks::subject_of;
 use crate::operate::network_hooks::{Heights, observed_heights};
+use crate::workloads::workload;
 use crate::{Progress, catch_up};
 
 /// How long to wait before checking for nodes that are catching up.
@@ -31,178 +33,176 @@ impl Drop for WaitGuard<'_> {
     }
 }
 
-impl Plan {
-    /// Waits until the workloads of the stack are ready. Fails after the timeout of the request.
-    pub(super) async fn wait_for_nodes(&self, progress: &Progress) -> Result<()> {
-        let addons = self.addon_workloads();
-        self.wait_for_workloads(&|id| !addons.contains(id), progress)
+/// Waits until the workloads of the stack are ready. Fails after the timeout of the request.
+pub(super) async fn wait_for_nodes(plan: &Plan, progress: &Progress) -> Result<()> {
+    let addons = addon_workloads(plan);
+    wait_for_workloads(plan, &|id| !addons.contains(id), progress).await
+}
+
+/// Waits until the workloads of add-ons are ready. Fails after the timeout of the request.
+pub(super) async fn wait_for_addons(plan: &Plan, progress: &Progress) -> Result<()> {
+    let addons = addon_workloads(plan);
+    if addons.is_empty() {
+        return Ok(());
+    }
+    wait_for_workloads(plan, &|id| addons.contains(id), progress).await
+}
+
+fn addon_workloads(plan: &Plan) -> BTreeSet<ObjectId> {
+    let subjects = plan.prepared.outcome.subjects.iter();
+    subjects
+        .filter(|subject| chain_runtime::addon::addon_of(subject).is_some())
+        .filter_map(workload)
+        .collect()
+}
+
+/// Waits while nodes are catching up with the chain. `is_wanted` selects the nodes by workload. Returns whether the nodes have
+/// caught up. If the user has set an explicit timeout, returns false without waiting.
+pub(super) async fn follow_catch_up(
+    plan: &Plan,
+    is_wanted: &dyn Fn(&ObjectId) -> bool,
+    progress: &Progress,
+) -> bool {
+    plan.request.hook_timeout.is_none() && show_catch_up(plan, is_wanted, progress).await
+}
+
+async fn show_catch_up(
+    plan: &Plan,
+    is_wanted: &dyn Fn(&ObjectId) -> bool,
+    progress: &Progress,
+) -> bool {
+    let (changes, quiet) = (&plan.prepared.changes, Progress::default());
+    let running: BTreeMap<String, ObjectId> = plan
+        .own_subjects()
+        .filter(|node| !changes.stopped.contains(&node.id))
+        .filter_map(|node| Some((node.id.clone(), workload(node)?)))
+        .collect();
+    let asked = running.keys().cloned().collect();
+    let observe = async || {
+        let view = Box::pin(quorum::view(plan, changes, &asked, &quiet))
             .await
-    }
+            .ok()?;
+        let observed = Box::pin(heights(plan, running.keys().cloned().collect())).await;
+        Some(catch_up::with_heights(view, observed.unwrap_or_default()))
+    };
+    let is_awaited = |id: &str| running.get(id).is_some_and(is_wanted);
+    catch_up::follow(observe, is_awaited, progress).await
+}
 
-    /// Waits until the workloads of add-ons are ready. Fails after the timeout of the request.
-    pub(super) async fn wait_for_addons(&self, progress: &Progress) -> Result<()> {
-        let addons = self.addon_workloads();
-        if addons.is_empty() {
-            return Ok(());
+async fn heights(plan: &Plan, nodes: Vec<String>) -> Result<BTreeMap<String, Heights>> {
+    let (outcome, quiet) = (&plan.prepared.outcome, Progress::default());
+    let topology = topology(&plan.request.resolved, outcome.subjects.clone());
+    let (scope, executor) = (
+        plan.operation_scope(&topology, &outcome.public),
+        plan.executor(&quiet),
+    );
+    Ok(observed_heights(
+        &outcome.services,
+        &scope,
+        nodes,
+        &plan.request.runtime,
+        &executor,
+    )
+    .await?)
+}
+
+pub(super) async fn wait_for_workloads(
+    plan: &Plan,
+    is_wanted: &dyn Fn(&ObjectId) -> bool,
+    progress: &Progress,
+) -> Result<()> {
+    let showing = async {
+        loop {
+            tokio::time::sleep(SHOW_AFTER).await;
+            show_catch_up(plan, is_wanted, progress).await;
         }
-        self.wait_for_workloads(&|id| addons.contains(id), progress)
-            .await
-    }
-
-    fn addon_workloads(&self) -> BTreeSet<ObjectId> {
-        let subjects = self.prepared.outcome.subjects.iter();
-        subjects
-            .filter(|subject| chain_runtime::addon::addon_of(subject).is_some())
-            .filter_map(workload)
-            .collect()
-    }
-
-    /// Waits while nodes are catching up with the chain. `is_wanted` selects the nodes by workload. Returns whether the nodes have
-    /// caught up. If the user has set an explicit timeout, returns false without waiting.
-    pub(super) async fn follow_catch_up(
-        &self,
-        is_wanted: &dyn Fn(&ObjectId) -> bool,
-        progress: &Progress,
-    ) -> bool {
-        self.request.hook_timeout.is_none() && self.show_catch_up(is_wanted, progress).await
-    }
-
-    async fn show_catch_up(
-        &self,
-        is_wanted: &dyn Fn(&ObjectId) -> bool,
-        progress: &Progress,
-    ) -> bool {
-        let (changes, quiet) = (&self.prepared.changes, Progress::default());
-        let running: BTreeMap<String, ObjectId> = self
-            .own_subjects()
-            .filter(|node| !changes.stopped.contains(&node.id))
-            .filter_map(|node| Some((node.id.clone(), workload(node)?)))
-            .collect();
-        let asked = running.keys().cloned().collect();
-        let observe = async || {
-            let view = Box::pin(self.view(changes, &asked, &quiet)).await.ok()?;
-            let observed = Box::pin(self.heights(running.keys().cloned().collect())).await;
-            Some(catch_up::with_heights(view, observed.unwrap_or_default()))
-        };
-        let is_awaited = |id: &str| running.get(id).is_some_and(is_wanted);
-        catch_up::follow(observe, is_awaited, progress).await
-    }
-
-    async fn heights(&self, nodes: Vec<String>) -> Result<BTreeMap<String, Heights>> {
-        let (outcome, quiet) = (&self.prepared.outcome, Progress::default());
-        let topology = topology(&self.request.resolved, outcome.subjects.clone());
-        let (scope, executor) = (
-            self.operation_scope(&topology, &outcome.public),
-            self.executor(&quiet),
-        );
-        Ok(observed_heights(
-            &outcome.services,
-            &scope,
-            nodes,
-            &self.request.runtime,
-            &executor,
-        )
-        .await?)
-    }
-
-    pub(super) async fn wait_for_workloads(
-        &self,
-        is_wanted: &dyn Fn(&ObjectId) -> bool,
-        progress: &Progress,
-    ) -> Result<()> {
-        let showing = async {
-            loop {
-                tokio::time::sleep(SHOW_AFTER).await;
-                self.show_catch_up(is_wanted, progress).await;
-            }
-        };
-        let result = tokio::select! {
-            result = Box::pin(self.wait_with_timeout(is_wanted, progress)) => result,
-            never = Box::pin(showing) => never,
-        };
-        match result {
-            Err(error)
-                if error.downcast_ref().is_some_and(is_late)
-                    && Box::pin(self.follow_catch_up(is_wanted, progress)).await =>
-            {
-                Box::pin(self.wait_with_timeout(is_wanted, progress)).await
-            }
-            result => result,
+    };
+    let result = tokio::select! {
+        result = Box::pin(wait_with_timeout(plan, is_wanted, progress)) => result,
+        never = Box::pin(showing) => never,
+    };
+    match result {
+        Err(error)
+            if error.downcast_ref().is_some_and(is_late)
+                && Box::pin(follow_catch_up(plan, is_wanted, progress)).await =>
+        {
+            Box::pin(wait_with_timeout(plan, is_wanted, progress)).await
         }
+        result => result,
     }
+}
 
-    async fn wait_with_timeout(
-        &self,
-        is_wanted: &dyn Fn(&ObjectId) -> bool,
-        progress: &Progress,
-    ) -> Result<()> {
-        let (head, outcome) = (&self.prepared.head, &self.prepared.outcome);
-        let subjects = &outcome.subjects;
-        // Do not wait for workloads that are being removed (draining). If such a workload cannot start, waiting for it would block
-        // the plugin hook that completes its removal.
-        let draining: BTreeSet<ObjectId> = subjects
+async fn wait_with_timeout(
+    plan: &Plan,
+    is_wanted: &dyn Fn(&ObjectId) -> bool,
+    progress: &Progress,
+) -> Result<()> {
+    let (head, outcome) = (&plan.prepared.head, &plan.prepared.outcome);
+    let subjects = &outcome.subjects;
+    // Do not wait for workloads that are being removed (draining). If such a workload cannot start, waiting for it would block
+    // the plugin hook that completes its removal.
+    let draining: BTreeSet<ObjectId> = subjects
+        .iter()
+        .filter(|subject| head.subjects.get(&subject.id).is_some_and(is_draining))
+        .filter_map(workload)
+        .collect();
+    let inventory = plan.prepared.revision.inventory.iter();
+    let expected =
+        inventory.filter(|id| id.group == "apps" && !draining.contains(*id) && is_wanted(id));
+    // The workload of a stopped node counts as ready, because it has no replicas. Do not show such a node as ready.
+    let stopped: BTreeSet<ObjectId> = subjects
+        .iter()
+        .filter(|subject| plan.prepared.changes.stopped.contains(&subject.id))
+        .filter_map(workload)
+        .collect();
+    let shown = expected.clone().filter(|id| !stopped.contains(*id));
+    let names: Vec<String> = shown.map(|id| name_of(subjects, id)).collect();
+    progress.emit(ChangeEvent::WaitStarted(&names));
+    let guard = WaitGuard(progress);
+    let report = |steps: &[watch::Progress]| {
+        let states: Vec<_> = steps
             .iter()
-            .filter(|subject| head.subjects.get(&subject.id).is_some_and(is_draining))
-            .filter_map(workload)
-            .collect();
-        let inventory = self.prepared.revision.inventory.iter();
-        let expected =
-            inventory.filter(|id| id.group == "apps" && !draining.contains(*id) && is_wanted(id));
-        // The workload of a stopped node counts as ready, because it has no replicas. Do not show such a node as ready.
-        let stopped: BTreeSet<ObjectId> = subjects
-            .iter()
-            .filter(|subject| self.prepared.changes.stopped.contains(&subject.id))
-            .filter_map(workload)
-            .collect();
-        let shown = expected.clone().filter(|id| !stopped.contains(*id));
-        let names: Vec<String> = shown.map(|id| name_of(subjects, id)).collect();
-        progress.emit(ChangeEvent::WaitStarted(&names));
-        let guard = WaitGuard(progress);
-        let report = |steps: &[watch::Progress]| {
-            let states: Vec<_> = steps
-                .iter()
-                .filter(|step| !stopped.contains(&step.id))
-                .map(|step| {
-                    (
-                        name_of(subjects, &step.id),
-                        step.why.as_ref().filter(|_| !step.ready),
-                    )
-                })
-                .collect();
-            progress.emit(ChangeEvent::Readiness(&states));
-        };
-        let waits = self.chain.clusters.all().map(|(cluster, connection)| {
-            let here = expected.clone().filter(|id| id.cluster == cluster);
-            let here: Vec<ObjectId> = here.cloned().collect();
-            async move {
-                watch::wait_ready(
-                    connection,
-                    &head.chain,
-                    &here,
-                    self.request.options.timeout,
-                    report,
+            .filter(|step| !stopped.contains(&step.id))
+            .map(|step| {
+                (
+                    name_of(subjects, &step.id),
+                    step.why.as_ref().filter(|_| !step.ready),
                 )
-                .await
-                .map_err(|error| error.of_cluster(cluster))
-            }
-        });
-        let result = try_join_all(waits).await;
-        drop(guard);
-        if let Err(error) = &result {
-            let reasons = with_causes(error).to_string();
-            for image in &unpulled_images(&outcome.services, &reasons) {
-                progress.emit(ChangeEvent::ImageNotPulled(image));
-            }
-            if let Some(shortage) = &self.preflight.shortage
-                && reasons.to_string().contains("Insufficient")
-            {
-                let mut warning = shortage.clone();
-                warning.message = text!("the new chain does not fit: {}", warning.message);
-                progress.emit(ChangeEvent::PreflightWarning(&warning));
-            }
+            })
+            .collect();
+        progress.emit(ChangeEvent::Readiness(&states));
+    };
+    let waits = plan.chain.clusters.all().map(|(cluster, connection)| {
+        let here = expected.clone().filter(|id| id.cluster == cluster);
+        let here: Vec<ObjectId> = here.cloned().collect();
+        async move {
+            watch::wait_ready(
+                connection,
+                &head.chain,
+                &here,
+                plan.request.options.timeout,
+                report,
+            )
+            .await
+            .map_err(|error| error.of_cluster(cluster))
         }
-        Ok(result.map(drop)?)
+    });
+    let result = try_join_all(waits).await;
+    drop(guard);
+    if let Err(error) = &result {
+        let reasons = with_causes(error).to_string();
+        for image in &unpulled_images(&outcome.services, &reasons) {
+            progress.emit(ChangeEvent::ImageNotPulled(image));
+        }
+        if let Some(shortage) = &plan.preflight.shortage
+            && reasons.clone().contains("Insufficient")
+        {
+            let mut warning = shortage.clone();
+            warning.message = text!("the new chain does not fit: {}", warning.message);
+            progress.emit(ChangeEvent::PreflightWarning(&warning));
+        }
     }
+    Ok(result.map(drop)?)
 }
 
 /// Whether a wait for workloads has reached its timeout.

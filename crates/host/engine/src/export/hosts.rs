@@ -5,16 +5,11 @@ use std::net::IpAddr;
 use chain_cluster::addresses::Reach;
 use chain_diagnostic::suggest;
 use chain_model::finding::{Code, Finding};
-use chain_render::options::properties;
 use chain_runtime::contract::Subject;
 
 use super::{Settings, own_subjects, ports};
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
-
-/// The schema keyword that marks the stack plugin's boolean option for exposing peer-to-peer ports. The `expose` setting publishes
-/// these ports only if that option is true.
-const KEYWORD: &str = "x-chain-exposes-peers";
 
 /// Whether the spec gives any node an external address.
 pub(crate) fn are_set(subjects: &[Subject]) -> bool {
@@ -26,9 +21,9 @@ pub(crate) fn are_set(subjects: &[Subject]) -> bool {
 /// the option is already on.
 pub(super) fn publish_hint(chain: &ChainContext) -> Option<String> {
     let stack = &chain.resolved.stack;
-    let mut options = properties(&stack.plugin.descriptor.options);
-    let (name, _) = options.find(|(name, schema)| {
-        schema.get(KEYWORD).is_some() && stack.options.public.get(*name) != Some(&true.into())
+    let mut options = stack.plugin.keywords().options.iter();
+    let (name, _) = options.find(|(name, option)| {
+        option.exposes_peers && stack.options.public.get(*name) != Some(&true.into())
     })?;
     let flag = format!("--{}", chain_runtime::flags::kebab(name));
     let kind = chain.resolved.spec.expose.kind.as_deref();

@@ -26,6 +26,7 @@ const PUBLISHED: &str = "chain.dev/exported-outside";
 /// A summary of the last export. It holds the data that other parties depend on, such as node addresses.
 #[derive(PartialEq, Serialize, Deserialize)]
 pub struct Record {
+    /// The settings of the export.
     pub settings: Settings,
     /// The nodes that other parties dial, by name.
     nodes: BTreeMap<String, Node>,
@@ -45,6 +46,7 @@ struct Node {
 }
 
 impl Record {
+    /// Reads the record of the last export, if the state has one.
     pub fn of(head: &Head) -> Option<Self> {
         head.parsed_mark("chain", MARK)
     }
@@ -151,7 +153,7 @@ fn digest(value: &impl Serialize) -> String {
 
 /// Returns whether other parties may be using the chain's external addresses. Earlier releases did not record exports. So a chain
 /// without an export record counts as published if it has other parties.
-pub(crate) fn is_published(head: &Head, public: &PublicData) -> bool {
+pub fn is_published(head: &Head, public: &PublicData) -> bool {
     let nodes = public.parties.values().flat_map(|party| &party.subjects);
     let mut addresses = nodes.flat_map(|node| &node.endpoints);
     head.parsed_mark("chain", PUBLISHED) == Some(true)

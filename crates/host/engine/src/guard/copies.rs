@@ -10,6 +10,7 @@ use chain_plugin_sdk::observe::{Answer, Arguments, Node};
 use chain_runtime::addon::addon_of;
 use chain_runtime::contract::Subject;
 
+use crate::consent::Copies;
 use crate::network_view::{Liveness, Member};
 use crate::operate::network_hooks::{Heights, NetworkHooks, raise};
 use crate::stored::ChainContext;
@@ -19,11 +20,6 @@ const ONLY_LEDGER: &str = "the ledger";
 /// The number of blocks that a node may lag behind and still count as up to date.
 const BLOCKS_IN_TRANSIT: u64 = 2;
 
-/// Maps each ledger that a step deletes from a node to the other nodes that still have that ledger. Both are stored as display text
-/// for messages.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Copies(BTreeMap<String, Vec<String>>);
-
 impl Copies {
     /// Returns a value that says that the ledger has no known copy on any other node.
     pub fn none() -> Self {
@@ -31,12 +27,12 @@ impl Copies {
     }
 
     /// Records that the step destroys the last copy of some data, such as a key. `what` describes that data.
-    pub(crate) fn add_last(&mut self, what: String) {
+    pub fn add_last(&mut self, what: String) {
         self.0.insert(what, Vec::new());
     }
 
     /// Returns the ledgers without another copy.
-    pub(crate) fn unseen(&self) -> Vec<&str> {
+    pub fn unseen(&self) -> Vec<&str> {
         let unseen = self.0.iter().filter(|(_, copies)| copies.is_empty());
         unseen.map(|(ledger, _)| ledger.as_str()).collect()
     }
@@ -54,7 +50,7 @@ impl Copies {
 
 /// What the nodes of a network have reported about their ledgers.
 #[derive(Default)]
-pub(crate) struct Holders {
+pub struct Holders {
     /// This party's nodes, without add-ons.
     pub nodes: Vec<Subject>,
     /// The IDs of this party's nodes that are ready and do not need a repair.
@@ -112,7 +108,7 @@ impl Holders {
 
     /// Like [`Self::observe`], but a node counts as a copy only if it has the newest blocks. Use this only if the nodes that will
     /// lose their data are not on a fork.
-    pub(crate) async fn up_to_date(chain: &ChainContext) -> Result<Self> {
+    pub async fn up_to_date(chain: &ChainContext) -> Result<Self> {
         // Query the heights twice, and take the newest heights from the first round. The nodes answer at different times. Within a
         // single round, a node that answers early would seem to lag behind.
         let mut newest = Heights::new();

@@ -15,11 +15,12 @@ use chain_render::arguments::{self, MisplacedLedger};
 use chain_runtime::contract::Subject;
 use serde_json::Value;
 
-use super::{Copies, Step};
-use crate::backup::volumes::workload_id;
+use crate::consent::{Copies, Step};
+use crate::workloads::workload_id;
 
 /// A node whose ledger is outside its volumes.
-pub(crate) struct Exposed {
+pub struct Exposed {
+    /// The affected node.
     pub node: Subject,
     /// Where the ledger is.
     place: String,
@@ -54,7 +55,7 @@ impl Exposed {
 
 /// Returns the `nodes` that store their ledger outside their volumes. Reads the pods only if a plugin has a command-line argument
 /// that can move the ledger.
-pub(crate) async fn find(
+pub async fn find(
     clusters: &Clusters,
     head: &Head,
     services: &[ResolvedService],
@@ -79,7 +80,7 @@ pub(crate) async fn find(
 }
 
 /// Returns a warning about these nodes, with the steps that move their ledgers.
-pub(crate) fn finding(exposed: &[Exposed]) -> Option<Finding> {
+pub fn finding(exposed: &[Exposed]) -> Option<Finding> {
     let first = exposed.first()?;
     let names: Vec<&str> = exposed.iter().map(|one| one.node.name.as_str()).collect();
     let message = format!(
@@ -91,7 +92,7 @@ pub(crate) fn finding(exposed: &[Exposed]) -> Option<Finding> {
 }
 
 /// Builds the confirmation step for deleting the pods of these nodes, which also deletes their ledgers.
-pub(crate) fn step(exposed: &[Exposed], copies: Copies) -> Step {
+pub fn step(exposed: &[Exposed], copies: Copies) -> Step {
     let finding = finding(exposed);
     let effect = finding
         .iter()

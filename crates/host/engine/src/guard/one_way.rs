@@ -21,9 +21,9 @@ use chain_runtime::contract::Subject;
 use chain_runtime::flags::{image_flag, kebab};
 use serde_json::Value;
 
-use super::Step;
-use crate::backup::volumes::workload_id;
+use crate::consent::Step;
 use crate::stored::ChainContext;
+use crate::workloads::workload_id;
 
 /// The schema keyword with which a plugin declares that its node software cannot be downgraded. It appears at the top level of the
 /// `options` schema, and its value is an object with four fields.
@@ -36,7 +36,8 @@ const KEYWORD: &str = "x-chain-one-way";
 /// The upgrade or downgrade of node software that a revision would cause. Each node's new version is compared with the last version
 /// that ran on the node's data.
 #[derive(Default)]
-pub(crate) struct Moves {
+pub struct Moves {
+    /// The step for the guard, if the change upgrades data irreversibly.
     pub upgrade: Option<Step>,
     /// The message and the hints of a downgrade.
     pub downgrade: Option<Diagnostic>,
@@ -154,7 +155,7 @@ impl<'a> Container<'a> {
 
 /// Finds the upgrades and downgrades of node software that a planned change causes. Reads the full revision history only if the
 /// spec's `services` or `nodes` have changed.
-pub(crate) async fn of_change<S: Store>(
+pub async fn of_change<S: Store>(
     resolved: &Resolved,
     prepared: &Prepared,
     store: &S,
@@ -190,7 +191,7 @@ pub(crate) async fn of_change<S: Store>(
 
 /// Checks whether a rollback is impossible, because the failed revision has already upgraded a node. If so, returns the advice to
 /// show instead of [`Remedy::Rollback`].
-pub(crate) async fn instead_of_rollback(chain: &ChainContext) -> Option<Vec<Text>> {
+pub async fn instead_of_rollback(chain: &ChainContext) -> Option<Vec<Text>> {
     let versions = Versions {
         resolved: &chain.resolved,
         head: &chain.head,
@@ -202,7 +203,7 @@ pub(crate) async fn instead_of_rollback(chain: &ChainContext) -> Option<Vec<Text
 }
 
 /// If `remedy` suggests a rollback, replaces `hints` with `advice`, and marks the problem as needing a manual fix.
-pub(crate) fn replace_rollback(advice: &[Text], hints: &mut Vec<Text>, remedy: &mut Remedy) {
+pub fn replace_rollback(advice: &[Text], hints: &mut Vec<Text>, remedy: &mut Remedy) {
     if matches!(remedy, Remedy::Rollback { .. }) {
         (*hints, *remedy) = (advice.to_vec(), Remedy::Manual);
     }
@@ -373,7 +374,7 @@ impl<S: Store> Versions<'_, S> {
         if option.is_empty() || barrier.is_some() {
             let revert = barrier.map(|remedy| {
                 let advice = format!("{newer} has converted the data, which {older} cannot read unless you first {remedy}");
-                service.plugin.attribute(&advice).into()
+                service.plugin.hint(&advice).text(|advice| advice.into())
             });
             let restore =
                 text!("to return to the older version, restore a backup from before the upgrade");

@@ -91,11 +91,7 @@ async fn the_last_copy_needs_its_own_flag_and_harmless_remedies_come_first() {
     allowed.guard(last(), &progress).await.unwrap();
     assert_eq!(
         *warnings.lock().unwrap(),
-        [format!(
-            "{} cannot be undone:{}",
-            last().action,
-            last().details()
-        )]
+        [format!("{} cannot be undone:{}", last().action, last().details()).into()]
     );
 }
 

@@ -11,8 +11,8 @@ use chain_plugin_sdk::repair::{
 use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
-use super::OperationEvent;
 use crate::Progress;
+use crate::event::operation::OperationEvent;
 use crate::transaction;
 use chain_cluster::attach::{Terminal, attach};
 use chain_cluster::exec::{ExecRequest, exec};

@@ -8,18 +8,18 @@ use std::collections::BTreeSet;
 
 use chain_model::object::get;
 use chain_render::manifest::FILE_PERMISSION;
-use chain_render::undeclared::warning;
+use chain_render::missing_permission::warning;
 use chain_runtime::Plugin;
 use chain_runtime::contract::operate::Report;
 
-use super::Request;
+use super::request::Request;
 use crate::grants::Grants;
 
 /// The file extensions that a plugin may use without permission. Files in these formats contain no commands or settings.
 const INERT: &str = "bin block crt csr csv der gz key log out pb pem pub sig tar tgz tx zip";
 
 /// Decides which names a plugin may give to the files that it writes.
-pub(super) struct FileNames<'a> {
+pub(crate) struct FileNames<'a> {
     plugin: &'a Plugin,
     granted: Option<&'a BTreeSet<String>>,
     /// The values that the user has typed as arguments.
@@ -30,7 +30,7 @@ pub(super) struct FileNames<'a> {
 }
 
 impl<'a> FileNames<'a> {
-    pub(super) fn of_hook(plugin: &'a Plugin, grants: &'a Grants) -> Self {
+    pub(crate) fn of_hook(plugin: &'a Plugin, grants: &'a Grants) -> Self {
         Self {
             plugin,
             granted: grants.get(plugin.name()),
@@ -39,7 +39,7 @@ impl<'a> FileNames<'a> {
         }
     }
 
-    pub(super) fn of(request: &Request<'a>, grants: &'a Grants) -> Self {
+    pub(crate) fn of(request: &Request<'a>, grants: &'a Grants) -> Self {
         let (service, operation) = request.operation;
         let arguments = request.args.as_object().into_iter().flatten();
         let typed = arguments.filter(|(name, value)| {
@@ -56,7 +56,7 @@ impl<'a> FileNames<'a> {
 
     /// Renames each file that has a forbidden name. For each such file, adds a warning that shows the command to grant permission for the
     /// original name.
-    pub(super) fn restrict(&self, mut report: Report) -> Report {
+    pub(crate) fn restrict(&self, mut report: Report) -> Report {
         if self.plugin.is_built_in() {
             return report;
         }

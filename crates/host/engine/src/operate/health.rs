@@ -7,9 +7,10 @@ use chain_diagnostic::{Diagnose, Diagnostic};
 use chain_plugin_sdk::health::PERMANENT;
 use tokio::time::Instant;
 
+use super::OperationError;
 use super::network_hooks::NetworkHooks;
-use super::{OperationError, OperationEvent};
 use crate::Progress;
+use crate::event::operation::OperationEvent;
 use crate::stored::ChainContext;
 use chain_cluster::status::Fault;
 use chain_runtime::Note;

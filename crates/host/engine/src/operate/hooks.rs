@@ -14,8 +14,9 @@ use futures::future::{join_all, try_join_all};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::OperationEvent;
 use super::cluster_executor::ClusterExecutor;
+use crate::event::operation::HookCall;
+use crate::event::operation::OperationEvent;
 use crate::grants::Grants;
 use crate::transaction::edit_head;
 use crate::{Event, Progress};
@@ -34,17 +35,6 @@ use chain_render::{Resolved, ResolvedService};
 use chain_runtime::Runtime;
 use chain_runtime::contract::operate::Report;
 use chain_runtime::contract::{Subject, Topology};
-
-/// One call of a hook.
-#[derive(Debug, Clone)]
-pub struct HookCall {
-    /// The name of the operation.
-    pub operation: String,
-    /// The name of the operation's plugin.
-    pub plugin: String,
-    /// The ID of the subject.
-    pub subject: String,
-}
 
 impl HookCall {
     fn new((service, operation, subject): (&ResolvedService, &Operation, &str)) -> Self {
@@ -410,7 +400,7 @@ impl<S: Store> HookRun<'_, S> {
 /// Returns the RBAC permissions on pods that the plugin hooks of these services need during an apply. Hooks forward ports, run commands in
 /// containers, read logs and wait for pods. A stream into a pod starts with an HTTP GET. Depending on the API server, that request needs
 /// `get`, `create` or both.
-pub(crate) fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
+pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     let mut rights = BTreeSet::new();
     // Skip the following plugin hooks, because an apply can succeed without them and so needs no permissions for them. For example, if the
     // nodes cannot be queried, the list of voters is read from the stored state. The result of such a hook can be required only when

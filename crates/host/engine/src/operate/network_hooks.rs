@@ -86,7 +86,7 @@ impl<'a> NetworkHooks<'a> {
     }
 
     /// An executor that reports nothing and cannot change the chain.
-    pub(crate) fn quiet_executor(&self) -> ClusterExecutor<'_, ClusterStore> {
+    pub fn quiet_executor(&self) -> ClusterExecutor<'_, ClusterStore> {
         self.executor(&self.quiet, None)
     }
 
@@ -193,14 +193,14 @@ impl<'a> NetworkHooks<'a> {
     }
 
     /// Like [`Self::quorums`], but also returns the other requirements for committing a transaction, and the voters of other parties.
-    pub(crate) async fn view(&self, ready: &[String]) -> Result<NetworkView, OperateError> {
+    pub async fn view(&self, ready: &[String]) -> Result<NetworkView, OperateError> {
         self.ask_for_view(&json!({"ready": ready}), Vec::new())
             .await
     }
 
     /// Like [`Self::view`], but also returns the block heights and all nodes of other parties. Some plugins need private keys for these
     /// queries. Call this only if [`has_details`](NetworkView::has_details) is true for the view that was built from the stored state.
-    pub(crate) async fn detailed_view(
+    pub async fn detailed_view(
         &self,
         ready: &[String],
         reads_keys: bool,
@@ -247,13 +247,13 @@ impl<'a> NetworkHooks<'a> {
     }
 
     /// Returns the merged results of all `backup` hooks.
-    pub(crate) async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
+    pub async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
         Ok(self.backup_rules_and_risks().await?.0.answer)
     }
 
     /// Like [`Self::backup_rules`], but also returns the plugins' warnings. They describe the risks of copying the nodes' volumes at
     /// different times.
-    pub(crate) async fn backup_rules_and_risks(
+    pub async fn backup_rules_and_risks(
         &self,
     ) -> Result<(backup::Rules, Vec<String>), OperateError> {
         let (chain, scope, args) = (self.chain, self.scope(), json!({}));
@@ -334,7 +334,7 @@ impl fmt::Display for Lag {
 
 /// Compares a node's block heights (`heights`) with the target heights (`wanted`). Returns the first ledger in which the node is behind.
 /// Ignores ledgers that the node does not have.
-pub(crate) fn lag(heights: &Heights, wanted: &Heights) -> Option<Lag> {
+pub fn lag(heights: &Heights, wanted: &Heights) -> Option<Lag> {
     heights.iter().find_map(|(ledger, &height)| {
         let wanted = *wanted.get(ledger).filter(|wanted| height < **wanted)?;
         let ledger = ledger.clone();
@@ -347,7 +347,7 @@ pub(crate) fn lag(heights: &Heights, wanted: &Heights) -> Option<Lag> {
 }
 
 /// Merges `heights` into `greatest`, keeping the greater block height for each ledger.
-pub(crate) fn raise(greatest: &mut Heights, heights: &Heights) {
+pub fn raise(greatest: &mut Heights, heights: &Heights) {
     for (ledger, height) in heights {
         let known = greatest.entry(ledger.clone()).or_default();
         *known = (*known).max(*height);

@@ -11,10 +11,11 @@ use chain_runtime::contract::Severity;
 use serde_json::json;
 use tokio::time::Instant;
 
+use super::OperationError;
 use super::health::fault;
 use super::network_hooks::NetworkHooks;
-use super::{OperationError, OperationEvent};
 use crate::Progress;
+use crate::event::operation::OperationEvent;
 use crate::stored::ChainContext;
 
 /// How long [`wait`] waits for a test transaction to be committed before it sends a new transaction.
@@ -66,11 +67,7 @@ pub async fn run(chain: &ChainContext, timeout: Duration) -> Result<Outcome> {
 
 /// Sends test transactions until an attempt has no errors. If the chain cannot be tested, succeeds and reports any warnings from the
 /// plugins.
-pub(crate) async fn wait(
-    chain: &ChainContext,
-    timeout: Duration,
-    progress: &Progress,
-) -> Result<()> {
+pub async fn wait(chain: &ChainContext, timeout: Duration, progress: &Progress) -> Result<()> {
     if hooks(&chain.services, TEST).next().is_none() || chain.running()?.is_empty() {
         return Ok(());
     }

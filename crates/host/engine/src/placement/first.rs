@@ -15,22 +15,27 @@ use chain_model::state::ObjectId;
 use futures::future::{join_all, try_join_all};
 use serde_json::Value;
 
-use crate::change::ChangeEvent;
+use crate::event::change::ChangeEvent;
 use crate::journal::{add_temporary, delete_temporary, forget_temporary};
 use crate::{Interrupt, Progress};
 
 type Workload<'a> = (&'a ObjectId, &'a Value);
 
 /// Places the volumes of one chain.
-pub(crate) struct FirstPlacement<'a> {
+pub struct FirstPlacement<'a> {
+    /// The clusters of the chain.
     pub clusters: &'a Clusters,
+    /// The state, whose journal lists the temporary pods.
     pub store: &'a ClusterStore,
+    /// The chain's UID.
     pub uid: &'a str,
     /// The image of the placeholder pods, instead of each node's image.
     pub image: Option<&'a str>,
+    /// The timeout of each wait.
     pub timeout: Duration,
     /// The interrupt signal, such as Ctrl-C. An interrupt ends the placement early, without an error.
     pub interrupt: &'a Interrupt,
+    /// Receives the warnings.
     pub progress: &'a Progress,
 }
 
@@ -62,7 +67,7 @@ impl FirstPlacement<'_> {
             }
         }
         match self.place(&strict, true).await {
-            Err(error @ ClusterError::Refused { .. }) => self.warn(&error.to_string()),
+            Err(error @ ClusterError::Refused { .. }) => self.warn(error.to_string()),
             result => result?,
         }
         Ok(())
@@ -70,10 +75,7 @@ impl FirstPlacement<'_> {
 
     /// Binds the volumes of all restored nodes, in different failure domains if possible. If the volumes cannot be spread, only warns,
     /// because the user may be restoring the chain after losing a zone.
-    pub(crate) async fn of_restored_nodes(
-        &self,
-        workloads: &[Workload<'_>],
-    ) -> Result<(), ClusterError> {
+    pub async fn of_restored_nodes(&self, workloads: &[Workload<'_>]) -> Result<(), ClusterError> {
         let mut is_strict = workloads
             .iter()
             .any(|(_, workload)| required_key(workload).is_some());
@@ -88,7 +90,7 @@ impl FirstPlacement<'_> {
         }
         match self.place(workloads, is_strict).await {
             Err(ClusterError::NotReady { what, .. }) if is_strict => {
-                self.warn(&format!("the scheduler found no place for {what}"));
+                self.warn(format!("the scheduler found no place for {what}"));
                 self.place(workloads, false).await
             }
             result => result,

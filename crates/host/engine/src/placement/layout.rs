@@ -10,6 +10,7 @@ use serde_json::Value;
 /// A Kubernetes node.
 #[derive(Clone, Default)]
 pub struct Host {
+    /// The cluster's name in the spec.
     pub cluster: String,
     /// The zone, or empty if it is unknown.
     pub zone: String,
@@ -20,16 +21,20 @@ pub struct Host {
 /// A blockchain node that is working, and the Kubernetes node on which its pod runs.
 #[derive(Clone, Default)]
 pub struct Member {
+    /// The Kubernetes node that runs the pod.
     pub host: String,
     /// The name of the group of pods that the scheduler spreads across failure domains. Empty if an earlier release of this program created
     /// the pod.
     pub group: String,
+    /// Whether the node is a voter.
     pub votes: bool,
+    /// The node's pod.
     pub pod: Value,
     /// The PVCs whose volumes have a node affinity, with that affinity.
     pub volumes: Vec<(String, Value)>,
 }
 
+/// Where the nodes of a chain run.
 #[derive(Clone, Default)]
 pub struct Layout {
     /// The Kubernetes nodes, by name.
@@ -45,7 +50,9 @@ pub struct Layout {
 /// A kind of failure domain.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Level {
+    /// One Kubernetes node.
     Host,
+    /// One zone.
     Zone,
 }
 
@@ -62,6 +69,7 @@ pub enum Freedom {
 }
 
 impl Layout {
+    /// Returns the failure domain of a Kubernetes node.
     pub fn domain<'a>(&'a self, host: &'a str, level: Level) -> &'a str {
         match level {
             Level::Host => host,
@@ -69,6 +77,7 @@ impl Layout {
         }
     }
 
+    /// Returns whether the failure domains at this level are known.
     pub fn is_known(&self, level: Level) -> bool {
         self.members
             .values()
@@ -95,6 +104,7 @@ impl Layout {
         domains.into_iter().filter(is_critical).collect()
     }
 
+    /// Returns which failures the chain survives.
     pub fn tolerance(&self, needs: &Needs) -> Option<FaultTolerance> {
         let is_down = |id: &str| self.down.contains(id);
         let unavailable: Vec<String> = needs
@@ -135,7 +145,7 @@ impl Layout {
 
     /// Picks the next pod to move in order to spread the pods more evenly. Prefers the pod that shares its zone and Kubernetes node with
     /// the most other pods of its group. Returns the member's ID and the target Kubernetes node, or `None` if no move helps.
-    pub(crate) fn next_move(
+    pub fn next_move(
         &self,
         freedom: Freedom,
         except: &BTreeSet<String>,

@@ -1,6 +1,9 @@
 use serde::Deserialize as _;
 use serde_json::json;
 
+use std::collections::BTreeSet;
+
+use super::layout::Freedom;
 use super::*;
 
 /// Builds a layout for a test. `hosts` lists the Kubernetes nodes. The first letter of each name is the zone, so `a1` and `a2` are in zone

@@ -118,14 +118,14 @@ fn rotation(chain: &ChainContext, expiry: &Expiry<'_>) -> Option<Remedy> {
 }
 
 /// Returns the IDs of the nodes and CAs that have an expired certificate.
-pub(crate) fn expired(chain: &ChainContext) -> BTreeSet<String> {
+pub fn expired(chain: &ChainContext) -> BTreeSet<String> {
     let (now, mut all) = (chain_cluster::clock::now(), own_expiries(chain));
     all.retain(|expiry| !expiry.is_valid(now) && is_essential(chain, expiry.subject));
     all.iter().map(|expiry| expiry.subject.to_owned()).collect()
 }
 
 /// Describes the certificates of the nodes and CAs in a backup that have expired, or expire soon.
-pub(crate) fn of_backup(head: &Head, public: &PublicData) -> Vec<String> {
+pub fn of_backup(head: &Head, public: &PublicData) -> Vec<String> {
     let is_essential = |id: &str| {
         let mut subjects = head.subjects.iter().filter(|(_, record)| !record.retired);
         subjects
@@ -138,7 +138,7 @@ pub(crate) fn of_backup(head: &Head, public: &PublicData) -> Vec<String> {
 }
 
 /// Returns errors and warnings about this party's certificates that have expired or will expire soon.
-pub(crate) fn check(chain: &ChainContext) -> Vec<Finding> {
+pub fn check(chain: &ChainContext) -> Vec<Finding> {
     let operations = chain.services.iter();
     let mut operations = operations.flat_map(|service| &service.plugin.descriptor.operations);
     // Find the plugin operation to suggest for renewing certificates. By convention, its name contains `renew`.

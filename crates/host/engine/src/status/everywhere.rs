@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use futures::stream::{self, StreamExt as _};
 
-use super::StatusEvent;
 use super::selection::{SeenChains, Selection, read_status};
 use crate::Progress;
+use crate::event::status::StatusEvent;
 use chain_cluster::{ConnectFlags, Connection, heads};
 use chain_model::state::Head;
 use chain_transaction::holder::expire;

@@ -8,7 +8,7 @@ use chain_model::state::Head;
 use chain_model::state::head::name_of_id;
 use chain_verdict::{Change, Outcome};
 
-use crate::network_graph::id_of;
+use super::id_of;
 use crate::network_view::NetworkView;
 use crate::operate::network_hooks::{Health, NetworkHooks};
 use crate::stored::ChainContext;
@@ -126,11 +126,7 @@ pub(crate) async fn stopped_quorum_faults(
             }
         }
     }
-    if faults.is_empty()
-        || Box::pin(crate::take_over::is_under_way(stored))
-            .await
-            .unwrap_or(false)
-    {
+    if faults.is_empty() || Box::pin(stored.is_taking_over()).await.unwrap_or(false) {
         return Vec::new();
     }
     faults

@@ -9,6 +9,8 @@ use chain_model::finding::Severity;
 use chain_model::state::Head;
 use futures::{StreamExt as _, stream};
 
+use super::ChainStatus;
+use super::CommitState;
 use super::network::stopped_chain;
 use super::survey::Observation;
 use super::{SeenChains, Selection, Survey};
@@ -128,5 +130,40 @@ impl Engine {
             Result::<_>::Ok((chain, hosts?, view?))
         };
         reading.await.inspect_err(|error| tracing::info!(target: chain_process::log_target::STEP, "cannot determine the fault tolerance: {error}")).ok()
+    }
+}
+
+impl Engine {
+    /// Reads the status and the state record of one chain.
+    pub async fn status_of(
+        &self,
+        home: &Connection,
+        chain: &str,
+        progress: &Progress,
+    ) -> Result<(ChainStatus, Head)> {
+        let selection = Selection::named(Some(chain));
+        let mut seen = self.status(home, &selection, progress).await?;
+        let head = seen.heads.pop().map(|(_, head)| head);
+        seen.chains
+            .pop()
+            .zip(head)
+            .ok_or_else(|| selection.no_chain(home, &[]))
+    }
+}
+
+impl Engine {
+    /// Probes a chain before a change, and returns whether it is halted although nodes are ready.
+    pub(crate) async fn is_halted(&self, home: &Connection, chain: &str) -> bool {
+        let probing = async {
+            let quiet = Progress::default();
+            let (status, head) = self.status_of(home, chain, &quiet).await?;
+            if status.ready == 0 {
+                return Ok(false);
+            }
+            let chain = ChainContext::quietly(self, home, head).await?;
+            let (_, survey) = self.probe_and_survey(&chain, &status, &quiet).await?;
+            Result::<_>::Ok(survey.commits.state == CommitState::No)
+        };
+        Box::pin(probing).await.unwrap_or(false)
     }
 }

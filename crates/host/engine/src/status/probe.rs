@@ -14,8 +14,9 @@ use futures::future::{join, join_all};
 use futures::stream::{self, StreamExt as _};
 use serde_json::Value;
 
-use super::{StatusEvent, network};
+use super::network;
 use crate::Progress;
+use crate::event::status::StatusEvent;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use chain_cluster::forward::TlsSettings;
@@ -25,7 +26,7 @@ use chain_operate::operate::{
     OperateError, OperationCall, OperationScope, STATUS, StepExecutor, about, hooks, run_operation,
 };
 use chain_operate::secrets::{Secrets, SecretsUser};
-use chain_render::addons::view::kind_for;
+use chain_operate::view::kind_for;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::{Failure, Http, Report, Response};
 
@@ -89,7 +90,7 @@ impl Drop for ProbeGuard<'_> {
 }
 
 /// Runs the `status` and `health` hooks, and checks the volumes.
-pub(crate) async fn own_nodes(
+pub async fn own_nodes(
     stored: &ChainContext,
     chain: &ChainStatus,
     reads_keys: bool,

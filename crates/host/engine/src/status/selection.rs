@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 use futures::future::join;
 use kube::core::{Selector, SelectorExt as _};
 
-use super::{StatusError, StatusEvent};
+use super::StatusError;
 use crate::Progress;
+use crate::event::status::StatusEvent;
 use crate::stored::home_connection;
 use crate::stored::stored_spec::metadata_of;
 use chain_cluster::ClusterStore;

@@ -11,8 +11,8 @@ use chain_model::state::head::name_of_id;
 use chain_verdict::{Change, Outcome};
 use serde::Serialize;
 
+use super::id_of;
 use super::{Examination, Probe, certificates, network};
-use crate::network_graph::id_of;
 use crate::network_view::{Liveness, NetworkView, OtherParties};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::placement::Layout;
@@ -70,12 +70,14 @@ pub struct Survey {
     /// The name and version of the software that the chain runs, as a plugin name followed by an image tag.
     pub program: Option<String>,
     /// The names of the unready nodes whose problem is already explained by an error or warning.
-    pub(crate) explained: BTreeSet<String>,
+    pub explained: BTreeSet<String>,
 }
 
 /// A view of a chain's network, with a flag that says whether the view comes from querying the nodes.
-pub(crate) struct Observation {
+pub struct Observation {
+    /// The voters and their states.
     pub view: NetworkView,
+    /// Whether the nodes have reported the view.
     pub is_live: bool,
 }
 
@@ -110,7 +112,7 @@ impl Observation {
 
     /// Returns a view of the network at low cost. Queries the nodes if the chain is small. Also queries them if other parties are involved,
     /// because no Kubernetes object shows the state of those parties. In all other cases, uses the stored view.
-    pub(crate) async fn quick(
+    pub async fn quick(
         chain: &ChainContext,
         status: &ChainStatus,
         recorded: NetworkView,
@@ -133,7 +135,7 @@ impl Observation {
 impl Survey {
     /// Builds a chain's health summary from a view of its network. `hosts` contains the Kubernetes nodes. `examined` is the result of a
     /// probe, if one was run.
-    pub(crate) async fn new(
+    pub async fn new(
         chain: &ChainContext,
         status: &ChainStatus,
         Observation { view, is_live }: Observation,
@@ -183,9 +185,7 @@ impl Survey {
         // If the chain seems halted, check whether a takeover from another deployment tool is unfinished. The nodes that have not moved yet
         // look stopped, although they are running. Run this check only when needed, because it costs one request per node.
         if survey.commits.state == CommitState::No
-            && Box::pin(crate::take_over::is_under_way(chain))
-                .await
-                .unwrap_or(false)
+            && Box::pin(chain.is_taking_over()).await.unwrap_or(false)
         {
             survey.commits = Commits {
                 state: CommitState::Unknown,
@@ -283,7 +283,7 @@ impl Survey {
 
     /// Returns the probe's results together with the findings of this health summary. If the quorum is lost, omits the probe's outage
     /// errors, because the lost quorum already explains them.
-    pub(crate) fn complete(&self, examined: &Examination) -> Probe {
+    pub fn complete(&self, examined: &Examination) -> Probe {
         let mut probe = examined.probe.clone();
         if self
             .findings

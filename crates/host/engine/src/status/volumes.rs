@@ -19,7 +19,8 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::Progress;
-use crate::operate::{OperationError, OperationEvent};
+use crate::event::operation::OperationEvent;
+use crate::operate::OperationError;
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
 
@@ -37,6 +38,7 @@ pub struct Report {
     pub full: BTreeSet<String>,
     /// The last error in the log of each node that has crashed, by node name.
     pub last_errors: BTreeMap<String, String>,
+    /// The problems of the volumes.
     pub findings: Vec<Finding>,
 }
 
@@ -161,7 +163,7 @@ fn growth_hint(
 }
 
 /// Returns a single warning that lists all PVCs with a pending expansion. The capacity of such a PVC is less than its requested size.
-pub(crate) fn pending_expansion(chain: &ChainContext, nodes: &[LiveNode<'_>]) -> Option<Finding> {
+pub fn pending_expansion(chain: &ChainContext, nodes: &[LiveNode<'_>]) -> Option<Finding> {
     let claims: Vec<&Value> = nodes
         .iter()
         .flat_map(|node| &node.claims)

@@ -128,7 +128,7 @@ impl<'a> AddressFinder<'a> {
 
     /// Returns a copy of the chain's subjects, such as its nodes. In the copy, each of this party's endpoints has the address that clients
     /// outside the cluster must use.
-    pub(crate) fn subjects_for_clients(&self) -> Vec<Subject> {
+    pub fn subjects_for_clients(&self) -> Vec<Subject> {
         let mut subjects = self.subjects.to_vec();
         for subject in subjects.iter_mut().filter(|subject| !subject.foreign) {
             let found: Vec<Option<String>> = subject

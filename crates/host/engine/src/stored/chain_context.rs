@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 
 use super::home_connection::{self, HomeConnection};
-use super::{StoredError, StoredEvent, given_by_path, node_files, stored_spec};
+use super::{StoredError, given_by_path, stored_spec};
 use crate::acceptance::{Builds, Declined};
+use crate::event::stored::StoredEvent;
 use crate::{Engine, Progress};
 use anyhow::Result;
 use chain_cluster::status::ChainStatus;
@@ -17,6 +18,7 @@ use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_model::state::marks::OldDefaultsAnswer;
 use chain_model::state::{Head, ObjectMetadata, PublicData, Revision, Store as _};
 use chain_render::expand::{expand, topology};
+use chain_render::migrate::node_files;
 use chain_render::profile::access::{Access, OpenValue};
 use chain_render::resolve::outside::check_record;
 use chain_render::stopped::stopped;
@@ -51,10 +53,16 @@ pub struct ChainContext {
 }
 
 impl ChainContext {
+    /// Returns whether some nodes still run in the workloads of the tool from which the chain takes them over.
+    pub async fn is_taking_over(&self) -> Result<bool> {
+        Ok(!self.stopped()?.is_empty()
+            && crate::workloads::has_running_predecessor(&self.clusters, self.nodes()).await?)
+    }
+
     /// Returns the IDs of the nodes whose pods are ready and not about to stop.
-    pub(crate) async fn ready_nodes(&self) -> Result<BTreeSet<String>> {
+    pub async fn ready_nodes(&self) -> Result<BTreeSet<String>> {
         let nodes: Vec<Subject> = self.nodes().cloned().collect();
-        Ok(crate::change::ready_nodes(&self.clusters, &self.head.chain, &nodes).await?)
+        Ok(crate::workloads::ready_nodes(&self.clusters, &self.head.chain, &nodes).await?)
     }
 
     /// Reads the chain called `name`. If `name` is `None`, reads the only chain in the namespace. If the chain's state is in another
@@ -157,7 +165,7 @@ impl ChainContext {
     }
 
     /// Like [`Self::of`], but never prompts the user and reports no warnings. Also does not change which plugin builds the engine uses.
-    pub(crate) async fn quietly(engine: &Engine, home: &Connection, head: Head) -> Result<Self> {
+    pub async fn quietly(engine: &Engine, home: &Connection, head: Head) -> Result<Self> {
         let (mut catalog, quiet) = (engine.catalog.clone(), Progress::default());
         let clusters = connect_clusters(engine, home, &head).await?;
         Box::pin(Self::load(
@@ -218,7 +226,7 @@ impl ChainContext {
         for (plugin, note) in &node_files::omit_paths(&mut file.spec, &revision, catalog) {
             progress.emit(crate::Event::PluginNote {
                 plugin,
-                note: note.clone().into(),
+                note: note.clone(),
             });
         }
         let loaded = LoadedSpec {
@@ -295,7 +303,7 @@ impl ChainContext {
 
     /// Returns the chain file of the latest stored revision. That revision can be newer than `self.revision`, if the running command has
     /// changed the chain since loading it.
-    pub(crate) async fn latest_file(&self) -> Result<ChainFile> {
+    pub async fn latest_file(&self) -> Result<ChainFile> {
         let latest = self.store.load_head().await?.map(|stored| stored.head);
         let Some(head) = latest.filter(|head| head.revision != self.head.revision) else {
             return self.file().await;
@@ -311,7 +319,7 @@ impl ChainContext {
     }
 
     /// Returns the open values that equal an old default, unless the user has closed the chain, or has created it with these values.
-    pub(crate) fn old_defaults(&self) -> Result<Vec<OpenValue>> {
+    pub fn old_defaults(&self) -> Result<Vec<OpenValue>> {
         let answer = self.head.old_defaults_answer(self.revision.number);
         if answer.is_some_and(|answer| answer != OldDefaultsAnswer::Keep) {
             return Ok(Vec::new());
@@ -430,7 +438,9 @@ fn check_builds(
             head.chain
         );
         let warning = chain_model::finding::Code::Drift.warning(message);
-        progress.emit(crate::change::ChangeEvent::PreflightWarning(&warning));
+        progress.emit(crate::event::change::ChangeEvent::PreflightWarning(
+            &warning,
+        ));
     }
     Ok(())
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::StoredEvent;
 use crate::Progress;
+use crate::event::stored::StoredEvent;
 use chain_render::Resolved;
 use chain_render::resolve::outside;
 use chain_runtime::Plugin;

@@ -1,7 +1,8 @@
 //! Finds the primary namespace of a chain, which holds its state. Every other namespace of the chain has a reference to it.
 
-use super::{StoredError, StoredEvent};
+use super::StoredError;
 use crate::Progress;
+use crate::event::stored::StoredEvent;
 use anyhow::Result;
 use chain_cluster::{ClusterStore, Connection, Records, home_of, records};
 use chain_diagnostic::suggestion::Scope;
@@ -84,7 +85,7 @@ pub fn note_home(home_reference: &HomeReference, progress: &Progress) {
 /// returns the same connection and `None`.
 ///
 /// Fails if the primary namespace is in another cluster or is unreadable.
-pub(crate) async fn follow_reference(
+pub async fn follow_reference(
     connection: Connection,
     name: &str,
     progress: &Progress,

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{ChainContext, StoredError, StoredEvent};
+use super::{ChainContext, StoredError};
 use crate::Progress;
-use crate::guard::Step;
+use crate::consent::Step;
+use crate::event::stored::MissingKeys;
+use crate::event::stored::StoredEvent;
 use anyhow::Result;
 use chain_cluster::labels::{NODE, label, meta};
 use chain_cluster::vaults::{KnownSecrets, LostVault, restore_hint};
@@ -14,13 +16,6 @@ use chain_model::state::Head;
 use chain_render::chain_update::Prepared;
 use chain_render::manifest::Finished;
 use serde_json::Value;
-
-/// The key Secrets that a chain has lost.
-#[derive(Debug)]
-pub struct MissingKeys {
-    chain: String,
-    lost: Vec<LostVault>,
-}
 
 impl MissingKeys {
     /// Explains how to restore the Secrets from a backup.
@@ -90,14 +85,14 @@ pub(crate) fn are_needed(
 }
 
 /// Returns the key Secrets that are missing now.
-pub(crate) async fn lost(chain: &ChainContext) -> Result<Vec<LostVault>> {
+pub async fn lost(chain: &ChainContext) -> Result<Vec<LostVault>> {
     let secrets = KnownSecrets::list(&chain.clusters, &chain.head).await?;
     Ok(secrets.lost(&chain.head))
 }
 
 /// Finds the running pods that still have the files of a lost Secret mounted. Returns a connection to the Secret's namespace, and these
 /// pods.
-pub(crate) async fn holders(
+pub async fn holders(
     clusters: &Clusters,
     head: &Head,
     lost: &LostVault,
@@ -117,7 +112,7 @@ pub(crate) async fn holders(
 /// pods that mount it. If the change stops all of these pods, returns a step for the data-loss guard to approve.
 ///
 /// The callback `stops` receives a pod's label `chain.dev/node`, and returns whether the change stops that pod.
-pub(crate) async fn last_copies(
+pub async fn last_copies(
     (clusters, head): (&Clusters, &Head),
     lost: &[LostVault],
     stops: impl Fn(&str) -> bool,

@@ -14,14 +14,15 @@ use futures::future::try_join_all;
 use serde_json::Value;
 
 use super::chain_context::ChainContext;
-use crate::backup::volumes::object_id;
-use crate::operate::OperationError;
+use crate::workloads::object_id;
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
 /// A node that has a pod.
 pub struct LiveNode<'a> {
+    /// The node.
     pub subject: &'a Subject,
+    /// The connection to the node's cluster.
     pub connection: &'a Connection,
     /// The newest pod.
     pub pod: Value,
@@ -30,6 +31,7 @@ pub struct LiveNode<'a> {
 }
 
 impl LiveNode<'_> {
+    /// Returns whether the node's pod is ready.
     pub fn is_ready(&self) -> bool {
         is_ready(&self.pod)
     }
@@ -101,22 +103,4 @@ pub async fn outages<'a>(
         .zip(outages)
         .filter_map(|(node, mut outages)| Some((node, outages.pop()?)))
         .collect())
-}
-
-/// Fails if any pod is affected by a failed Kubernetes node, which means that `outages` is not empty. The error suggests a fix. Without
-/// this check, a command would wait for pods that can neither stop nor start.
-pub(crate) fn refuse_outages(
-    chain: &str,
-    home: &str,
-    outages: &[&Outage],
-) -> Result<(), OperationError> {
-    let problems = outage::findings(outages, chain, home);
-    if problems.is_empty() {
-        Ok(())
-    } else {
-        Err(OperationError::Unhealthy {
-            chain: chain.to_owned(),
-            problems,
-        })
-    }
 }

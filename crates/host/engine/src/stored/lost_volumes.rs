@@ -18,14 +18,14 @@ const CLAIM: &str = "PersistentVolumeClaim";
 pub type LostVolumes = BTreeMap<String, BTreeSet<String>>;
 
 /// Whether nodes of this kind need `repair` after they lose a volume.
-pub(crate) fn needs_repair(services: &[ResolvedService], kind: &str) -> bool {
+pub fn needs_repair(services: &[ResolvedService], kind: &str) -> bool {
     hooks(services, REPAIR).any(|(_, operation)| {
         about(operation) == kind && operation.args.pointer("/properties/lostVolumes").is_some()
     })
 }
 
 /// Returns the PVCs among `applied`, each with its node and the name of its volume.
-pub(crate) fn claims_of_nodes<'a, 's>(
+pub fn claims_of_nodes<'a, 's>(
     subjects: &'s [Subject],
     applied: impl Iterator<Item = &'a ObjectId>,
 ) -> Vec<(&'a ObjectId, &'s Subject, &'a str)> {

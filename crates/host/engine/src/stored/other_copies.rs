@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{StoredError, StoredEvent};
+use super::StoredError;
 use crate::Progress;
-use crate::backup::Origin;
+use crate::event::stored::StoredEvent;
+use crate::origin::Origin;
 use anyhow::Result;
 use chain_cluster::live::is_of_chain;
 use chain_cluster::lost_record::objects_in;
@@ -200,7 +201,7 @@ impl<'a> CopySearch<'a> {
 
     /// Updates the chain's list of the places where its backups were restored. Removes each place in which the restored copy can no longer
     /// be found.
-    pub(crate) async fn forget_missing(
+    pub async fn forget_missing(
         &self,
         head: &Head,
         store: &ClusterStore,

@@ -34,7 +34,7 @@ pub async fn metadata_of(
 }
 
 /// Returns the chain file of a chain that is stored in a folder. Fails if this version of the program cannot parse the stored spec.
-pub(crate) fn file_in_folder(chain: &str, revision: &Revision) -> Result<ChainFile> {
+pub fn file_in_folder(chain: &str, revision: &Revision) -> Result<ChainFile> {
     let metadata = revision.metadata.clone().unwrap_or_default();
     with_metadata(chain, revision, metadata)
 }

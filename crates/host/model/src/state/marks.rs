@@ -11,9 +11,6 @@ use super::head::Head;
 use super::store::KEPT_REVISIONS;
 use chain_diagnostic::suggest;
 
-/// The name of a state entry that version 0.1.0 sets on a subject when it stops the subject in the spec for a backup. Later versions record
-/// this in the journal instead.
-const BACKUP: &str = "chain.dev/backup";
 /// The name of the state entry that holds a backup's ID while that backup is being restored.
 const RESTORE: &str = "chain.dev/restore";
 /// The name of the state entry that holds a backup's ID while `restore` starts the nodes in stages.
@@ -36,9 +33,6 @@ const LOST_KEYS: &str = "chain.dev/lost-keys";
 const OUTDATED_SPEC: &str = "chain.dev/outdated-spec";
 /// The name of the state entry that holds the user of each connection Secret.
 const CONNECT_USERS: &str = "chain.dev/connect-users";
-/// The name of the state entry in which version 0.1.0 stores the pod name of its latest scheduled job. The lock alone does not show that
-/// such a job is running, because that version releases the lock while it copies a node's data.
-const SCHEDULED_POD: &str = "chain.dev/scheduled-pod";
 /// The name of the state entry that holds an [`OldDefaultsAnswer`], and the revision that carried it out.
 const OLD_DEFAULTS: &str = "chain.dev/old-defaults";
 /// The subject ID of the chain itself.
@@ -79,18 +73,6 @@ impl Head {
         self.set_mark(CHAIN, OLD_DEFAULTS, Some(json!((answer, revision))));
     }
 
-    /// Returns the IDs of the subjects that a backup has stopped and not yet restarted.
-    pub fn stopped_for_backup(&self) -> Vec<String> {
-        let marked = self.subjects.iter();
-        let marked = marked.filter(|(_, subject)| subject.state.contains_key(BACKUP));
-        marked.map(|(id, _)| id.clone()).collect()
-    }
-
-    /// Records that a backup is stopping a subject, or has restarted it.
-    pub fn mark_for_backup(&mut self, subject: &str, is_stopped: bool) {
-        self.set_mark(subject, BACKUP, is_stopped.then_some(Value::Bool(true)));
-    }
-
     /// Returns the ID of the backup that is being restored. No node may start until all data is restored.
     pub fn restored_backup(&self) -> Option<&str> {
         self.mark(CHAIN, RESTORE)?.as_str()
@@ -119,11 +101,6 @@ impl Head {
     /// Stores the quorums that the nodes report, for inclusion in a backup. `None` removes them.
     pub fn set_quorums_at_backup(&mut self, quorums: Option<Value>) {
         self.set_mark(CHAIN, QUORUMS, quorums);
-    }
-
-    /// Returns the pod name of the latest scheduled job. Other jobs wait while that pod is running.
-    pub fn scheduled_pod(&self) -> Option<&str> {
-        self.mark(CHAIN, SCHEDULED_POD)?.as_str()
     }
 
     /// Returns the locations of other copies of this chain, which were created by restoring backups.
@@ -260,7 +237,7 @@ impl Head {
         self.parsed_mark(CHAIN, FAILURES).unwrap_or_default()
     }
 
-    fn mark(&self, subject: &str, key: &str) -> Option<&Value> {
+    pub(crate) fn mark(&self, subject: &str, key: &str) -> Option<&Value> {
         self.subjects.get(subject)?.state.get(key)
     }
 

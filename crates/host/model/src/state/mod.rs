@@ -7,12 +7,12 @@
 
 pub mod activity;
 pub mod bundle;
-pub mod directory;
 pub mod external_keys;
 pub mod head;
 pub mod home_reference;
 pub mod journal;
 pub mod labels;
+mod legacy;
 pub mod lock;
 pub mod marks;
 pub mod memory;

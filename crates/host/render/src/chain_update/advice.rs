@@ -1,19 +1,30 @@
 //! Reads the hints and warnings that a plugin's schema declares for changing an option of an existing chain.
 
-use chain_diagnostic::Suggestion;
-use chain_model::object::{get, list, text};
+use chain_diagnostic::{Suggestion, Text, text};
+use chain_model::object::{get, list};
 use chain_model::state::Revision;
 use chain_runtime::Note;
 use serde_json::Value;
 
-use super::recorded_entry;
 use crate::options::{LIST_FILE, properties};
 use crate::resolve::{Resolved, ResolvedService};
+use crate::settings::recorded_entry;
 
 /// Returns the advice to show when a user changes this option. The text comes from `x-chain-change-hint` in the option's schema. Any
 /// words after `run: ` are formatted as a command that the user can paste.
-pub(super) fn hint(chain: &str, name: &str, schema: &Value, value: &Value) -> Option<String> {
-    let hint = schema.get("x-chain-change-hint")?.as_str()?;
+pub(super) fn hint(
+    chain: &str,
+    service: &ResolvedService,
+    name: &str,
+    value: &Value,
+) -> Option<Text> {
+    let hint = service
+        .plugin
+        .keywords()
+        .options
+        .get(name)?
+        .change_hint
+        .as_ref()?;
     let value = value
         .as_str()
         .map_or_else(|| value.to_string(), str::to_owned);
@@ -22,14 +33,14 @@ pub(super) fn hint(chain: &str, name: &str, schema: &Value, value: &Value) -> Op
             .replace("{option}", name)
             .replace("{value}", &value)
     };
-    Some(match hint.split_once("run: ") {
-        Some((text, words)) => format!(
+    Some(hint.text(|hint| match hint.split_once("run: ") {
+        Some((text, words)) => text!(
             "{}run: {}",
             fill(text),
             Suggestion::chain(words.split(' ').map(fill))
         ),
-        None => fill(hint),
-    })
+        None => fill(hint).into(),
+    }))
 }
 
 /// Warns about option changes that may surprise the user. One case is an option with a limited effect, which its schema describes in
@@ -44,7 +55,8 @@ pub(super) fn limited_effects(resolved: &Resolved, last: Option<&Revision>) -> V
     for (service, recorded) in services.chain([(&resolved.stack, &last.spec)]) {
         let changed =
             properties(&service.plugin.descriptor.options).filter_map(|(name, schema)| {
-                let scope = schema.get("x-chain-applies-to")?.as_str()?;
+                let keywords = service.plugin.keywords().options.get(name)?;
+                let scope = keywords.applies_to.as_ref()?;
                 let old = recorded
                     .get("options")
                     .and_then(|options| options.get(name));
@@ -53,7 +65,7 @@ pub(super) fn limited_effects(resolved: &Resolved, last: Option<&Revision>) -> V
                 let is_changed = old != new
                     && (old.is_some()
                         || service.options.given.contains(name) && new != schema.get("default"));
-                let switch = text(schema, &["x-chain-enabled-by"]);
+                let switch = keywords.enabled_by.as_deref().unwrap_or_default();
                 let is_enabled = service.options.public.get(switch)
                     != get(
                         &service.plugin.descriptor.options,
@@ -64,7 +76,7 @@ pub(super) fn limited_effects(resolved: &Resolved, last: Option<&Revision>) -> V
                         "limited-effect",
                         format!("option `{name}` applies only to {scope}"),
                     )
-                    .hint(new.and_then(|value| hint(&resolved.chain, name, schema, value)))
+                    .hint(new.and_then(|value| hint(&resolved.chain, service, name, value)))
                 })
             });
         let changed = changed.chain(lost_entries(service, recorded));

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::checks::recorded_entry;
-use super::replacement::replaced_plugin;
 use crate::resolve::Resolved;
+use crate::settings::recorded_entry;
+use crate::settings::replaced_plugin;
 use chain_model::state::{Head, Revision, Store, StoreError};
 
 /// Finds the services whose options change, including the stack. Returns their previous options, by service key. Omits new services and

@@ -2,13 +2,21 @@
 //! and secrets in public objects.
 
 use chain_diagnostic::{Diagnostic, diagnostic, text};
+use chain_model::object::objects_with;
+use chain_plugin_sdk::container::INVALID_SETTING;
+use chain_runtime::contract::Severity;
+use chain_runtime::{Note, PluginError};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 use super::differs::{check_stack, differs_from, is_upgrade};
 use super::{ChainUpdateError, Verb};
+use crate::arguments;
 use crate::manifest::leak;
 use crate::resolve::Resolved;
+use crate::resolve::ResolvedService;
 use crate::run::Outcome;
+use crate::settings::recorded_entry;
 use chain_model::spec::Stopped;
 use chain_model::state::{Head, Phase, Revision};
 use chain_runtime::flags::kebab;
@@ -62,7 +70,7 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
         let Some(recorded) = recorded else { continue };
         let old = recorded.get("options");
         for (name, property) in crate::options::properties(&service.plugin.descriptor.options) {
-            if !crate::options::is_fixed(property) || crate::options::is_secret(property) {
+            if !crate::options::is_fixed(property) || chain_runtime::keywords::is_secret(property) {
                 continue;
             }
             let (was, is) = (
@@ -76,7 +84,7 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
             if was.is_none()
                 && !service.options.given.contains(name)
                 && (crate::settings::is_upgraded(last, service)
-                    || super::replacement::replaced_plugin(last, service).is_some())
+                    || crate::settings::replaced_plugin(last, service).is_some())
             {
                 continue;
             }
@@ -102,7 +110,7 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
                     ];
                 }
                 if let Some(remedy) =
-                    is.and_then(|value| super::advice::hint(&resolved.chain, name, property, value))
+                    is.and_then(|value| super::advice::hint(&resolved.chain, service, name, value))
                 {
                     error.hints = vec![text!("keep the initial value; {remedy}")];
                 }
@@ -111,31 +119,6 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
         }
     }
     Ok(())
-}
-
-/// Returns the settings that the given revision (`last`) stored for `service`, such as its plugin name and options.
-pub(crate) fn recorded_entry<'a>(
-    last: &'a Revision,
-    service: &crate::ResolvedService,
-) -> Option<&'a Value> {
-    let (role, instance) = (&service.role, &service.instance);
-    let all = if service.is_addon() {
-        chain_model::spec::shared_keys::host_value(&last.spec, "addons")
-            .filter(|entries| entries.is_array())
-    } else {
-        last.spec.get("services").and_then(|all| all.get(role))
-    };
-    all.and_then(|stored| recorded_instance(stored, role, instance))
-}
-
-/// Finds the settings of one service instance. `stored` holds the settings of the whole role: either a list of instances or a single
-/// instance.
-fn recorded_instance<'a>(stored: &'a Value, role: &str, instance: &str) -> Option<&'a Value> {
-    let Some(all) = stored.as_array() else {
-        return Some(stored);
-    };
-    let name = |one: &'a Value| one.get("name").and_then(Value::as_str);
-    all.iter().find(|one| name(one).unwrap_or(role) == instance)
 }
 
 /// Builds the error for a change to an immutable option. The error shows the original value, the requested value, and the flag that
@@ -214,6 +197,50 @@ pub(super) fn new_secrets(outcome: &Outcome) -> leak::Scanner<'_> {
             })
     });
     leak::Scanner::new(secrets)
+}
+
+/// Collects the main container's settings for a service from a spec: images, resources, variables and extra arguments. Includes both
+/// chain-wide settings and the settings of individual nodes.
+pub(crate) fn settings(spec: &Value, service: &ResolvedService) -> BTreeSet<String> {
+    let lists = arguments::list_options(service).map(|option| format!("/options/{option}"));
+    let fixed = ["/image", "/resources", "/env"].map(str::to_owned);
+    let pointers: Vec<String> = lists.chain(fixed).collect();
+    let entries = objects_with(spec, &service.role).into_iter();
+    let entries = entries.filter_map(|owner| owner.get(&service.role));
+    let values = entries.flat_map(|entry| {
+        let pointers = pointers.iter();
+        pointers.filter_map(|pointer| Some(format!("{pointer}={}", entry.pointer(pointer)?)))
+    });
+    values.collect()
+}
+
+/// Fails if a plugin has reported invalid settings, and lists them all in one error. Does not fail if the stored spec (`stored`) already
+/// has all of these settings.
+pub(crate) fn refuse_invalid(
+    outcome: &Outcome,
+    spec: &Value,
+    stored: Option<&Value>,
+) -> Result<(), PluginError> {
+    for service in &outcome.services {
+        let (plugin, mut seen) = (service.plugin.name(), BTreeSet::new());
+        let notes = outcome.notes.iter().filter(|(source, note)| {
+            source == plugin && note.code == INVALID_SETTING && seen.insert(&note.message)
+        });
+        let errors = notes.map(|(_, note)| Note {
+            severity: Severity::Error,
+            ..note.clone()
+        });
+        let diagnostics: Vec<Note> = errors.collect();
+        let is_stored = |stored| settings(spec, service).is_subset(&settings(stored, service));
+        if !diagnostics.is_empty() && !stored.is_some_and(is_stored) {
+            return Err(PluginError::Diagnosed {
+                plugin: plugin.to_owned(),
+                about: INVALID_SETTING.to_owned(),
+                diagnostics,
+            });
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -7,8 +7,8 @@ use chain_model::spec::names::invalid_quantity;
 use chain_model::state::Revision;
 use chain_runtime::PluginError;
 
-use super::volume_sizes::is_too_small;
 use crate::options;
+use crate::resolve::values::is_too_small;
 use crate::resolve::{Resolved, ResolvedService};
 
 /// Refuses a default value that the user would not be allowed to set. Plugin builds that the chain already uses are exempt.

@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use super::checks::recorded_entry;
-use super::replacement::replaced_plugin;
 use crate::exclusive::place_of;
 use crate::options::{PREVIOUS_DEFAULT, properties};
 use crate::resolve::Resolved;
+use crate::settings::recorded_entry;
+use crate::settings::replaced_plugin;
 use chain_model::state::Revision;
 
 /// Keeps an existing chain on the old default of an option, after a plugin update has changed that default. Applies only to options

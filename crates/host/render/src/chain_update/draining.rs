@@ -7,14 +7,13 @@
 
 use serde_json::Value;
 
-use crate::expand::expand;
-use crate::operate::{hooks, serves};
+use crate::expand::DIGEST;
+use crate::expand::extra_to_record;
 use crate::resolve::{Resolved, ResolvedService};
-use chain_model::state::{Head, Revision, SubjectRecord};
-use chain_runtime::Runtime;
+use chain_model::state::{Head, SubjectRecord};
+use chain_operate::operate::{hooks, serves};
 use chain_runtime::contract::Subject;
 
-const DIGEST: &str = "digest";
 const AFTER_READY: &str = "after-ready";
 
 fn has_flag(object: &Value, name: &str) -> bool {
@@ -48,16 +47,6 @@ pub(super) fn forget_drained(head: &mut Head) {
     records.filter(|record| is_drained(record)).for_each(forget);
 }
 
-/// Returns the subject's plugin-defined data (`extra`) if it has a `digest` field. Only such data is saved in the chain's state.
-fn extra_to_record(subject: &Subject) -> Option<Value> {
-    // Check the text before parsing it. Most subjects have no digest, and large chains have thousands of subjects.
-    if subject.foreign || !subject.extra.contains(DIGEST) {
-        return None;
-    }
-    let extra: Value = serde_json::from_str(&subject.extra).ok()?;
-    extra.get(DIGEST).is_some().then_some(extra)
-}
-
 /// Saves each subject's plugin-defined data (`extra`) in the chain's state, if the data has a `digest` field. If the digest has
 /// changed, also schedules the `after-ready` hook for that subject.
 pub(super) fn record_extras(head: &mut Head, subjects: &[Subject], resolved: &Resolved) {
@@ -81,42 +70,4 @@ pub(super) fn record_extras(head: &mut Head, subjects: &[Subject], resolved: &Re
     records
         .filter(|record| record.retired && is_draining(record))
         .for_each(forget);
-}
-
-/// Recomputes each subject's plugin-defined data (`extra`), which older versions of this program did not store. To do so, calls the
-/// stack's `expand` with the lists from the last revision's spec.
-///
-/// The data is needed when the user changes such a list. Without the data, the stack would update a changed subject in place, instead
-/// of starting a replacement beside it.
-pub(super) fn recover_extras(
-    head: &mut Head,
-    last: &Revision,
-    resolved: &Resolved,
-    foreign: Vec<Subject>,
-    runtime: &Runtime,
-) {
-    if head.subjects.values().any(|record| record.extra.is_some()) {
-        return;
-    }
-    let mut kinds = resolved.spec.kinds.clone();
-    for kind in &resolved.stack.plugin.descriptor.kinds {
-        match last.spec.get(&kind.key) {
-            Some(entries) if kinds.contains_key(&kind.key) => {
-                kinds.insert(kind.key.clone(), entries.clone());
-            }
-            _ => {}
-        }
-    }
-    if kinds == resolved.spec.kinds {
-        return;
-    }
-    let mut earlier = resolved.clone();
-    earlier.spec.kinds = kinds;
-    // Ignore errors, because the old spec entries may be invalid with the new services. None of the old subjects is then kept running.
-    let subjects = expand(&earlier, Some(head), foreign, head.born_ms, runtime).unwrap_or_default();
-    for subject in &subjects {
-        if let Some(record) = head.subjects.get_mut(&subject.id) {
-            record.extra = extra_to_record(subject);
-        }
-    }
 }

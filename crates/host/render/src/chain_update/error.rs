@@ -29,7 +29,7 @@ pub enum ChainUpdateError {
     Party(#[from] PartyError),
     /// A Secret with connection settings cannot be rendered.
     #[error(transparent)]
-    ConnectSecret(#[from] crate::connect::secret::SecretError),
+    ConnectSecret(#[from] crate::connect_secrets::SecretError),
     /// Another command is changing the chain.
     #[error(transparent)]
     Lock(#[from] LockError),
@@ -79,7 +79,7 @@ pub enum ChainUpdateError {
     /// The spec makes a change that is not allowed. Either it changes an immutable option, or it adds an invalid value that is
     /// tolerated only in chains that already have it.
     #[error(transparent)]
-    Fixed(Diagnostic),
+    Fixed(#[from] Diagnostic),
     /// A node has the same address as another party's node.
     #[error("the address {address} of {node} is already used by {other} of another party")]
     #[hint("set `host` to an address that reaches your node")]

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::RunSettings;
-use crate::operate::{hooks, serves};
 use crate::resolve::{Resolved, ResolvedService};
 use chain_model::state::PublicData;
 use chain_model::state::{ClusterRecord, Head, Phase, SubjectRecord, head};
+use chain_operate::operate::{hooks, serves};
 use chain_runtime::contract::Subject;
 
 pub(super) fn new_head(resolved: &Resolved, settings: &RunSettings<'_>) -> Head {

@@ -7,13 +7,13 @@ use chain_diagnostic::diagnostic;
 use futures::stream::{self, StreamExt as _};
 
 use super::{ChainUpdateError, MAX_CONCURRENT};
+use crate::manifest::names::vault_name;
 use crate::resolve::Resolved;
 use crate::run::Renewal;
-use crate::secrets::Secrets;
-use crate::shape::vault_name;
 use chain_model::state::{
     Head, Inventory, PublicData, Revision, Store, StoreError, SubjectRecord, Vault,
 };
+use chain_operate::secrets::Secrets;
 use chain_runtime::contract::Subject;
 
 /// Loads the last revision and its public data. Both are empty if the chain has no revision yet.

@@ -11,8 +11,8 @@ use futures::stream::{self, StreamExt as _};
 use super::{ChainUpdateError, MAX_CONCURRENT};
 use crate::resolve::{Resolved, split_key};
 use crate::run::{Known, Outcome, PipelineError};
-use crate::secrets::Secrets;
 use chain_model::state::Store;
+use chain_operate::secrets::Secrets;
 
 /// Runs the plugins (`run`), and loads secrets on demand. If a third-party plugin tries to read a secret that is not loaded, loads that
 /// plugin's secrets and calls `run` again. It loads them for all subjects at once, because a run stops at its first error and does not

@@ -15,14 +15,15 @@ use chain_runtime::recorded::was_built_in;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{ChainUpdateError, recorded_entry};
+use super::ChainUpdateError;
 use crate::node_history::NodeSpecs;
+use crate::resolve::service::place;
 use crate::resolve::{Resolved, ResolvedService};
 use crate::run::{Outcome, node_of};
-use crate::run_state::kept_spec;
-use crate::settings::place;
+use crate::settings::is_named;
+use crate::settings::{FORMAT, replaced_plugin};
+use chain_operate::run_state::kept_spec;
 
-const FORMAT: &str = "x-chain-data-format";
 const STACK_FORMATS: &str = "x-chain-data-formats";
 
 /// A service whose plugin is being replaced, on all nodes or on some nodes.
@@ -34,31 +35,6 @@ pub(super) struct Replacement<'a> {
     has_third_party: bool,
     /// Whether the user, or an operation of the stack, has converted the data.
     is_accepted: bool,
-}
-
-/// Returns the on-disk data format that each plugin declares. Each format is returned as a `Setting`, so that the revision can store
-/// it.
-pub(crate) fn declared_formats(resolved: &Resolved) -> impl Iterator<Item = (String, Setting)> {
-    let services = resolved.all().chain(resolved.overrides.values());
-    services.filter_map(|service| {
-        let format = service.plugin.descriptor.options.get(FORMAT)?;
-        let place = place(&service.key(), service.plugin.name(), FORMAT);
-        Some((place, Setting::Default(format.clone())))
-    })
-}
-
-/// If the user has switched `service` to another plugin, returns the name of the previous plugin.
-pub(crate) fn replaced_plugin<'a>(
-    last: &'a Revision,
-    service: &ResolvedService,
-) -> Option<&'a str> {
-    let old = recorded_entry(last, service)?.get("plugin")?.as_str()?;
-    (!is_named(service, old)).then_some(old)
-}
-
-fn is_named(service: &ResolvedService, name: &str) -> bool {
-    let plugin = &service.plugin.descriptor;
-    plugin.name == name || plugin.aliases.iter().any(|alias| alias == name)
 }
 
 /// Returns (old index, new index) in `spec.nodes` for each node that stays in the chain.

@@ -18,7 +18,7 @@ pub(super) fn add_checks(
     last: Option<&Revision>,
 ) {
     for (id, settings) in &layout.settings {
-        let is_shared = !crate::node_claims::is_used(layout, &settings.storage);
+        let is_shared = !crate::manifest::volumes::is_used(layout, &settings.storage);
         let Some(claim) = settings.storage.claim.as_ref().filter(|_| is_shared) else {
             continue;
         };
@@ -35,7 +35,7 @@ pub(super) fn add_checks(
 }
 
 fn mentions(spec: &serde_json::Value, claim: &str) -> bool {
-    let holders = crate::arguments::objects_with(spec, "claim");
+    let holders = chain_model::object::objects_with(spec, "claim");
     holders
         .iter()
         .any(|holder| holder.get("claim").is_some_and(|name| name == claim))

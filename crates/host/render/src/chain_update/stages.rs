@@ -15,26 +15,26 @@ use serde_json::Value;
 use super::checks::{check_fixed, check_verb, new_secrets};
 use super::head::{self, creation_time, record_clusters, update_subjects};
 use super::known::{self, ancestor_secrets, find_vaults};
+use super::party_update::{Update, check_conflicts};
+use super::rendered_files::rendered_files;
 use super::replacement::{self, Replacement};
 use super::{
     ChainUpdateError, RunSettings, Verb, advice, default_limits, defaults, differs, draining,
     entries, hosts, own_secrets, returning, selectors, shared_claims, volume_sizes,
 };
 use crate::budget::Budget;
-use crate::connect::secret as connect_secret;
-use crate::connect::secret_users::SecretUsers;
+use crate::connect_secrets as connect_secret;
+use crate::connect_secrets::users::SecretUsers;
 use crate::exclusive::node_port_claims;
 use crate::expand::expand;
 use crate::manifest::{self, Finished};
-use crate::output_dir::rendered_files;
-use crate::parties::update::{Update, check_conflicts};
 use crate::parties::{self, PartyChange, join, leave};
 use crate::quorum::{self, NodeChanges};
 use crate::resolve::Resolved;
 use crate::resolve::outside::check_record;
 use crate::run::{Known, Outcome, PipelineError, run_within};
 use crate::shape::{Identity, shape};
-use crate::{addons, cluster_addresses, release_images, stopped};
+use crate::{cluster_addresses, release_images, stopped};
 use chain_model::spec::schedule::{PUBLISHED_RECIPIENT, with_published_recipient};
 
 /// Warnings, each with the name of its plugin.
@@ -110,9 +110,7 @@ impl<S: Store> Run<'_, S> {
             notes.extend(warnings);
             changed
         });
-        notes.extend(crate::local_folder::embedded_keys::check(
-            &resolved, public,
-        )?);
+        notes.extend(super::folders::check_keys(&resolved, public)?);
         Ok((resolved, notes))
     }
 
@@ -194,7 +192,7 @@ impl<S: Store> Run<'_, S> {
                 )?,
                 None => subjects.clone(),
             };
-            parties::guard::check(bundle, &without_bundle, &subjects)?;
+            super::party_guard::check(bundle, &without_bundle, &subjects)?;
         }
         Box::pin(replacement::check_returning(
             self.store, resolved, before, &subjects,
@@ -256,7 +254,7 @@ impl<S: Store> Run<'_, S> {
         }
         load_plugins(resolved, runtime);
         if let Some(last) = self.last {
-            draining::recover_extras(head, last, resolved, foreign.clone(), runtime);
+            crate::migrate::extras::recover_extras(head, last, resolved, foreign.clone(), runtime);
             // Drop the subjects whose replacement is complete. Skip this for a GitOps chain, because the files in Git determine its
             // subjects.
             if !self.is_from_git {
@@ -317,7 +315,7 @@ impl<S: Store> Run<'_, S> {
             .notes
             .extend(advice::limited_effects(resolved, last));
         check_conflicts(&outcome, &members.known_ids)?;
-        crate::main_container::refuse_invalid(&outcome, &members.spec, self.stored_spec())?;
+        super::checks::refuse_invalid(&outcome, &members.spec, self.stored_spec())?;
         Ok((outcome, known))
     }
 
@@ -355,7 +353,7 @@ impl<S: Store> Run<'_, S> {
         let rendering = connect_secret::render(store, resolved, outcome, (head, last), settings);
         let connect_secrets = Box::pin(rendering).await?;
         let describing =
-            addons::connect::bindable_settings(store, resolved, outcome, head, settings);
+            super::addon_settings::bindable_settings(store, resolved, outcome, head, settings);
         let for_addons = Box::pin(describing).await.map_err(PipelineError::from)?;
         let problems =
             crate::undeclared::problems_of_node_plugins(resolved, outcome, settings.granted);
@@ -370,14 +368,13 @@ impl<S: Store> Run<'_, S> {
 
         let (mut shape, mut parts) = shape(resolved, outcome, identity);
         let is_stopped = phase == Phase::Stopped;
-        addons::layout::add(&mut shape, &mut parts, resolved, &for_addons);
+        super::addon_layout::add(&mut shape, &mut parts, resolved, &for_addons);
         crate::growing_volumes::size(&mut shape, resolved, head, before.zip(last));
         shared_claims::add_checks(&mut shape, head, before, last);
         shape.connect_secrets = connect_secrets.objects;
         shape.schedules = crate::schedules::objects(&resolved.spec, &shape, is_stopped);
         (shape.is_stopped, shape.removed) = (is_stopped, head::removed_pods(head));
-        crate::local_folder::load_stored(store, resolved, head, &outcome.public, &mut shape)
-            .await?;
+        super::folders::load_stored(store, resolved, head, &outcome.public, &mut shape).await?;
         let builds =
             crate::stored_builds::add(resolved, &stored.folders, !self.is_from_git, outcome)?;
         let assembled =

@@ -3,15 +3,10 @@
 
 use chain_diagnostic::diagnostic;
 use chain_model::spec::ChainSpec;
-use chain_model::spec::names::quantity;
 use serde_json::Value;
 
 use super::ChainUpdateError;
-
-/// Returns whether a size is below one megabyte. Examples are `10`, which means 10 bytes, and `500m`, which means half a byte.
-pub(crate) fn is_too_small(size: &str) -> bool {
-    quantity(size).is_some_and(|bytes| bytes < 1e6)
-}
+use crate::resolve::values::is_too_small;
 
 fn small_sizes(spec: &ChainSpec) -> Vec<String> {
     let nodes = spec.node_entries();

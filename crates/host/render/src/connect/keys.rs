@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use chain_plugin_sdk::connect::Arguments;
 
 use super::{ConnectError, InvalidAnswer};
-use crate::operate::OperationScope;
+use crate::manifest::names::vault_name;
 use crate::resolve::service_key;
-use crate::secrets::{Secrets, SecretsUser};
-use crate::shape::vault_name;
 use chain_model::state::{Head, ItemAddress, PublicData, Store, StoreError, Vault};
+use chain_operate::operate::OperationScope;
+use chain_operate::secrets::{Secrets, SecretsUser};
 
 /// The maximum number of secrets that one hook may read.
 const MAX_SECRETS: usize = 64;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use chain_diagnostic::Diagnose;
 use chain_plugin_sdk::connect::Answer;
 
-use super::secret::file_key;
+use super::variables::file_key;
 use chain_runtime::contract::Subject;
 
 /// The file in which the host saves the variables.

@@ -6,11 +6,10 @@ use std::collections::BTreeSet;
 use chain_plugin_sdk::connect::Answer;
 use chain_runtime::{Plugin, template};
 
-use crate::metrics::Notes;
-use crate::undeclared::warning;
+use crate::manifest::allow_list::PERMISSION;
+use crate::missing_permission::warning;
+use chain_operate::metrics::Notes;
 
-/// The prefix of the permission to set one variable.
-pub const PERMISSION: &str = "env:";
 /// The prefix of variables that need no permission, because no other program reads them.
 pub(crate) const SAFE_PREFIX: &str = "CHAIN_PLUGIN_";
 
@@ -49,10 +48,7 @@ pub(super) fn restrict(
     };
     if receiver == Receiver::Pod {
         // Check file names as well as variable names, because `envFrom` turns every key of the Secret into an environment variable.
-        let keys = answer
-            .files
-            .iter()
-            .map(|file| super::secret::file_key(&file.path));
+        let keys = answer.files.iter().map(|file| file_key(&file.path));
         let names = answer
             .variables
             .iter()
@@ -77,4 +73,9 @@ pub(super) fn restrict(
         }
     }
     notes
+}
+
+/// Converts a file path into a key for the Secret's `data`. Replaces `/`, `@` and `+`, which Kubernetes does not allow in such keys.
+pub fn file_key(path: &str) -> String {
+    path.replace('/', "_").replace(['@', '+'], "-")
 }

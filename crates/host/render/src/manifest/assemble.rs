@@ -427,7 +427,7 @@ impl<'a> Assembler<'a> {
             let mut script = Cow::Borrowed(own.map_or(seed::SCRIPT.as_bytes(), Vec::as_slice));
             // Check whether the node uses an existing PVC of its own (`nodeClaims`). Such a node may have only one disk volume.
             // It gets backup checkpoints, unlike a node on a shared PVC, because a backup never reads a shared PVC.
-            let has_node_claim = crate::node_claims::is_used(self.layout, storage);
+            let has_node_claim = super::volumes::is_used(self.layout, storage);
             let is_other_disk = |name: &&str| {
                 let is_disk = volumes
                     .get(name)

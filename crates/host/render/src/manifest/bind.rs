@@ -17,7 +17,7 @@ use super::names::{
 use super::parsed::ParsedPart;
 use super::problem::Problem;
 use super::sources::{Item, ItemContent, Sources};
-use crate::local_folder::MAX_BYTES;
+use chain_pack::MAX_BYTES;
 use chain_plugin_sdk::folder;
 use chain_runtime::contract::{Binding, Change, Delivery, Ref, Source, Target};
 

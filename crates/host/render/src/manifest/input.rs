@@ -5,8 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_model::spec::Placement;
 use chain_plugin_sdk::descriptor::Port;
 use serde_json::Value;
+use serde_json::{Map, json};
 
 use chain_model::state::ItemAddress;
 pub use chain_runtime::contract::{Rendered, Subject};
@@ -316,5 +318,40 @@ impl ChainLayout {
     pub(crate) fn is_given(&self, plugin: &str, kind: &'static str, name: &str) -> bool {
         self.existing
             .contains(&(plugin.to_owned(), kind, name.to_owned()))
+    }
+}
+
+/// Merges layers of placement settings, typically chain-wide, per kind and per node. Later layers override earlier layers, except that node
+/// selectors are combined.
+pub(crate) fn placement(said: &[&Placement]) -> Value {
+    let mut out = Map::new();
+    let mut selector = BTreeMap::new();
+    for one in said {
+        selector.extend(one.node_selector.clone());
+        if !one.affinity.is_null() {
+            out.insert("affinity".to_owned(), one.affinity.clone());
+        }
+        for (key, list) in [
+            ("tolerations", &one.tolerations),
+            (
+                "topologySpreadConstraints",
+                &one.topology_spread_constraints,
+            ),
+        ] {
+            if !list.is_empty() {
+                out.insert(key.to_owned(), json!(list));
+            }
+        }
+        if let Some(class) = &one.priority_class_name {
+            out.insert("priorityClassName".to_owned(), json!(class));
+        }
+    }
+    if !selector.is_empty() {
+        out.insert("nodeSelector".to_owned(), json!(selector));
+    }
+    if out.is_empty() {
+        Value::Null
+    } else {
+        Value::Object(out)
     }
 }

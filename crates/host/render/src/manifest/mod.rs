@@ -7,7 +7,7 @@
 #![cfg_attr(test, allow(clippy::similar_names))]
 
 mod addons;
-pub(crate) mod allow_list;
+pub mod allow_list;
 mod architecture;
 mod archive;
 mod assemble;
@@ -43,7 +43,7 @@ mod spread;
 mod unbound;
 mod unpack;
 mod volume_source;
-mod volumes;
+pub(crate) mod volumes;
 pub mod yaml;
 
 #[cfg(test)]

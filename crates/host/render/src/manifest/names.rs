@@ -112,7 +112,7 @@ fn components(path: &str) -> Result<(), String> {
 }
 
 /// Returns whether `path` equals `folder` or is inside it.
-pub(crate) fn is_beneath(path: &str, folder: &str) -> bool {
+pub fn is_beneath(path: &str, folder: &str) -> bool {
     path.strip_prefix(folder)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || folder.ends_with('/'))
 }
@@ -158,7 +158,7 @@ pub(crate) fn hashed_key(role: &str, instance: &str, name: &str) -> String {
 }
 
 /// Returns the first `digits` hex digits of the SHA-256 digest of the length-prefixed `parts`.
-pub(crate) fn short_hash(parts: &[&str], digits: usize) -> String {
+pub fn short_hash(parts: &[&str], digits: usize) -> String {
     let mut hash = Sha256::new();
     for part in parts {
         hash.update((part.len() as u64).to_be_bytes());
@@ -176,6 +176,37 @@ pub(crate) fn hex_prefix(bytes: &[u8], digits: usize) -> String {
     }
     out.truncate(digits);
     out
+}
+
+/// Returns whether a name has the form that [`vault_name`] returns.
+pub(crate) fn is_vault_name(name: &str) -> bool {
+    let words: Vec<&str> = name.split('-').collect();
+    name.contains("-vault-")
+        && matches!(words.as_slice(), [.., hash, version] if hash.len() == 6 && hex::decode(hash).is_ok() && version.parse::<u32>().is_ok())
+}
+
+/// Returns the name of a Secret that stores a subject's generated keys and certificates. Each `version` is a separate Secret. The name is
+/// deterministic, so that a run can find the Secret that an interrupted run has written.
+pub fn vault_name(chain: &str, subject: &str, version: u32) -> String {
+    let clean = |c: char| {
+        if c.is_ascii_alphanumeric() {
+            c.to_ascii_lowercase()
+        } else {
+            '-'
+        }
+    };
+    let slug: String = subject.chars().map(clean).take(120).collect();
+    let hash = hex::encode(Sha256::digest(subject.as_bytes()));
+    format!(
+        "{chain}-vault-{}-{}-{version}",
+        slug.trim_matches('-'),
+        hash.get(..6).unwrap_or_default()
+    )
+}
+
+/// Returns whether `folder` belongs to the chain. The path must be `CHAIN`, `STACK/CHAIN`, or a subfolder of either.
+pub fn is_own_folder(stack: &str, chain: &str, folder: &str) -> bool {
+    is_beneath(folder, chain) || is_beneath(folder, &format!("{stack}/{chain}"))
 }
 
 #[cfg(test)]

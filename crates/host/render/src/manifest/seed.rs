@@ -104,13 +104,12 @@ pub fn manifest(
         } else {
             format!("{root}/{claim_folder}")
         };
-        let verb = if volume.medium == VolumeMedium::Disk
-            && !crate::node_claims::is_used(layout, storage)
-        {
-            "volume"
-        } else {
-            "scratch"
-        };
+        let verb =
+            if volume.medium == VolumeMedium::Disk && !super::volumes::is_used(layout, storage) {
+                "volume"
+            } else {
+                "scratch"
+            };
         if verb == "scratch" && steps.is_empty() {
             continue;
         }

@@ -3,9 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use chain_model::spec::names::quantity;
 use serde_json::{Map, Value, json};
 
 use super::bind::PodPlan;
+use super::input::Storage;
 use super::input::{ChainLayout, Subject, SubjectSettings, VolumeDecl, VolumeMedium};
 use super::names;
 use super::parsed::parse_workload;
@@ -89,7 +91,7 @@ pub fn claims(
                 .as_deref()
                 .or(volume.size.as_deref())
                 .unwrap_or(DEFAULT_SIZE);
-            let size = crate::growing_volumes::at_least(size, volume.needed);
+            let size = at_least(size, volume.needed);
             let modes: Vec<&str> = if storage.access_modes.is_empty() {
                 vec!["ReadWriteOnce"]
             } else {
@@ -143,3 +145,24 @@ pub(crate) fn pod_volume(
         }
     }
 }
+
+/// Returns whether a subject's storage is an existing PVC from `nodeClaims`.
+pub(crate) fn is_used(layout: &ChainLayout, storage: &Storage) -> bool {
+    let claim = storage.claim.as_deref();
+    claim.is_some_and(|claim| layout.is_given("", KIND, claim))
+}
+
+/// Doubles `size` until it holds `needed` bytes. Doubling keeps expansions rare, because providers limit how often a volume can grow.
+pub(crate) fn at_least(size: &str, needed: f64) -> String {
+    let Some(bytes) = quantity(size).filter(|bytes| *bytes > 0.0 && *bytes < needed) else {
+        return size.to_owned();
+    };
+    let mebibytes = (bytes * (needed / bytes).log2().ceil().exp2() / 1_048_576.0).ceil();
+    if mebibytes % 1024.0 < 1.0 {
+        format!("{}Gi", mebibytes / 1024.0)
+    } else {
+        format!("{mebibytes}Mi")
+    }
+}
+
+pub(crate) const KIND: &str = "PersistentVolumeClaim";

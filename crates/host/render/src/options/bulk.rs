@@ -7,7 +7,8 @@
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Deserializer, Value};
 
-use super::{file, is_secret};
+use super::file;
+use chain_runtime::keywords::is_secret;
 
 const KEYWORD: &str = "x-chain-bulk";
 

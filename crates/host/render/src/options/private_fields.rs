@@ -12,11 +12,11 @@ use chain_runtime::Note;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 
-use super::bulk::{abridge, next_value};
-use super::file::with_line_break;
-use super::properties;
+use crate::options::bulk::{abridge, next_value};
+use crate::options::file::with_line_break;
+use crate::options::properties;
 use crate::resolve::Resolved;
-use crate::user_text::strings;
+use chain_model::object::strings;
 
 /// The schema keyword that lists the private JSON fields of a file option. The host removes these fields before it stores the file.
 pub const KEYWORD: &str = "x-chain-private-fields";

@@ -4,7 +4,8 @@ use jsonschema::error::{TypeKind, ValidationErrorKind};
 use jsonschema::{JsonType, ValidationError};
 use serde_json::Value;
 
-use super::{LIST_FILE, OptionFault, fault, is_file, is_secret, properties, validator};
+use super::{LIST_FILE, OptionFault, fault, is_file, properties, validator};
+use chain_runtime::keywords::is_secret;
 use chain_runtime::nearest;
 
 /// The maximum size of a value that an error message quotes. For a larger value, the message shows only the size.

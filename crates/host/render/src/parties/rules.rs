@@ -13,9 +13,10 @@ use chain_runtime::Catalog;
 use serde_json::{Map, Value, json};
 
 use crate::exclusive::place_of;
-use crate::options::{is_secret, properties};
+use crate::options::properties;
 use crate::profile::{self, spec_tree::SpecTree};
 use crate::resolve::Resolved;
+use chain_runtime::keywords::is_secret;
 
 /// The schema keyword that marks an option as a shared rule: all parties of the chain must use the same value.
 pub const KEYWORD: &str = "x-chain-shared";

@@ -9,8 +9,9 @@ use chain_runtime::{Catalog, Plugin, SharedPlugin};
 use serde_json::{Value, json};
 
 use super::{Comparison, Rule};
-use crate::options::{PREVIOUS_DEFAULT, is_secret, rename};
+use crate::options::{PREVIOUS_DEFAULT, rename};
 use crate::resolve::{Resolved, STACK_ROLE, host_keys};
+use chain_runtime::keywords::is_secret;
 
 /// The maximum path depth for setting a value and creating its missing parent maps.
 const MAX_DEPTH: usize = 16;

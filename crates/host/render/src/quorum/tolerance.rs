@@ -1,8 +1,8 @@
 //! Decides whether a chain commits transactions while some of its nodes are down.
 
-use crate::chain_hook::call;
-use crate::operate::{OperateError, OperationScope, QUORUM, StepExecutor};
 use crate::resolve::ResolvedService;
+use chain_operate::chain_hook::call;
+use chain_operate::operate::{OperateError, OperationScope, QUORUM, StepExecutor};
 use chain_plugin_sdk::quorum::{Group, Liveness, Requirement};
 use chain_runtime::Runtime;
 use chain_verdict::{Change, Outcome, View, judge};

@@ -4,6 +4,7 @@ use chain_model::spec::addon::{MAX_ADDONS, MAX_NAME};
 use chain_model::spec::names::invalid_label;
 use chain_model::spec::{Addon, ChainSpec, LoadedSpec};
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_runtime::addon::{CONNECT, CREDENTIALS};
 use chain_runtime::addon::{ROLE, fits, is_addon, violations};
 use chain_runtime::{Catalog, PluginError, SharedPlugin, nearest};
 
@@ -141,7 +142,7 @@ fn unused_setting(entry: &Addon, plugin: &Descriptor) -> Option<&'static str> {
         .is_some_and(|kind| kind != "ClusterIP");
     if !entry.storage.by_kind.is_empty() || !entry.placement.by_kind.is_empty() {
         Some("byKind is allowed only under `spec.placement` and `spec.storage`")
-    } else if entry.user.is_some() && !crate::addons::reads_connect(plugin) {
+    } else if entry.user.is_some() && !reads_connect(plugin) {
         Some("`user` has no effect, because the plugin reads no connection settings")
     } else if is_outside && plugin.ports.iter().all(|port| port.reach != "clients") {
         Some("`expose` has no effect, because the plugin has no port for clients")
@@ -158,4 +159,16 @@ fn fill_in(entry: &mut Addon, service: &ResolvedService) {
     entry.options.clone_from(&service.options.public);
     entry.images = service.images.iter().cloned().collect();
     entry.image = entry.images.remove(&service.plugin.descriptor.container);
+}
+
+/// Returns whether an add-on requests the chain's connection settings.
+pub(crate) fn reads_connect(plugin: &Descriptor) -> bool {
+    requests(plugin, CONNECT) || requests(plugin, CREDENTIALS)
+}
+
+pub(crate) fn requests(plugin: &Descriptor, permission: &str) -> bool {
+    plugin
+        .permissions
+        .iter()
+        .any(|requested| requested == permission)
 }

@@ -90,7 +90,8 @@ pub(super) fn fill_in(
                         options::properties(schema).map(|(name, property)| {
                             (
                                 name.clone(),
-                                options::is_secret(property) || options::is_key_folder(property),
+                                chain_runtime::keywords::is_secret(property)
+                                    || options::is_key_folder(property),
                             )
                         })
                     })

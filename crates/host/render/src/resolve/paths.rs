@@ -9,8 +9,8 @@ use chain_plugin_sdk::descriptor::{Descriptor, Kind};
 use chain_plugin_sdk::folder::{Folder, KindPaths, PathKey};
 use serde_json::{Map, Value, json};
 
-use crate::local_folder::{PackedFolder, pack, pack_go};
 use crate::options::{is_folder, is_key_folder, properties, read_base64, read_text};
+use chain_pack::{PackedFolder, pack, pack_go};
 
 /// The schema keyword that marks spec fields as paths of binary files. Its value lists the field names for each subject kind.
 const BINARY: &str = "x-chain-binary";

@@ -9,7 +9,7 @@ use chain_runtime::{Catalog, SharedPlugin, nearest};
 use super::roles::{check_roles, instances, plugin_for};
 use super::service::{merged, service, stack_overrides};
 use super::{ResolveError, ResolvedService, STACK_ROLE, SpecFolders, selected, service_key};
-use crate::{options, release_images};
+use crate::options;
 
 /// The state for resolving the services of a spec. It holds the inputs, and the intermediate results that later steps need.
 pub(super) struct Resolver<'a> {
@@ -73,7 +73,7 @@ impl Resolver<'_> {
                 self.folders
                     .replace_in_options(loaded, schema, &mut given.options, &pointer)?;
                 let is_flag = loaded.flags.contains_key(&format!("{pointer}/image"));
-                release_images::merge_keys(&mut given, &plugin.descriptor, release_name, is_flag);
+                super::images::merge_keys(&mut given, &plugin.descriptor, release_name, is_flag);
                 let resolved = service(
                     loaded,
                     &pointer,
@@ -147,7 +147,7 @@ impl Resolver<'_> {
             base.plugin.clone()
         };
         let schema = &plugin.descriptor.options;
-        release_images::merge_keys(&mut given, &plugin.descriptor, release_name, false);
+        super::images::merge_keys(&mut given, &plugin.descriptor, release_name, false);
         options::rename(schema, &mut given.options);
         options::remove_stored_paths(schema, &mut given.options, loaded);
         let is_same_plugin = plugin.name() == base.plugin.name();

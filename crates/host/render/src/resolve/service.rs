@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Map;
 
 use super::{ResolveError, ResolvedService, STACK_ROLE};
-use crate::{options, release_images};
+use crate::options;
 use chain_model::spec::{ChainSpec, LoadedSpec, Service, Services, env};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_runtime::SharedPlugin;
@@ -98,12 +98,7 @@ pub(super) fn service(
         }
     }
     let paths = given.options.keys().map(|name| format!("options/{name}"));
-    let paths = paths.chain(
-        given
-            .images
-            .keys()
-            .map(|name| crate::settings::image_path(descriptor, name)),
-    );
+    let paths = paths.chain(given.images.keys().map(|name| image_path(descriptor, name)));
     for path in paths.chain(given.image.as_ref().map(|_| "image".to_owned())) {
         let is_flag = loaded.flags.contains_key(&format!("{pointer}/{path}"));
         options.listed.insert(path, is_flag);
@@ -129,13 +124,13 @@ fn images(
     release: &str,
 ) -> Vec<(String, String)> {
     let prefix = spec.images.prefix.as_deref().unwrap_or_default();
-    let variant = release_images::variant(descriptor, release).map(|image| &image.name);
+    let variant = super::images::variant(descriptor, release).map(|image| &image.name);
     descriptor
         .images
         .iter()
         .filter(|image| variant != Some(&image.name))
         .map(|image| {
-            let default = release_images::default(descriptor, image, release);
+            let default = super::images::default(descriptor, image, release);
             let main = image.name == descriptor.container;
             let chosen = given
                 .images
@@ -182,4 +177,18 @@ pub(super) fn merged(base: Option<&Service>, over: &Service, same_plugin: bool) 
         },
         env: env::merge(if same_plugin { &base.env } else { &[] }, &over.env),
     }
+}
+
+/// Returns the path of an image setting within a service's spec entry: `image` for the main container, and `images/NAME` for others.
+pub(crate) fn image_path(plugin: &Descriptor, name: &str) -> String {
+    if name == plugin.container {
+        "image".to_owned()
+    } else {
+        format!("images/{name}")
+    }
+}
+
+/// Returns the key under which a revision records a setting, in the format `SERVICE:PLUGIN/PATH`.
+pub(crate) fn place(key: &str, plugin: &str, path: &str) -> String {
+    format!("{key}:{plugin}/{path}")
 }

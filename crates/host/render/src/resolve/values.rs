@@ -14,7 +14,6 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::descriptor::Descriptor;
 use plugin_yaml::json_pointer;
 
-use crate::chain_update::volume_sizes::is_too_small;
 use chain_model::spec::chain_spec::MAX_NODES;
 use chain_model::spec::host::invalid_host;
 use chain_model::spec::image::{invalid_image_prefix, invalid_image_reference};
@@ -243,4 +242,9 @@ fn key(pointer: &str) -> String {
         }
     }
     text
+}
+
+/// Returns whether a size is below one megabyte. Examples are `10`, which means 10 bytes, and `500m`, which means half a byte.
+pub(crate) fn is_too_small(size: &str) -> bool {
+    quantity(size).is_some_and(|bytes| bytes < 1e6)
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::Run;
 use crate::main_container;
 use crate::resolve::ResolvedService;
-use crate::run_state::kept_spec;
+use chain_operate::run_state::kept_spec;
 use chain_runtime::contract::{Call, Subject};
 
 impl Run<'_> {

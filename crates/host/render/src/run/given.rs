@@ -8,11 +8,11 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Map, Value};
 
 use super::{PipelineError, Run};
-use crate::addons::view::kind_for;
 use crate::resolve::ResolvedService;
-use crate::run_state::{Item, kept_spec};
 use chain_model::state::revision::ConfiguredResult;
 use chain_model::state::{ItemAddress, KeptItem};
+use chain_operate::run_state::{Item, kept_spec};
+use chain_operate::view::kind_for;
 use chain_runtime::PluginError;
 use chain_runtime::contract::{Configured, Provisioned, Severity, Subject};
 

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::secrets::Consents;
+use chain_operate::secrets::Consents;
 
 /// The inputs of a run that do not come from the spec.
 pub struct RunInputs {

@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use chain_plugin_sdk::descriptor::Phase;
 
 use super::{CallOrder, PipelineError, RenderedPart, Run};
-use crate::addons::view::{kind_for, topology_for};
 use crate::resolve::ResolvedService;
-use crate::run_state::ServiceView;
 use chain_operate::inheritance::unused;
+use chain_operate::run_state::ServiceView;
+use chain_operate::view::{kind_for, topology_for};
 use chain_runtime::{Entropy, Sandbox, Session, address_space};
 
 /// The calls to one service in one phase, for a subset of the subjects.
@@ -157,20 +157,26 @@ impl Run<'_> {
                     );
                     view.set_overlay(self.renewal_secrets(service, subject, &call.renew));
                     let given = session.provision(&call, stream)?;
-                    let given = self.budget.hold(service, &subject.id, given)?;
+                    let given = self
+                        .budget
+                        .hold(service.plugin.name(), &subject.id, given)?;
                     provisioned = Some(service);
                     self.store_provisioned(service, subject, given)?;
                 }
                 Phase::Configure => {
-                    let given =
-                        self.budget
-                            .hold(service, &subject.id, session.configure(&call)?)?;
+                    let given = self.budget.hold(
+                        service.plugin.name(),
+                        &subject.id,
+                        session.configure(&call)?,
+                    )?;
                     self.configure(service, subject, given)?;
                 }
                 _ => {
-                    let rendered =
-                        self.budget
-                            .hold(service, &subject.id, session.render(&call)?)?;
+                    let rendered = self.budget.hold(
+                        service.plugin.name(),
+                        &subject.id,
+                        session.render(&call)?,
+                    )?;
                     self.note(service, rendered.notes.clone());
                     parts.push(RenderedPart {
                         service: job.service,

@@ -91,7 +91,12 @@ pub(super) fn unused_secret_options<'a>(
             // chain file, because the user may add the nodes from that folder one at a time.
             if value.is_none()
                 || is_key_folder(property)
-                || property.get("x-chain-compared") == Some(&true.into())
+                || service
+                    .plugin
+                    .keywords()
+                    .options
+                    .get(option)
+                    .is_some_and(|keywords| keywords.is_compared)
                 || inherited.is_some_and(|base| base.options.secret.get(option) == value)
             {
                 continue;

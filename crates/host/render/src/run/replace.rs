@@ -177,7 +177,9 @@ impl Run<'_> {
                 &staged(&subject.id),
             );
             let generated = session.provision(&call, entropy)?;
-            let generated = self.budget.hold(service, &subject.id, generated)?;
+            let generated = self
+                .budget
+                .hold(service.plugin.name(), &subject.id, generated)?;
             view.set_overlay(HashMap::new());
             let external = external_keys::in_facts(
                 &serde_json::from_str(&generated.facts).unwrap_or_default(),

@@ -4,13 +4,13 @@ use chain_diagnostic::text;
 use serde_json::Value;
 
 use super::Known;
-use crate::options::is_secret;
 use crate::resolve::{Resolved, ResolvedService};
-use crate::user_text::strings;
+use chain_model::object::strings;
 use chain_model::spec::redact::has_url_password;
 use chain_runtime::Note;
 use chain_runtime::PluginError;
 use chain_runtime::contract::Severity;
+use chain_runtime::keywords::is_secret;
 
 /// Returns a warning for each non-secret option that contains a URL with a password. Each warning is paired with the name of its plugin.
 ///

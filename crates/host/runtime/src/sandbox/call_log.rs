@@ -48,7 +48,7 @@ impl CallLog {
         let options: Value = serde_json::from_str(options).unwrap_or_default();
         let properties = schema.get("properties").and_then(Value::as_object);
         for (name, property) in properties.into_iter().flatten() {
-            if property.get("x-chain-secret") == Some(&Value::Bool(true))
+            if crate::keywords::is_secret(property)
                 && let Some(Value::String(secret)) = options.get(name)
             {
                 self.secrets.add(secret.as_bytes());

@@ -235,9 +235,10 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
 pub(super) fn invalid(error: &DeserializeError, prefix: &str) -> ManifestError {
     ManifestError {
         line: error.mark.line,
-        message: match &error.near {
-            Some(near) => diagnostic!("{prefix}{error}").hint(text!("did you mean `{near}`?")),
-            None => diagnostic!("{prefix}{error}"),
+        message: if let Some(near) = &error.near {
+            diagnostic!("{prefix}{error}").hint(text!("did you mean `{near}`?"))
+        } else {
+            diagnostic!("{prefix}{error}")
         },
     }
 }

@@ -6,12 +6,12 @@ use chain_plugin_sdk::connect::{Arguments, Location};
 use super::{all_permissions, report_with_hint};
 use crate::check::{Check, CheckedPlugin};
 use chain_model::state::memory::MemoryStore;
+use chain_operate::operate::OperationScope;
+use chain_operate::secrets::Consents;
 use chain_render::Resolved;
 use chain_render::chain_update::Prepared;
 use chain_render::connect::{KeySource, describe_with, is_provided};
 use chain_render::expand::topology;
-use chain_render::operate::OperationScope;
-use chain_render::secrets::Consents;
 use chain_runtime::Runtime;
 
 const HINT: &str = "see the hook `connect` in docs/reference/plugin-operations.md";

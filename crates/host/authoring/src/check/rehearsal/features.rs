@@ -1,8 +1,8 @@
 //! Lists the features that a chain loses if it uses the plugin.
 
 use chain_model::state::PublicData;
+use chain_operate::inheritance::lost_features;
 use chain_render::Resolved;
-use chain_render::inheritance::lost_features;
 
 use crate::check::{Check, CheckedPlugin};
 

@@ -5,15 +5,15 @@ mod nodes;
 mod shape;
 
 use chain_model::state::memory::MemoryStore;
+use chain_operate::operate::{
+    BACKUP, BEFORE_CHANGE, CHOOSE_OPTIONS, CONNECT, GATE, HEALTH, METRICS, OBSERVE, OperateError,
+    OperationCall, OperationScope, QUORUM, REPAIR, TEST, about, run_operation, serves,
+};
+use chain_operate::secrets::{Consents, Secrets, SecretsUser};
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{change, health, quorum, repair};
 use chain_render::chain_update::Prepared;
 use chain_render::expand::topology;
-use chain_render::operate::{
-    BACKUP, BEFORE_CHANGE, CHOOSE_OPTIONS, CONNECT, GATE, HEALTH, METRICS, OBSERVE, OperateError,
-    OperationCall, OperationScope, QUORUM, REPAIR, TEST, about, run_operation, serves,
-};
-use chain_render::secrets::{Consents, Secrets, SecretsUser};
 use chain_render::{Resolved, ResolvedService};
 use chain_runtime::contract::Subject;
 use chain_runtime::{PluginError, Runtime};

@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{CREATED_MS, RehearsalError, all_permissions, run_inputs, second_run};
 use crate::check::{Check, CheckedPlugin};
 use chain_model::state::memory::MemoryStore;
+use chain_render::Resolved;
 use chain_render::chain_update::{ChainUpdateError, Verb, prepare};
 use chain_render::connect::variables;
 use chain_render::manifest::{FILE_PERMISSION, Problem};
 use chain_render::run::CallOrder;
-use chain_render::{Resolved, undeclared};
 use chain_runtime::Note;
 use chain_runtime::Runtime;
 
@@ -58,7 +58,7 @@ pub(crate) fn check_effects(
     let (descriptor, variables) = (subject.descriptor(), variables::of_template(subject.plugin));
     let mut needed = BTreeSet::new();
     for (plugin, note) in notes {
-        if plugin != descriptor.name || note.code != undeclared::CODE {
+        if plugin != descriptor.name || note.code != chain_render::missing_permission::CODE {
             continue;
         }
         let is_requested =
@@ -96,7 +96,8 @@ pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut C
         let is_inherited = !subject.plugin.declared().permissions.contains(permission);
         // Do not report permissions for the environment variables and files of connection settings. Which of these exist depends on the
         // selected blockchain user, and this check does not try different users.
-        let depends_on_user = permission.starts_with(variables::PERMISSION)
+        let depends_on_user = permission
+            .starts_with(chain_render::manifest::allow_list::PERMISSION)
             || permission.starts_with(FILE_PERMISSION);
         if is_inherited
             || depends_on_user

@@ -152,14 +152,12 @@ mod tests {
             &other_heads,
             &["door//1", "door//2", "door//3"].map(str::to_owned),
         );
+        let messages: Vec<_> = found.iter().map(ToString::to_string).collect();
         let told: Vec<_> = found
             .iter()
-            .map(|finding| {
-                (
-                    finding.severity,
-                    finding.claim.as_deref(),
-                    finding.message.to_string().as_str(),
-                )
+            .zip(&messages)
+            .map(|(finding, message)| {
+                (finding.severity, finding.claim.as_deref(), message.as_str())
             })
             .collect();
         assert_eq!(

@@ -8,20 +8,8 @@ use chain_render::quorum::NodeChanges;
 use chain_verdict::{Change, Need, Shortage, amount};
 
 use super::OVERRIDE_FLAG as FLAG;
+use crate::event::plan::RemovedVoter;
 use crate::network_view::{ASK_PARTY, NetworkView};
-
-/// A node that a change removes although it still has a vote.
-#[derive(Debug)]
-pub struct RemovedVoter {
-    /// The name of the chain.
-    pub chain: String,
-    /// The name of the node.
-    pub node: String,
-    /// The number of voters.
-    pub voters: usize,
-    /// The plugin's term for the voters, such as `validators`.
-    pub called: String,
-}
 
 impl fmt::Display for RemovedVoter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -128,7 +116,7 @@ impl QuorumMessages<'_> {
 
     /// Explains why a restart is refused.
     pub(crate) fn no_restart(&self, shortage: &Shortage<'_>) -> Diagnostic {
-        self.error(&self.view.describe(shortage), &self.advice(shortage))
+        self.error(&self.view.describe(shortage), self.advice(shortage))
     }
 
     fn error(&self, reason: &str, advice: impl AsHints) -> Diagnostic {

@@ -4,7 +4,8 @@
 //! voter. To prevent that, each party gets a time slot (a turn). A party checks the network and stops a voter only at the start of its
 //! turn, so the next party sees the stopped voter.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -12,16 +13,19 @@ use chain_cluster::apply::DownLimit;
 use chain_model::state::{ObjectId, PublicData};
 use chain_process::clock;
 use chain_render::quorum::NodeChanges;
-use chain_verdict::{Change, Need, Outcome, Shortage, View, spare_voters};
+use chain_verdict::{Change, Outcome, Shortage};
+use chain_verdict::{Need, View, spare_voters};
 use tokio::time::{Instant, sleep};
 
 use super::messages::QuorumMessages;
 use super::warn;
 use crate::Progress;
-use crate::change::disruption::workload;
-use crate::change::{ChangeError, Plan, Updates};
+use crate::change::quorum;
+use crate::change::{ChangeError, Plan};
+use crate::event::plan::Updates;
+use crate::event::status::StatusEvent;
 use crate::network_view::{NetworkView, Nodes};
-use crate::status::StatusEvent;
+use crate::workloads::workload;
 
 /// The length of the time slot in which one party may stop a voter. It must be long enough for a pod to stop and for other nodes to notice.
 const TURN_MS: u64 = 10_000;
@@ -34,7 +38,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns this party's rank when all parties are sorted by chain UID. `uid` is this party's UID. All parties compute the same
 /// order, as long as they have imported each other's bundles.
-pub(crate) fn party_rank(uid: &str, public: &PublicData) -> u64 {
+pub fn party_rank(uid: &str, public: &PublicData) -> u64 {
     public
         .parties
         .values()
@@ -72,271 +76,71 @@ fn depends_on_parties(view: &NetworkView, nodes: &Nodes) -> bool {
     }) && view.unobservable().is_empty()
 }
 
-impl Plan {
-    /// Returns whether other parties share the network. This function does not query any node.
-    pub(crate) async fn is_shared(&self, progress: &Progress) -> Result<bool> {
-        Ok(self
-            .view(&NodeChanges::default(), &Nodes::new(), progress)
+/// Returns whether other parties share the network. This function does not query any node.
+pub async fn is_shared(plan: &Plan, progress: &Progress) -> Result<bool> {
+    Ok(
+        quorum::view(plan, &NodeChanges::default(), &Nodes::new(), progress)
             .await?
-            .is_shared)
-    }
+            .is_shared,
+    )
+}
 
-    fn has_voter(&self, nodes: &Nodes) -> bool {
-        let mut subjects = self.own_subjects();
-        subjects.any(|node| nodes.contains(&node.id) && self.may_vote(node))
-    }
+fn has_voter(plan: &Plan, nodes: &Nodes) -> bool {
+    let mut subjects = plan.own_subjects();
+    subjects.any(|node| nodes.contains(&node.id) && quorum::may_vote(plan, node))
+}
 
-    fn messages<'a>(&'a self, view: &'a NetworkView) -> QuorumMessages<'a> {
-        QuorumMessages {
-            chain: &self.prepared.head.chain,
-            changes: &self.prepared.changes,
-            view,
-            is_stopped: false,
-        }
+fn messages<'a>(plan: &'a Plan, view: &'a NetworkView) -> QuorumMessages<'a> {
+    QuorumMessages {
+        chain: &plan.prepared.head.chain,
+        changes: &plan.prepared.changes,
+        view,
+        is_stopped: false,
     }
+}
 
-    /// Checks that the chain keeps its quorum during the restarts that the plan will cause. The rollout repeats the check before
-    /// each restart.
-    pub(in crate::change) async fn check_planned_restarts(
-        &self,
-        progress: &Progress,
-    ) -> Result<()> {
-        if self.prepared.previous.is_empty() || self.request.scaled.is_some() {
-            return Ok(());
-        }
-        let updates = Updates::find(&self.prepared, &self.parts, &self.groups).unwrap_or_default();
-        let restarted: BTreeSet<&ObjectId> = updates.restarted.iter().collect();
-        self.check_restarts(|id| restarted.contains(id), progress)
-            .await
+/// Checks the quorum again just after `nodes` have stopped. Fails if the stop has become unsafe because a voter of another party is
+/// down too.
+pub async fn check_after_stop(plan: &Plan, nodes: &Nodes, progress: &Progress) -> Result<()> {
+    let view = quorum::observe(plan, &NodeChanges::default(), progress).await?;
+    let refusal = view.judge(&restart(&view, nodes, nodes)).refusal();
+    let is_foreign =
+        |shortage: &Shortage<'_>| shortage.absent.iter().any(|id| !view.own.contains_key(id));
+    refusal.filter(is_foreign).map_or(Ok(()), |shortage| {
+        Err(ChangeError::QuorumLoss(messages(plan, &view).no_restart(&shortage)).into())
+    })
+}
+
+/// Waits until `nodes` can be stopped without losing quorum. Returns true if the stop is safe only while the other parties keep their
+/// voters running. Those parties may stop a voter at any time.
+pub async fn wait_for_margin(
+    plan: &Plan,
+    nodes: &Nodes,
+    deadline: Instant,
+    progress: &Progress,
+) -> Result<bool> {
+    if plan.request.options.allow_quorum_loss || !has_voter(plan, nodes) {
+        return Ok(false);
     }
-
-    /// Refuses a rolling restart of the selected workloads if too many voters are already unavailable.
-    ///
-    /// Counts only the voters whose failure is not visible in their pod status. The rollout itself handles the other failures: it
-    /// waits for pods that are down, and restarts broken nodes first.
-    pub(in crate::change) async fn check_restarts(
-        &self,
-        restarts: impl Fn(&ObjectId) -> bool,
-        progress: &Progress,
-    ) -> Result<()> {
-        let restarted = self.own_subjects();
-        let restarted = restarted.filter(|node| workload(node).is_some_and(|id| restarts(&id)));
-        let restarted: Nodes = restarted.map(|node| node.id.clone()).collect();
-        // A scheduled run skips this check, and waits before each restart instead.
-        if self.request.options.allow_quorum_loss
-            || self.request.is_scheduled
-            || !self.has_voter(&restarted)
-        {
-            return Ok(());
-        }
-        let each = || restarted.iter().map(|id| Nodes::from([id.clone()]));
-        let refusal = |view: &NetworkView, returning: &Nodes| {
-            let broken = view.broken();
-            let repaired = returning | &(&broken & &restarted);
-            let complete = &(returning | &broken) | &view.other_voters();
-            each()
-                .filter(|node| node.is_disjoint(&broken))
-                .find_map(|node| {
-                    let shortage = view.judge(&restart(view, &node, &repaired)).refusal()?;
-                    let otherwise = view.judge(&restart(view, &node, &complete)).refusal();
-                    otherwise
-                        .is_none()
-                        .then(|| self.messages(view).no_restart(&shortage))
-                })
+    let mut reported = String::new();
+    loop {
+        let view = quorum::observe(plan, &NodeChanges::default(), progress).await?;
+        let Some(shortage) = view.judge(&restart(&view, nodes, &Nodes::new())).refusal() else {
+            return Ok(depends_on_parties(&view, nodes));
         };
-        let unchanged = NodeChanges::default();
-        let view = self
-            .observe_until_allowed(&unchanged, refusal, progress)
-            .await?;
-        if !view.is_shared {
-            return Ok(());
+        if Instant::now() >= deadline {
+            let message = messages(plan, &view).no_restart(&shortage);
+            return Err(ChangeError::QuorumLoss(message).into());
         }
-        let is_pause = |shortage: &Shortage<'_>| {
-            shortage.outcome == Outcome::Pauses && matches!(shortage.need, Need::Quorum(_))
-        };
-        let verdicts = each().map(|node| view.judge(&restart(&view, &node, &Nodes::new())));
-        let without_others = |node: Nodes| view.judge(&Change::stop(&node | &view.unobservable()));
-        if let Some(shortage) = verdicts
-            .flat_map(|verdict| verdict.shortages)
-            .find(is_pause)
-        {
-            let reason = view.describe(&shortage);
-            warn(
-                format!("the restart pauses the network for all parties: {reason}"),
-                progress,
-            );
-        } else if !view.unobservable().is_empty()
-            && each().any(|node| without_others(node).refusal().is_some())
-        {
-            warn("the voters of other parties cannot be observed; if one is down, a restart may halt the network".to_owned(), progress);
-        }
-        Ok(())
-    }
-
-    /// Computes how many voters of a disruption group may be down at once. Also returns the broken workloads, whose pods are ready
-    /// but whose nodes do not take part in the network. `members` are the workloads of the group, and `down` are the workloads that
-    /// are down now.
-    pub(in crate::change) async fn quorum_limits(
-        &self,
-        members: &BTreeSet<ObjectId>,
-        down: &BTreeSet<ObjectId>,
-        progress: &Progress,
-    ) -> Result<(Vec<DownLimit>, BTreeSet<ObjectId>)> {
-        let voters = self.own_subjects().filter(|node| self.may_vote(node));
-        let places: BTreeMap<&String, ObjectId> = voters
-            .filter_map(|node| Some((&node.id, workload(node)?)))
-            .collect();
-        if !places.values().any(|place| members.contains(place)) {
-            return Ok(Default::default());
-        }
-        // Count a node as up unless it is stopped or needs repair. Pod readiness is ignored here, because the rollout itself waits
-        // for pods that are down.
-        let is_up =
-            |id: &str| !self.prepared.changes.stopped.contains(id) && !self.needs_repair(id);
-        let asked = places
-            .iter()
-            .filter(|(id, place)| is_up(id) && !down.contains(place));
-        let asked = asked.map(|(id, _)| (*id).clone()).collect();
-        let view = self.view(&NodeChanges::default(), &asked, progress).await?;
-        let view = view.with_pods(is_up);
-        let broken = view.broken();
-        let returning = &broken | &view.other_voters();
-        let mut limits = Vec::new();
-        for quorum in &view.needs.quorums {
-            let working = quorum
-                .voters
-                .iter()
-                .filter(|id| is_up(id) && !broken.contains(*id));
-            let working = working.filter_map(|id| Some((id, places.get(id)?)));
-            let mut limit = DownLimit {
-                members: BTreeSet::new(),
-                // Allow at least one voter to be down. Even if the chain cannot tolerate any missing voter, the voters must be able
-                // to restart one at a time.
-                most: view
-                    .read(|all| {
-                        spare_voters(&View {
-                            quorums: std::slice::from_ref(quorum),
-                            ..*all
-                        })
-                    })
-                    .max(1),
-                why: String::new(),
-            };
-            for (id, place) in working.filter(|(_, place)| members.contains(*place)) {
-                limit.members.insert(place.clone());
-                let change = restart(&view, &[id.clone()].into(), &returning);
-                let refusal = view.judge_group(quorum, &change).refusal();
-                if let Some(shortage) = refusal.filter(|_| !self.request.options.allow_quorum_loss)
-                {
-                    limits.push(DownLimit {
-                        members: [place.clone()].into(),
-                        most: 0,
-                        why: self.messages(&view).no_margin(&shortage),
-                    });
-                }
-            }
-            limits.extend(Some(limit).filter(|limit| !limit.members.is_empty()));
-        }
-        for requirement in &view.needs.requirements {
-            let needed = self.own_subjects().filter(|node| {
-                is_up(&node.id) && Need::Requirement(requirement).involves(&node.id)
-            });
-            let needed = needed
-                .filter(|node| {
-                    view.needs
-                        .quorums
-                        .iter()
-                        .all(|quorum| !quorum.voters.contains(&node.id))
-                })
-                .filter_map(workload)
-                .filter(|place| members.contains(place));
-            limits.extend(requirement_limits(needed.collect(), members, down));
-        }
-        let broken = broken.iter().filter_map(|id| places.get(id).cloned());
-        Ok((limits, broken.collect()))
-    }
-
-    /// Checks the quorum again just after `nodes` have stopped. Fails if the stop has become unsafe because a voter of another party is
-    /// down too.
-    pub(crate) async fn check_after_stop(&self, nodes: &Nodes, progress: &Progress) -> Result<()> {
-        let view = self.observe(&NodeChanges::default(), progress).await?;
-        let refusal = view.judge(&restart(&view, nodes, nodes)).refusal();
-        let is_foreign =
-            |shortage: &Shortage<'_>| shortage.absent.iter().any(|id| !view.own.contains_key(id));
-        refusal.filter(is_foreign).map_or(Ok(()), |shortage| {
-            Err(ChangeError::QuorumLoss(self.messages(&view).no_restart(&shortage).into()).into())
-        })
-    }
-
-    /// Waits until `nodes` can be stopped without losing quorum. Returns true if the stop is safe only while the other parties keep their
-    /// voters running. Those parties may stop a voter at any time.
-    pub(crate) async fn wait_for_margin(
-        &self,
-        nodes: &Nodes,
-        deadline: Instant,
-        progress: &Progress,
-    ) -> Result<bool> {
-        if self.request.options.allow_quorum_loss || !self.has_voter(nodes) {
-            return Ok(false);
-        }
-        let mut reported = String::new();
-        loop {
-            let view = self.observe(&NodeChanges::default(), progress).await?;
-            let Some(shortage) = view.judge(&restart(&view, nodes, &Nodes::new())).refusal() else {
-                return Ok(depends_on_parties(&view, nodes));
-            };
-            if Instant::now() >= deadline {
-                let message = self.messages(&view).no_restart(&shortage);
-                return Err(ChangeError::QuorumLoss(message.into()).into());
-            }
-            let reason = format!(
-                "the next node cannot stop yet: {}",
-                view.describe(&shortage)
-            );
-            if reason != reported {
-                progress.emit(StatusEvent::Waiting(&reason));
-                reported = reason;
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-    }
-
-    /// Waits until `nodes` can be stopped without losing quorum. Waits up to `timeout` for unavailable voters to return. If other
-    /// parties could stop a voter too, also waits for this party's time slot. The caller must then stop the nodes immediately.
-    pub(in crate::change) async fn wait_for_turn(
-        &self,
-        nodes: &Nodes,
-        timeout: Duration,
-        progress: &Progress,
-    ) -> Result<()> {
-        let (public, deadline) = (&self.prepared.outcome.public, Instant::now() + timeout);
-        let (rank, parties) = (
-            party_rank(&self.prepared.head.uid, public),
-            public.parties.len() as u64 + 1,
+        let reason = format!(
+            "the next node cannot stop yet: {}",
+            view.describe(&shortage)
         );
-        let turn_ms = clock::test_override("CHAIN_TEST_TURN_MS").unwrap_or(TURN_MS);
-        while self.wait_for_margin(nodes, deadline, progress).await? && parties > 1 {
-            let pause = until_turn(rank, parties, turn_ms, clock::cluster_ms());
-            progress.emit(StatusEvent::Waiting(&format!(
-                "this party's turn to stop a voter starts in {} s",
-                pause.as_secs()
-            )));
-            sleep(pause).await;
-            match self.wait_for_margin(nodes, Instant::now(), progress).await {
-                Err(error) if crate::change::is_quorum_loss(&error) => {}
-                result => return result.map(drop),
-            }
+        if reason != reported {
+            progress.emit(StatusEvent::Waiting(&reason));
+            reported = reason;
         }
-        Ok(())
-    }
-
-    /// Waits for this party's time slot for stopping voters. Call this after the quorum check has allowed the stop.
-    pub(in crate::change) async fn wait_for_turn_to_stop(&self, progress: &Progress) -> Result<()> {
-        if self.prepared.outcome.public.parties.is_empty() {
-            return Ok(());
-        }
-        let stopping = &self.prepared.changes.stopping;
-        self.wait_for_turn(stopping, Duration::ZERO, progress).await
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -363,6 +167,206 @@ fn requirement_limits(
     let mut limits: Vec<DownLimit> = waiting.collect();
     limits.extend((!needed.is_empty()).then(|| limit(needed, 1)));
     limits
+}
+
+/// Checks that the chain keeps its quorum during the restarts that the plan will cause. The rollout repeats the check before
+/// each restart.
+pub(in crate::change) async fn check_planned_restarts(
+    plan: &Plan,
+    progress: &Progress,
+) -> Result<()> {
+    if plan.prepared.previous.is_empty() || plan.request.scaled.is_some() {
+        return Ok(());
+    }
+    let updates = Updates::find(&plan.prepared, &plan.parts, &plan.groups).unwrap_or_default();
+    let restarted: BTreeSet<&ObjectId> = updates.restarted.iter().collect();
+    check_restarts(plan, |id| restarted.contains(id), progress).await
+}
+
+/// Refuses a rolling restart of the selected workloads if too many voters are already unavailable.
+///
+/// Counts only the voters whose failure is not visible in their pod status. The rollout itself handles the other failures: it
+/// waits for pods that are down, and restarts broken nodes first.
+pub(in crate::change) async fn check_restarts(
+    plan: &Plan,
+    restarts: impl Fn(&ObjectId) -> bool,
+    progress: &Progress,
+) -> Result<()> {
+    let restarted = plan.own_subjects();
+    let restarted = restarted.filter(|node| workload(node).is_some_and(|id| restarts(&id)));
+    let restarted: Nodes = restarted.map(|node| node.id.clone()).collect();
+    // A scheduled run skips this check, and waits before each restart instead.
+    if plan.request.options.allow_quorum_loss
+        || plan.request.is_scheduled
+        || !has_voter(plan, &restarted)
+    {
+        return Ok(());
+    }
+    let each = || restarted.iter().map(|id| Nodes::from([id.clone()]));
+    let refusal = |view: &NetworkView, returning: &Nodes| {
+        let broken = view.broken();
+        let repaired = returning | &(&broken & &restarted);
+        let complete = &(returning | &broken) | &view.other_voters();
+        each()
+            .filter(|node| node.is_disjoint(&broken))
+            .find_map(|node| {
+                let shortage = view.judge(&restart(view, &node, &repaired)).refusal()?;
+                let otherwise = view.judge(&restart(view, &node, &complete)).refusal();
+                otherwise
+                    .is_none()
+                    .then(|| messages(plan, view).no_restart(&shortage))
+            })
+    };
+    let unchanged = NodeChanges::default();
+    let view = quorum::observe_until_allowed(plan, &unchanged, refusal, progress).await?;
+    if !view.is_shared {
+        return Ok(());
+    }
+    let is_pause = |shortage: &Shortage<'_>| {
+        shortage.outcome == Outcome::Pauses && matches!(shortage.need, Need::Quorum(_))
+    };
+    let verdicts = each().map(|node| view.judge(&restart(&view, &node, &Nodes::new())));
+    let without_others = |node: Nodes| view.judge(&Change::stop(&node | &view.unobservable()));
+    if let Some(shortage) = verdicts
+        .flat_map(|verdict| verdict.shortages)
+        .find(is_pause)
+    {
+        let reason = view.describe(&shortage);
+        warn(
+            format!("the restart pauses the network for all parties: {reason}"),
+            progress,
+        );
+    } else if !view.unobservable().is_empty()
+        && each().any(|node| without_others(node).refusal().is_some())
+    {
+        warn("the voters of other parties cannot be observed; if one is down, a restart may halt the network".to_owned(), progress);
+    }
+    Ok(())
+}
+
+/// Computes how many voters of a disruption group may be down at once. Also returns the broken workloads, whose pods are ready
+/// but whose nodes do not take part in the network. `members` are the workloads of the group, and `down` are the workloads that
+/// are down now.
+pub(in crate::change) async fn quorum_limits(
+    plan: &Plan,
+    members: &BTreeSet<ObjectId>,
+    down: &BTreeSet<ObjectId>,
+    progress: &Progress,
+) -> Result<(Vec<DownLimit>, BTreeSet<ObjectId>)> {
+    let voters = plan
+        .own_subjects()
+        .filter(|node| quorum::may_vote(plan, node));
+    let places: BTreeMap<&String, ObjectId> = voters
+        .filter_map(|node| Some((&node.id, workload(node)?)))
+        .collect();
+    if !places.values().any(|place| members.contains(place)) {
+        return Ok(Default::default());
+    }
+    // Count a node as up unless it is stopped or needs repair. Pod readiness is ignored here, because the rollout itself waits
+    // for pods that are down.
+    let is_up =
+        |id: &str| !plan.prepared.changes.stopped.contains(id) && !quorum::needs_repair(plan, id);
+    let asked = places
+        .iter()
+        .filter(|(id, place)| is_up(id) && !down.contains(place));
+    let asked = asked.map(|(id, _)| (*id).clone()).collect();
+    let view = quorum::view(plan, &NodeChanges::default(), &asked, progress).await?;
+    let view = view.with_pods(is_up);
+    let broken = view.broken();
+    let returning = &broken | &view.other_voters();
+    let mut limits = Vec::new();
+    for quorum in &view.needs.quorums {
+        let working = quorum
+            .voters
+            .iter()
+            .filter(|id| is_up(id) && !broken.contains(*id));
+        let working = working.filter_map(|id| Some((id, places.get(id)?)));
+        let mut limit = DownLimit {
+            members: BTreeSet::new(),
+            // Allow at least one voter to be down. Even if the chain cannot tolerate any missing voter, the voters must be able
+            // to restart one at a time.
+            most: view
+                .read(|all| {
+                    spare_voters(&View {
+                        quorums: std::slice::from_ref(quorum),
+                        ..*all
+                    })
+                })
+                .max(1),
+            why: String::new(),
+        };
+        for (id, place) in working.filter(|(_, place)| members.contains(*place)) {
+            limit.members.insert(place.clone());
+            let change = restart(&view, &[id.clone()].into(), &returning);
+            let refusal = view.judge_group(quorum, &change).refusal();
+            if let Some(shortage) = refusal.filter(|_| !plan.request.options.allow_quorum_loss) {
+                limits.push(DownLimit {
+                    members: [place.clone()].into(),
+                    most: 0,
+                    why: messages(plan, &view).no_margin(&shortage),
+                });
+            }
+        }
+        limits.extend(Some(limit).filter(|limit| !limit.members.is_empty()));
+    }
+    for requirement in &view.needs.requirements {
+        let needed = plan
+            .own_subjects()
+            .filter(|node| is_up(&node.id) && Need::Requirement(requirement).involves(&node.id));
+        let needed = needed
+            .filter(|node| {
+                view.needs
+                    .quorums
+                    .iter()
+                    .all(|quorum| !quorum.voters.contains(&node.id))
+            })
+            .filter_map(workload)
+            .filter(|place| members.contains(place));
+        limits.extend(requirement_limits(needed.collect(), members, down));
+    }
+    let broken = broken.iter().filter_map(|id| places.get(id).cloned());
+    Ok((limits, broken.collect()))
+}
+
+/// Waits until `nodes` can be stopped without losing quorum. Waits up to `timeout` for unavailable voters to return. If other
+/// parties could stop a voter too, also waits for this party's time slot. The caller must then stop the nodes immediately.
+pub(in crate::change) async fn wait_for_turn(
+    plan: &Plan,
+    nodes: &Nodes,
+    timeout: Duration,
+    progress: &Progress,
+) -> Result<()> {
+    let (public, deadline) = (&plan.prepared.outcome.public, Instant::now() + timeout);
+    let (rank, parties) = (
+        party_rank(&plan.prepared.head.uid, public),
+        public.parties.len() as u64 + 1,
+    );
+    let turn_ms = clock::test_override("CHAIN_TEST_TURN_MS").unwrap_or(TURN_MS);
+    while wait_for_margin(plan, nodes, deadline, progress).await? && parties > 1 {
+        let pause = until_turn(rank, parties, turn_ms, clock::cluster_ms());
+        progress.emit(StatusEvent::Waiting(&format!(
+            "this party's turn to stop a voter starts in {} s",
+            pause.as_secs()
+        )));
+        sleep(pause).await;
+        match wait_for_margin(plan, nodes, Instant::now(), progress).await {
+            Err(error) if crate::change::is_quorum_loss(&error) => {}
+            result => return result.map(drop),
+        }
+    }
+    Ok(())
+}
+
+/// Waits for this party's time slot for stopping voters. Call this after the quorum check has allowed the stop.
+pub(in crate::change) async fn wait_for_turn_to_stop(
+    plan: &Plan,
+    progress: &Progress,
+) -> Result<()> {
+    if plan.prepared.outcome.public.parties.is_empty() {
+        return Ok(());
+    }
+    let stopping = &plan.prepared.changes.stopping;
+    wait_for_turn(plan, stopping, Duration::ZERO, progress).await
 }
 
 #[cfg(test)]

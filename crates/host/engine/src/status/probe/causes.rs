@@ -13,9 +13,9 @@ use chain_model::state::head::name_of_id;
 use chain_operate::operate::{REPAIR, about, hooks};
 
 use super::{Examination, NodeReply, Probe, notes};
-use crate::network_graph::id_of;
 use crate::operate::health;
 use crate::operate::network_hooks::Health;
+use crate::status::id_of;
 use crate::status::{certificates, network, volumes};
 use crate::stored::ChainContext;
 

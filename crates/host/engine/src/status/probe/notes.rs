@@ -174,7 +174,7 @@ mod tests {
             reply("node5", Severity::Warning, "", true),
         ];
         let (faults, warnings) = classify(all, "demo", "team");
-        let faults: Vec<&str> = faults
+        let faults: Vec<String> = faults
             .iter()
             .map(|finding| finding.message.to_string())
             .collect();

@@ -266,3 +266,6 @@ fn check_fields(
         }
     }
 }
+
+/// The prefix of the permission to set one variable.
+pub const PERMISSION: &str = "env:";

@@ -30,7 +30,7 @@ pub fn unchecked_effect(permission: &str) -> Option<&'static str> {
         Some(kind) if !INSPECTED_KINDS.contains(&kind) => Some(
             "allows everything that the controller of this kind can do, which may include reading keys and redirecting traffic",
         ),
-        _ if permission.starts_with(crate::connect::variables::PERMISSION) => {
+        _ if permission.starts_with(super::PERMISSION) => {
             Some("`connect` sets this variable for your programs")
         }
         _ if permission.starts_with(FILE_PERMISSION) => Some(
@@ -199,7 +199,7 @@ pub(crate) fn check_identity(
     }
     // Reject a Secret that is named like a key Secret. A plugin may mount any Secret that it renders, so it could otherwise read
     // private keys.
-    if object.kind() == "Secret" && crate::shape::is_vault_name(name) {
+    if object.kind() == "Secret" && crate::manifest::names::is_vault_name(name) {
         forbid(out, "metadata.name", "the name of a key Secret");
     }
     let namespace = object.namespace();

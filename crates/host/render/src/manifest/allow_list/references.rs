@@ -299,7 +299,7 @@ impl<'a> AllowedReferences<'a> {
             // Allow the reference if the host added it or the user named the object. The exception is a Secret with a chain's private
             // keys: naming it is not enough. The Secret could belong to another chain, and two chains would then run with the same
             // keys.
-            if is_by_host || (is_named && !crate::shape::is_vault_name(one.name)) {
+            if is_by_host || (is_named && !crate::manifest::names::is_vault_name(one.name)) {
                 continue;
             }
             let own = if addon.is_some() && !from_bindings && !is_new(&unpatched) {

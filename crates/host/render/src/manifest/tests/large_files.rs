@@ -11,7 +11,7 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use super::*;
-use crate::local_folder::{self, MAX_BYTES};
+use chain_pack::MAX_BYTES;
 
 pub(crate) fn incompressible(size: usize) -> Vec<u8> {
     let blocks = (0u32..).flat_map(|number| Sha256::digest(number.to_be_bytes()));
@@ -161,9 +161,9 @@ fn a_folder_is_unpacked() {
     let name = format!("a b/{}", "ü".repeat(80));
     fs::create_dir(source.path().join("a b")).unwrap();
     fs::write(source.path().join(&name), "text").unwrap();
-    let (folder, packed) = local_folder::pack(source.path(), &PathKey::default()).unwrap();
+    let (folder, packed) = chain_pack::pack(source.path(), &PathKey::default()).unwrap();
     let mut layout = layout(1);
-    let address = local_folder::address(&folder.digest);
+    let address = chain_pack::address(&folder.digest);
     layout.configured.insert(address, packed.archive.to_vec());
     let bound = binding("net", "/source", ROLE, "chain", &folder.digest);
     let all = done(

@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use chain_model::tls::TlsSettings;
-use chain_render::operate::{StepExecutor, done, failure};
+use chain_operate::operate::{StepExecutor, done, failure};
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::{Failure, Http, Response};
 use serde_json::Value;

@@ -1,12 +1,12 @@
 //! Validates the JSON result (the `table`) that a plugin hook returns. The host ignores unknown keys, so without this check a misspelled
 //! key would go unnoticed.
 
-use chain_plugin_sdk::descriptor::Operation;
-use chain_plugin_sdk::{backup, metrics, quorum, repair, status, transactions};
-use chain_render::operate::{
+use chain_operate::operate::{
     BACKUP, BEFORE_APPLY, BEFORE_RESTART, CHOOSE_OPTIONS, METRICS, OBSERVE, QUORUM, REPAIR, STATUS,
     TEST,
 };
+use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::{backup, metrics, quorum, repair, status, transactions};
 use chain_runtime::contract::Subject;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -29,7 +29,7 @@ pub fn check(operation: &Operation, table: &str, subjects: &[Subject]) -> Result
         BEFORE_APPLY => parse::<chain_plugin_sdk::before_apply::Answer>(table).map(drop),
         BACKUP => parse::<backup::Rules>(table).map(drop),
         BEFORE_RESTART => parse::<BeforeRestart>(table).map(drop),
-        CHOOSE_OPTIONS => parse::<chain_render::operate::ChosenOptions>(table).map(drop),
+        CHOOSE_OPTIONS => parse::<chain_operate::operate::ChosenOptions>(table).map(drop),
         METRICS => parse::<metrics::Answer>(table).map(drop),
         chain_plugin_sdk::rotate::HOOK => parse::<chain_plugin_sdk::rotate::Plan>(table).map(drop),
         REPAIR => parse::<repair::Plan>(table).map(drop),
