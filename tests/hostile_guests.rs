@@ -6,6 +6,7 @@ mod table;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use chain_diagnostic::Diagnose as _;
 use chain_rehearsal::TextAssertions as _;
 use chain_runtime::contract::{Call, Ref, Topology, host};
 use chain_runtime::sandbox::EmptyView;
@@ -56,7 +57,7 @@ fn fails(name: &str) -> String {
     let begun = Instant::now();
     let fault = render(&plugin, Arc::new(EmptyView)).expect_err(name);
     crate::support::timing::assert_within(begun.elapsed(), SECONDS);
-    let text = fault.to_string();
+    let text = fault.with_hints();
     assert!(!text.contains('\n'), "{name}: {text}");
     render(&hostile("good"), Arc::new(EmptyView)).expect("the host goes on working");
     text
@@ -138,7 +139,7 @@ fn a_panic_is_told_with_its_message_and_line() {
 #[test]
 fn who_asks_for_entropy_where_there_is_none_fails_and_gets_no_zeros() {
     let fault = render(&hostile("entropy_late"), Arc::new(EmptyView)).unwrap_err();
-    let text = fault.to_string();
+    let text = fault.with_hints();
     let head = "plugin hostile failed in render node/0: it requested 32 random bytes, but randomness is only available in `provision`\nhint: ";
     text.assert_starts_with(head);
 }
@@ -194,7 +195,7 @@ impl GuestView for Counting {
 fn a_flood_of_log_lines_fills_nobodys_memory() {
     let door = Arc::new(Counting::default());
     let fault = render(&hostile("log_flood"), Arc::clone(&door) as _).unwrap_err();
-    fault.to_string().assert_contains("it timed out");
+    fault.with_hints().assert_contains("it timed out");
     assert_eq!(*door.lines.lock().unwrap(), 1000);
 }
 
@@ -215,7 +216,7 @@ fn what_is_no_plugin_of_the_contract_is_refused_by_name() {
 /// Returns the error for a file that cannot be loaded as a plugin.
 fn refused(bytes: Vec<u8>) -> String {
     let fault = Plugin::from_component("x.wasm", bytes).expect_err("it is no plugin");
-    fault.to_string()
+    fault.with_hints()
 }
 
 #[test]
@@ -286,7 +287,7 @@ fn a_broken_descriptor_is_refused_without_running_anything() {
 fn a_file_without_an_end_is_not_read_to_it() {
     let fault = Plugin::from_file(std::path::Path::new("/dev/zero")).unwrap_err();
     assert_eq!(
-        fault.to_string(),
+        fault.with_hints(),
         "/dev/zero is not a compatible plugin: the file is larger than 64 MiB"
     );
 }

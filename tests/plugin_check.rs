@@ -29,6 +29,7 @@ use std::sync::Arc;
 
 use assert_cmd::Command;
 use chain_authoring::check::{self, Check, CheckedPlugin, FindingSeverity};
+use chain_diagnostic::Diagnose as _;
 use chain_plugin_toolchain::{CONTRACT_VERSION, section};
 use chain_rehearsal::TextAssertions as _;
 use chain_runtime::{Catalog, Plugin, SharedPlugin};
@@ -302,7 +303,7 @@ fn a_plugin_that_takes_a_flag_of_the_hosts_is_refused_wherever_it_is_loaded() {
         .unwrap_err();
     assert!(
         fault
-            .to_string()
+            .with_hints()
             .contains("/options/properties/context in the descriptor conflicts with the built-in flag --context"),
         "{fault}"
     );

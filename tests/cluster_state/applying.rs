@@ -1,6 +1,8 @@
 //! Tests what apply creates, changes, leaves alone, refuses and waits for.
 
 use super::*;
+use crate::support::hints::hints_of;
+use chain_diagnostic::Diagnose as _;
 use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test]
@@ -101,7 +103,7 @@ async fn a_change_a_field_less_and_drift_by_hand_are_all_put_right() {
     };
     assert_eq!(conflicts[0].path, ".data.key");
     error
-        .to_string()
+        .with_hints()
         .assert_contains("conflict with \"editor\"");
     let mut forced = plan(&objects, &[]);
     forced.options.force_conflicts = true;
@@ -161,7 +163,7 @@ async fn a_strangers_object_is_refused_and_adopted_only_on_request() {
         matches!(error, ClusterError::NotOwnedByChain { .. }),
         "{error}"
     );
-    assert!(error.hint().unwrap().contains("--adopt"));
+    assert!(hints_of(&error).unwrap().contains("--adopt"));
     assert_eq!(
         get(&connection, "", "ConfigMap", "a").await.unwrap()["data"],
         json!({"theirs": "1"})
@@ -195,9 +197,9 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
     adopting.options.name_taken = "call it otherwise".to_owned();
     let refused = async || match apply(&connection, &adopting, &NoHooks).await {
         Err(error @ ClusterError::OwnedByOtherChain { .. }) => {
-            let hint = error.hint().unwrap();
+            let hint = hints_of(&error).unwrap();
             hint.assert_starts_with("call it otherwise");
-            (error.to_string(), hint)
+            (error.with_hints(), hint)
         }
         other => panic!("{other:?}"),
     };
@@ -279,7 +281,7 @@ async fn an_object_that_is_being_deleted_is_waited_for_and_made_anew() {
     let mut short = plan(&objects, &[]);
     short.options.timeout = Duration::from_millis(300);
     let error = apply(&connection, &short, &NoHooks).await.unwrap_err();
-    error.to_string().assert_contains("chain.dev/test");
+    error.with_hints().assert_contains("chain.dev/test");
 
     let ear = Ear::default();
     let plan = plan(&objects, &[]);
@@ -310,7 +312,7 @@ async fn a_typo_is_refused_with_its_field() {
     let error = apply(&connection, &plan(&[wrong], &[]), &NoHooks)
         .await
         .unwrap_err();
-    error.to_string().assert_contains("dta");
+    error.with_hints().assert_contains("dta");
 }
 
 #[tokio::test]
@@ -333,6 +335,6 @@ async fn a_scale_by_hand_is_a_conflict_that_names_stop_and_start() {
     let error = apply(&connection, &plan(&objects, &[]), &NoHooks)
         .await
         .unwrap_err();
-    error.to_string().assert_contains(".spec.replicas");
-    assert!(error.hint().unwrap().contains("kubectl chain stop"));
+    error.with_hints().assert_contains(".spec.replicas");
+    assert!(hints_of(&error).unwrap().contains("kubectl chain stop"));
 }

@@ -1,6 +1,8 @@
 //! Tests permissions and the other checks that run before the first write.
 
 use super::*;
+use crate::support::hints::hints_of;
+use chain_diagnostic::Diagnose as _;
 use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test]
@@ -114,7 +116,7 @@ async fn a_viewer_reads_the_head_and_is_told_the_role_he_lacks() {
         (denial.verb.as_str(), denial.resource.as_str()),
         ("patch", "configmaps")
     );
-    assert!(error.hint().unwrap().contains("kind: Role"));
+    assert!(hints_of(&error).unwrap().contains("kind: Role"));
 
     let namespaces = BTreeSet::from([namespace]);
     let kinds = BTreeSet::from([("apps".to_owned(), "StatefulSet".to_owned())]);
@@ -131,14 +133,15 @@ async fn a_viewer_reads_the_head_and_is_told_the_role_he_lacks() {
     assert_eq!(findings.len(), 1, "{findings:?}");
     assert_eq!(findings[0].severity, Severity::Error);
     assert!(
-        findings[0].message.contains("create/get secrets")
-            || findings[0].message.contains("secrets")
+        findings[0]
+            .message
+            .to_string()
+            .contains("create/get secrets")
+            || findings[0].message.to_string().contains("secrets")
     );
     assert!(
-        findings[0]
-            .hint
-            .as_ref()
-            .unwrap()
+        findings[0].hints[0]
+            .to_string()
             .contains("resources: [\"statefulsets\"]")
     );
 }
@@ -224,7 +227,7 @@ async fn what_the_server_would_only_show_later_is_found_before() {
     };
     let findings = before_claim(&connection, &checks).await.unwrap();
     assert_eq!(findings.len(), 1, "{findings:?}");
-    assert!(findings[0].message.contains("\"other\""));
+    assert!(findings[0].message.to_string().contains("\"other\""));
 }
 
 #[tokio::test]
@@ -242,7 +245,10 @@ async fn pods_are_judged_by_the_level_of_their_namespace() {
     let states = BTreeMap::from([(namespace.clone(), state)]);
     let found = async |connection: &Connection, objects: &[Value]| {
         let findings = before_apply(connection, &plan(objects, &[]), &states).await;
-        let texts = findings.unwrap().into_iter().map(|problem| problem.message);
+        let texts = findings
+            .unwrap()
+            .into_iter()
+            .map(|problem| problem.message.to_string());
         texts.collect::<Vec<_>>()
     };
     assert_eq!(found(&admin, &[lax]).await, [""; 0]);
@@ -268,7 +274,8 @@ async fn pods_are_judged_by_the_level_of_their_namespace() {
     let told = found(&seth, &[host]).await;
     assert_eq!(told.len(), 1, "{told:?}");
     assert!(
-        told[0].contains("level \"baseline\"") && told[0].contains("hostPath"),
+        told[0].to_string().contains("level \"baseline\"")
+            && told[0].to_string().contains("hostPath"),
         "{told:?}"
     );
 }
@@ -324,7 +331,7 @@ async fn credentials_that_are_no_longer_good_are_said_so() {
         matches!(error, ClusterError::Unauthorized { .. }),
         "{error}"
     );
-    assert!(error.hint().is_some());
+    assert!(hints_of(&error).is_some());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -334,7 +341,7 @@ async fn a_server_that_is_not_there_is_named() {
     let connection = Connection::open(&flags).await.unwrap();
     let error = connection.get_path("/version").await.unwrap_err();
     assert!(matches!(error, ClusterError::Unreachable { .. }), "{error}");
-    error.to_string().assert_contains("https://127.0.0.1:1");
+    error.with_hints().assert_contains("https://127.0.0.1:1");
 
     let mut flags = plane().flags("default");
     flags.context = Some("nowhere".into());

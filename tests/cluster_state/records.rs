@@ -1,6 +1,8 @@
 //! Tests a chain's stored records: the state ConfigMap, the lock, key Secrets and revisions.
 
 use super::*;
+use crate::support::hints::hints_of;
+use chain_diagnostic::Diagnose as _;
 use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test]
@@ -87,7 +89,7 @@ async fn a_newer_hosts_head_is_read_and_not_written() {
     mine.minimum_host = "0.1.0".into();
     let error = store.put_head(&mine, &stored.version).await.unwrap_err();
     assert!(matches!(error, StoreError::Newer { .. }), "{error}");
-    error.to_string().assert_contains("99.0.0");
+    error.with_hints().assert_contains("99.0.0");
 }
 
 #[tokio::test]
@@ -148,7 +150,7 @@ async fn a_vault_is_written_once_and_never_changes() {
         .await
         .unwrap_err();
     assert!(matches!(error, StoreError::VaultMissing { .. }), "{error}");
-    assert!(error.to_string().contains("node-9") && error.hint().is_some());
+    assert!(error.with_hints().contains("node-9") && hints_of(&error).is_some());
 
     // The API server itself refuses any change to the Secret.
     let secret = kind("", "Secret");
@@ -159,7 +161,7 @@ async fn a_vault_is_written_once_and_never_changes() {
         .replace(&secret, &namespace, "c-node-0-v1", &changed)
         .await
         .unwrap_err();
-    error.to_string().assert_contains("immutable");
+    error.with_hints().assert_contains("immutable");
 
     // A viewer gets a permission error, never a "key not found" error.
     let viewer = plane().user(&connection, "vera", "view").await;
@@ -172,7 +174,7 @@ async fn a_vault_is_written_once_and_never_changes() {
         matches!(error, StoreError::VaultUnreadable { .. }),
         "{error}"
     );
-    assert!(error.hint().unwrap().contains("kind: Role"));
+    assert!(hints_of(&error).unwrap().contains("kind: Role"));
 }
 
 #[tokio::test]
@@ -393,7 +395,7 @@ async fn a_place_of_another_is_refused_and_its_owner_named() {
             .await
             .unwrap_err();
         assert_eq!(looked.to_string(), marked.to_string());
-        format!("{looked}\nhint: {}", looked.hint().unwrap())
+        format!("{looked}\nhint: {}", hints_of(&looked).unwrap())
     };
 
     let other = ClusterStore::new(&home, "c", "u-2", "elsewhere");
@@ -483,7 +485,7 @@ async fn the_way_home_ends_where_the_signpost_is_wrong_or_may_not_be_followed() 
     };
     let gone = home_of(&place, home_reference).await.unwrap_err();
     assert!(matches!(gone, ClusterError::HomeMissing { .. }), "{gone}");
-    let hint = gone.hint().unwrap();
+    let hint = hints_of(&gone).unwrap();
     hint.assert_contains("kubectl chain restore FILE -i KEY_FILE -n shut-");
 
     let _ = store.create_head(&head).await.unwrap();
@@ -494,7 +496,7 @@ async fn the_way_home_ends_where_the_signpost_is_wrong_or_may_not_be_followed() 
         "{closed}"
     );
     closed.to_string().assert_contains(&home.namespace);
-    assert!(closed.hint().unwrap().contains("kind: Role"));
+    assert!(hints_of(&closed).unwrap().contains("kind: Role"));
     for error in [&gone, &closed] {
         assert!(error.is_home_unavailable());
     }

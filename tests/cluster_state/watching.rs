@@ -1,6 +1,7 @@
 //! Tests waiting for workloads, and the reasons reported for a workload that is not ready.
 
 use super::*;
+use chain_diagnostic::Diagnose as _;
 use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test]
@@ -40,7 +41,7 @@ async fn waiting_ends_when_all_are_ready_and_says_why_not_otherwise() {
     let error = wait_ready(&connection, "c", &all, Duration::from_secs(6), |_| {})
         .await
         .unwrap_err();
-    let text = error.to_string();
+    let text = error.with_hints();
     text.assert_contains("2 of 4 workloads are not ready");
     text.assert_contains("c-2: pod c-2-0: container");
     text.assert_contains("ImagePullBackOff");

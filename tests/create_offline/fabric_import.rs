@@ -7,6 +7,7 @@ mod layouts;
 use std::fs;
 use std::path::PathBuf;
 
+use chain_diagnostic::Diagnose as _;
 use chain_rehearsal::driver::{self, Faults, Responder};
 use chain_rehearsal::{
     Blob, Chain, Definition, Failure, Http, Report, Response, TextAssertions as _,
@@ -222,7 +223,7 @@ fn an_external_ca_signs_new_and_expiring_certificates() {
     chain
         .amend(&channel)
         .unwrap_err()
-        .to_string()
+        .with_hints()
         .assert_contains("needs a certificate from its external CA");
     let requests = run(&mut chain, "cert-request", &none, &[]).unwrap().files;
     assert_eq!(requests.len(), 5);

@@ -4,6 +4,7 @@
 use std::fmt::Write as _;
 use std::sync::OnceLock;
 
+use chain_diagnostic::Diagnose as _;
 use chain_plugin_toolchain::{CONTRACT_VERSION, section};
 use chain_rehearsal::TextAssertions as _;
 use chain_runtime::contract::operate::Request;
@@ -98,7 +99,7 @@ fn in_each_call(how: u8) -> String {
     let mut messages: Vec<String> = CALLS
         .iter()
         .map(|(code, call)| {
-            let said = soon(call, || make_call(*code, how).unwrap_err().to_string());
+            let said = soon(call, || make_call(*code, how).unwrap_err().with_hints());
             let named = format!(" failed in {call}: ");
             said.assert_contains(&named);
             said.replace(&named, " failed in CALL: ")
@@ -132,7 +133,7 @@ fn unreadable_json() -> String {
 /// Returns the error for an invalid plugin file, without the byte offset.
 fn refused_file(bytes: &[u8]) -> String {
     let fault = Plugin::from_component("./mine.wasm", bytes.to_vec()).unwrap_err();
-    let said = fault.to_string();
+    let said = fault.with_hints();
     let message = said.split(" (at offset").next();
     message.unwrap_or_default().to_owned()
 }
@@ -166,7 +167,7 @@ fn the_page_has_what_is_said_about_each_failure() {
         let run = || {
             render(&plugin, Arc::new(EmptyView))
                 .unwrap_err()
-                .to_string()
+                .with_hints()
         };
         add(what, &soon(guest, run));
     }
@@ -199,6 +200,6 @@ fn a_component_may_start_some_modules_but_not_any_number() {
         Sandbox::new(&runtime_with_short_timeout(), &plugin, Arc::new(EmptyView)).map(drop)
     };
     start(MAX_INSTANCES).unwrap();
-    let said = start(MAX_INSTANCES + 1).unwrap_err().to_string();
+    let said = start(MAX_INSTANCES + 1).unwrap_err().with_hints();
     said.assert_contains("instance count too high");
 }

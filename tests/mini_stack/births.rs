@@ -1,6 +1,7 @@
 //! Tests chain creation: the subjects, the genesis, and that the same spec always yields the same chain.
 
 use super::*;
+use chain_diagnostic::Diagnose as _;
 
 #[test]
 fn subjects_of_a_kind_that_no_host_knows_stand_between_chain_and_nodes() {
@@ -183,7 +184,7 @@ fn timed_a_hostile_plugin_ends_its_own_run_and_the_next_one_works() {
     let fault = run(&bad, &Known::default(), &run_inputs(words), &runtime).unwrap_err();
     crate::support::timing::assert_within(begun.elapsed(), std::time::Duration::from_secs(8));
     assert_eq!(
-        fault.to_string(),
+        fault.with_hints(),
         "plugin hostile failed in render node/circle0/node0: it timed out after 1 s"
     );
     let good = resolved(words, 3);

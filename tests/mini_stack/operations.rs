@@ -1,6 +1,7 @@
 //! Tests operations and hooks against mock pods: the requests that they send, and the state that they store.
 
 use super::*;
+use chain_diagnostic::Diagnose as _;
 use chain_rehearsal::TextAssertions as _;
 
 /// The mock pods of a chain. The pods listed in `living` answer with the text `seat 17`. The field `remembered` records the state that the
@@ -149,7 +150,7 @@ pub(super) fn join(
     for line in pods.said.lock().unwrap().iter() {
         line.assert_ends_with(&asked);
     }
-    driven.map_err(|fault| fault.to_string())?;
+    driven.map_err(|fault| fault.with_hints())?;
     Ok(pods.remembered.into_inner().unwrap().unwrap())
 }
 
@@ -212,7 +213,7 @@ fn an_operation_speaks_as_a_node_by_a_key_that_no_guest_sees() {
             };
             let done = wait_for(run_operation(start, &scene, &runtime, &pods));
             (
-                done.map_err(|fault| fault.to_string()),
+                done.map_err(|fault| fault.with_hints()),
                 pods.spoke.into_inner().unwrap(),
             )
         };

@@ -69,3 +69,8 @@ fn split(command: &str) -> Vec<String> {
     let words = String::from_utf8(output.stdout).unwrap();
     words.split_terminator('\0').map(str::to_owned).collect()
 }
+
+/// Returns the hints of an error and its causes.
+pub fn hints_of(error: &(dyn std::error::Error + 'static)) -> Option<String> {
+    chain_diagnostic::joined_hints(&chain_diagnostic::with_causes(error).hints)
+}

@@ -142,12 +142,14 @@ fn read_optional(path: &Path) -> Result<Option<String>> {
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
 
     #[test]
     fn the_only_plugin_in_a_folder_is_the_default() {
         let folder = tempfile::tempdir().unwrap();
-        let refusal = || only_plugin(folder.path()).unwrap_err().to_string();
+        let refusal = || only_plugin(folder.path()).unwrap_err().with_hints();
         assert!(refusal().contains("kubectl chain plugin build"));
         let write = |name: &str| std::fs::write(folder.path().join(name), "").unwrap();
         write("Cargo.toml");

@@ -22,6 +22,14 @@ pub struct Diagnostic {
 pub trait Diagnose {
     /// Returns the message and the hints, without the causes.
     fn diagnose(&self) -> Diagnostic;
+
+    /// Returns the message and its hints as plain text, for tests and for programs without the CLI's printer.
+    fn with_hints(&self) -> String {
+        let Diagnostic { message, hints, .. } = self.diagnose();
+        hints.iter().fold(message.to_string(), |text, hint| {
+            format!("{text}\nhint: {hint}")
+        })
+    }
 }
 
 impl Diagnostic {

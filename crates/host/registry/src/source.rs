@@ -141,6 +141,8 @@ pub fn is_name(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
 
     #[test]
@@ -219,7 +221,7 @@ mod tests {
             ("oci://registry.example/stone:1@sha256:12", "64 hex digits"),
             ("oci://a b/stone:1", "not a valid host name"),
         ] {
-            let fault = Source::parse(text).unwrap_err().to_string();
+            let fault = Source::parse(text).unwrap_err().with_hints();
             assert!(fault.contains(why), "{text}: {fault}");
             assert!(fault.contains("\nhint: specify a .wasm file"), "{fault}");
         }

@@ -25,7 +25,7 @@ use crate::options::{
     LIST_FILE, aliases, existing_kind, is_file, is_folder, is_key_folder, properties,
     referenced_kind,
 };
-use crate::{Resolved, ResolvedService, settings};
+use crate::{Resolved, ResolvedService};
 use chain_runtime::keywords::is_secret;
 
 /// The key in the chain's state under which its [`History`] is stored.
@@ -320,7 +320,8 @@ pub(crate) fn check(
         let was_stored = stored
             .iter()
             .any(|(_, name, value)| name == key && values(value).contains(&digest));
-        let is_same_build = last.is_some_and(|last| !settings::is_upgraded(last, service));
+        let is_same_build =
+            last.is_some_and(|last| !crate::resolve::service::is_upgraded(last, service));
         // Decide whether the user accepted this reference earlier. Releases up to 0.4.0 kept no history, so for their chains, infer the
         // answer from the last revision. That revision stores object names and file contents, but no secrets.
         let was_accepted = match &history {

@@ -216,6 +216,8 @@ fn add_chain_record(head: &mut Head, born_ms: u64, namespace: &str) {
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
 
     #[test]
@@ -239,7 +241,7 @@ mod tests {
         assert_eq!(public.parties.keys().collect::<Vec<_>>(), ["gamma"]);
         assert!(public.configured.contains_key("chain"));
         leave(&mut public, "beta", true).unwrap();
-        let said = leave(&mut public, "beta", false).unwrap_err().to_string();
+        let said = leave(&mut public, "beta", false).unwrap_err().with_hints();
         assert_eq!(
             said,
             "no party `beta` has joined this chain\nhint: known parties: gamma"

@@ -21,6 +21,7 @@ use serde_json::{Value, json};
 use crate::options::{aliases, is_fixed, properties};
 use crate::resolve::service::image_path;
 use crate::resolve::service::place;
+use crate::resolve::service::{is_upgraded, recorded_digest};
 use crate::resolve::{Resolved, ResolvedService, STACK_ROLE};
 
 pub use entries::unset;
@@ -193,24 +194,6 @@ fn fields(resolved: &Resolved) -> Vec<Field<'_>> {
         }
     }
     fields
-}
-
-fn recorded_digest<'a>(last: &'a Revision, service: &ResolvedService) -> Option<&'a str> {
-    let key = if service.role == STACK_ROLE {
-        String::new()
-    } else {
-        service.key()
-    };
-    last.lock
-        .get(&key)
-        .filter(|pin| pin.plugin == service.plugin.name())
-        .map(|pin| pin.digest.as_str())
-}
-
-/// Returns whether a service switches to another build of its third-party plugin.
-pub(crate) fn is_upgraded(last: &Revision, service: &ResolvedService) -> bool {
-    !service.plugin.is_built_in()
-        && recorded_digest(last, service).is_some_and(|digest| digest != service.plugin.digest)
 }
 
 /// Classifies each image and option as either a default or the user's choice. The new revision stores the result.

@@ -150,6 +150,8 @@ pub fn stopped(said: &Stopped, subjects: &[Subject]) -> Result<BTreeSet<String>,
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
 
     fn subject(id: &str, parent: Option<&str>) -> Subject {
@@ -197,7 +199,7 @@ mod tests {
 
     #[test]
     fn a_name_that_means_nobody_or_several_is_refused() {
-        let text = |names: &[&str]| of(names).unwrap_err().to_string();
+        let text = |names: &[&str]| of(names).unwrap_err().with_hints();
         assert!(text(&["p1"]).contains("did you mean `p0`?"));
         assert!(text(&["two"]).contains("`two` is ambiguous: it matches org/two or user/two"));
     }

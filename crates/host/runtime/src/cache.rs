@@ -133,6 +133,8 @@ fn name(engine: &Engine, digest: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
     use crate::builtin::table;
     use crate::component::Plugin;
@@ -166,7 +168,7 @@ mod tests {
         bytes[at..][..other.len()].copy_from_slice(other.as_bytes());
         let plugin = Plugin::built_in(descriptor, digest, bytes.leak()).unwrap();
         let fault = plugin.interfaces(&Runtime::new().unwrap()).unwrap_err();
-        let said = fault.to_string();
+        let said = fault.with_hints();
         assert!(said.contains("another CPU architecture"), "{said}");
         assert!(said.contains("\nhint: download"), "{said}");
     }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use chain_diagnostic::Diagnose as _;
 use serde_json::{Value, json};
 
 use super::sigstore::{Bundle, CertificateIdentity, SigstoreError, TrustedRoot};
@@ -77,7 +78,7 @@ fn unrelated_timestamp() -> Value {
 
 #[track_caller]
 fn assert_rejected(result: Result<(), SigstoreError>, reason: &str) {
-    let error = result.unwrap_err().to_string();
+    let error = result.unwrap_err().with_hints();
     assert!(error.contains(reason), "{error}");
 }
 
@@ -358,7 +359,7 @@ fn a_malformed_bundle_is_reported_with_a_hint() {
             "Invalid symbol",
         ),
     ] {
-        let error = Bundle::parse(&bundle).unwrap_err().to_string();
+        let error = Bundle::parse(&bundle).unwrap_err().with_hints();
         assert!(error.contains(reason), "{error}");
         assert!(error.contains("\nhint: get the bundle from"), "{error}");
     }

@@ -193,6 +193,8 @@ fn decode(text: &str) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
 
     #[test]
@@ -220,7 +222,7 @@ mod tests {
         let told = |text: &str| {
             std::fs::write(&path, text).unwrap();
             let fault = Signer::named(path.to_str().unwrap());
-            fault.unwrap_err().to_string()
+            fault.unwrap_err().with_hints()
         };
         for (text, why) in [
             ("", "neither a minisign key"),
@@ -238,7 +240,7 @@ mod tests {
             assert!(fault.contains(why), "{text}: {fault}");
             assert!(fault.contains("\nhint: specify a file"), "{fault}");
         }
-        let fault = Signer::named("none.pub").unwrap_err().to_string();
+        let fault = Signer::named("none.pub").unwrap_err().with_hints();
         assert!(fault.contains("no such file"), "{fault}");
     }
 }

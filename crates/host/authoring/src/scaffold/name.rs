@@ -54,6 +54,8 @@ fn nearest_valid(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
     use chain_runtime::Plugin;
 
@@ -63,7 +65,7 @@ mod tests {
         catalog.add(Plugin::built_in(descriptor, "sha256:0", &[]).unwrap());
         match check(name, &catalog) {
             Ok(()) => String::new(),
-            Err(error) => error.to_string(),
+            Err(error) => error.with_hints(),
         }
     }
 

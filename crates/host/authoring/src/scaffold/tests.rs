@@ -1,6 +1,7 @@
 //! Tests the generated project for each built-in role, without compiling it. `tests/plugin_check/projects.rs` compiles some of these
 //! projects.
 
+use chain_diagnostic::Diagnose as _;
 use chain_model::spec::Nodes;
 use serde_json::{Value, json};
 
@@ -11,7 +12,7 @@ fn a_file_that_exists_stays_and_nothing_is_written_beside_it() {
     let folder = tempfile::tempdir().unwrap();
     let files = Files::from([("a/new", "1".to_owned()), ("b", "2".to_owned())]);
     std::fs::write(folder.path().join("b"), "old").unwrap();
-    let error = write(folder.path(), &files).unwrap_err().to_string();
+    let error = write(folder.path(), &files).unwrap_err().with_hints();
     assert!(error.contains("/b already exists"), "{error}");
     assert!(!folder.path().join("a").exists());
 
@@ -28,7 +29,7 @@ fn an_unknown_role_is_refused_with_the_available_roles() {
         "releases": {"one": {"roles": [{"name": "storage"}, {"name": "client"}]}},
     });
     let stack: Descriptor = serde_json::from_value(stack).unwrap();
-    let refusal = |role: &str| unknown_role(&stack, role).to_string();
+    let refusal = |role: &str| unknown_role(&stack, role).with_hints();
     assert!(refusal("storge").ends_with("hint: did you mean `storage`?"));
     assert!(refusal("monitor").ends_with("hint: available roles: client, storage"));
 }

@@ -260,7 +260,7 @@ mod tests {
         needed.extend(Right::each("", "configmaps", &["list", "patch"]));
         needed.extend(Right::each("apps", "statefulsets", &["patch"]));
         assert_eq!(
-            role_yaml("kubectl-chain", "team", needed),
+            role_yaml("kubectl-chain", "team", needed).to_string(),
             "apiVersion: rbac.authorization.k8s.io/v1\n\
              kind: Role\n\
              metadata:\n  name: \"kubectl-chain\"\n  namespace: \"team\"\n\

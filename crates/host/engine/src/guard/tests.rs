@@ -1,6 +1,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
+use chain_diagnostic::Diagnose as _;
 use chain_runtime::contract::Subject;
 use serde_json::{Value, json};
 
@@ -69,7 +70,7 @@ async fn the_last_copy_needs_its_own_flag_and_harmless_remedies_come_first() {
     let confirmed = consent(true, false, Some(Answer::Yes));
     let refusal = confirmed.guard(last(), &Progress::default()).await;
     assert_eq!(
-        refusal.unwrap_err().to_string(),
+        refusal.unwrap_err().with_hints(),
         "the repair of a would destroy the last known copy of the ledger:\n  deletes PVC a-data\n  \
          no other copy of the ledger was seen\nhint: wait\n\
          hint: if you accept the permanent loss, add --allow-data-loss"

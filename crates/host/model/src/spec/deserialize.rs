@@ -122,6 +122,8 @@ impl<'de> Deserialize<'de> for Services {
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use serde_json::{Value, json};
 
     use crate::spec::{ChainFile, LoadedSpec, RawFile};
@@ -131,7 +133,7 @@ mod tests {
             path: "chain.yaml".into(),
             text: format!("spec:\n{spec}"),
         };
-        let loaded = LoadedSpec::parse(raw).map_err(|fault| fault.to_string());
+        let loaded = LoadedSpec::parse(raw).map_err(|fault| fault.with_hints());
         loaded.map(|loaded| loaded.file)
     }
 

@@ -159,6 +159,8 @@ impl Serialize for ChainSpec {
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use std::collections::BTreeSet;
 
     use super::*;
@@ -202,7 +204,7 @@ mod tests {
         let error = load(&json!({"routes": {"gatewy": "a"}}))
             .check()
             .unwrap_err()
-            .to_string();
+            .with_hints();
         assert!(
             error.starts_with("chain.yaml:1: ") && error.contains("did you mean `gateway`?"),
             "{error}"

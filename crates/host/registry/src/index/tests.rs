@@ -1,6 +1,7 @@
 //! Tests for indexes in folders and Git repositories, including invalid content.
 
 use super::*;
+use chain_diagnostic::Diagnose as _;
 
 const DIGEST: &str = "sha256:2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824";
 
@@ -25,7 +26,7 @@ fn a_plugin_is_found_in_the_one_index_that_has_it() {
         path: base.path().join("indexes"),
     };
     assert!(indexes.all().is_empty());
-    let fault = indexes.entry(&reference("stone")).unwrap_err().to_string();
+    let fault = indexes.entry(&reference("stone")).unwrap_err().with_hints();
     assert!(fault.contains("plugin index add NAME URL"), "{fault}");
     for name in ["acme", "brook"] {
         let folder = base.path().join(name);
@@ -36,13 +37,13 @@ fn a_plugin_is_found_in_the_one_index_that_has_it() {
     }
     assert!(indexes.add("acme", "/").is_err());
     assert!(indexes.add("../acme", "/").is_err());
-    let fault = indexes.entry(&reference("stone")).unwrap_err().to_string();
+    let fault = indexes.entry(&reference("stone")).unwrap_err().with_hints();
     assert!(fault.ends_with("acme/stone, brook/stone"), "{fault}");
     let (index, entry) = indexes.entry(&reference("acme/stone")).unwrap();
     assert_eq!(index.plugins(), ["stone"]);
     assert_eq!(entry.version(None).unwrap().version, "1.1");
     assert_eq!(entry.version(Some("1.0")).unwrap().version, "1.0");
-    let fault = entry.version(Some("2")).unwrap_err().to_string();
+    let fault = entry.version(Some("2")).unwrap_err().with_hints();
     assert!(fault.ends_with("available versions: 1.0, 1.1"), "{fault}");
 
     indexes.remove("acme").unwrap();
@@ -51,7 +52,7 @@ fn a_plugin_is_found_in_the_one_index_that_has_it() {
         "it is no copy"
     );
     assert!(indexes.entry(&reference("stone")).is_ok());
-    let fault = indexes.entry(&reference("stome")).unwrap_err().to_string();
+    let fault = indexes.entry(&reference("stome")).unwrap_err().with_hints();
     assert!(fault.ends_with("did you mean `stone`?"), "{fault}");
 }
 
@@ -64,7 +65,7 @@ fn an_entry_that_is_wrong_or_too_large_is_told_by_its_file() {
     };
     let told = |text: &str| {
         std::fs::write(base.path().join("stone.toml"), text).unwrap();
-        index.entry("stone").unwrap_err().to_string()
+        index.entry("stone").unwrap_err().with_hints()
     };
     for (text, why) in [
         ("summary = ", "stone.toml: "),
@@ -130,7 +131,7 @@ fn a_repository_is_cloned_and_updated() {
     assert_eq!(newest(), "1.1");
 
     let nowhere = format!("file://{}/none", base.path().display());
-    let fault = indexes.add("other", &nowhere).unwrap_err().to_string();
+    let fault = indexes.add("other", &nowhere).unwrap_err().with_hints();
     assert!(fault.starts_with("git failed: "), "{fault}");
     assert_eq!(indexes.all().len(), 1);
     assert_eq!(std::fs::read_dir(&indexes.path).unwrap().count(), 1);

@@ -83,7 +83,7 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
             // explicitly.
             if was.is_none()
                 && !service.options.given.contains(name)
-                && (crate::settings::is_upgraded(last, service)
+                && (crate::resolve::service::is_upgraded(last, service)
                     || crate::settings::replaced_plugin(last, service).is_some())
             {
                 continue;
@@ -245,6 +245,8 @@ pub(crate) fn refuse_invalid(
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use serde_json::json;
 
     use super::*;
@@ -252,7 +254,7 @@ mod tests {
     #[test]
     fn what_is_left_out_is_to_be_said_again() {
         let said = |was: Option<&Value>, is: Option<&Value>| {
-            changed("goquorum", Some("client"), "chainId", was, is).to_string()
+            changed("goquorum", Some("client"), "chainId", was, is).with_hints()
         };
         let (a, b) = (json!(903), json!(7));
         assert_eq!(

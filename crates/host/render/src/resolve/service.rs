@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_model::state::Revision;
 use serde_json::Map;
 
 use super::{ResolveError, ResolvedService, STACK_ROLE};
@@ -191,4 +192,25 @@ pub(crate) fn image_path(plugin: &Descriptor, name: &str) -> String {
 /// Returns the key under which a revision records a setting, in the format `SERVICE:PLUGIN/PATH`.
 pub(crate) fn place(key: &str, plugin: &str, path: &str) -> String {
     format!("{key}:{plugin}/{path}")
+}
+
+/// Returns whether a service switches to another build of its third-party plugin.
+pub(crate) fn is_upgraded(last: &Revision, service: &ResolvedService) -> bool {
+    !service.plugin.is_built_in()
+        && recorded_digest(last, service).is_some_and(|digest| digest != service.plugin.digest)
+}
+
+pub(crate) fn recorded_digest<'a>(
+    last: &'a Revision,
+    service: &ResolvedService,
+) -> Option<&'a str> {
+    let key = if service.role == STACK_ROLE {
+        String::new()
+    } else {
+        service.key()
+    };
+    last.lock
+        .get(&key)
+        .filter(|pin| pin.plugin == service.plugin.name())
+        .map(|pin| pin.digest.as_str())
 }

@@ -1,5 +1,6 @@
 //! Tests for the folder of installed plugins and its index.
 
+use chain_diagnostic::Diagnose as _;
 use chain_plugin_toolchain::section;
 
 use super::*;
@@ -53,13 +54,13 @@ fn plugins_are_added_replaced_and_removed() {
         component("stone", "2")
     );
     std::fs::write(plugins.component(&stone), "other").unwrap();
-    let fault = installed.component().unwrap_err().to_string();
+    let fault = installed.component().unwrap_err().with_hints();
     assert!(
         fault.contains("has changed since it was installed"),
         "{fault}"
     );
 
-    let fault = plugins.remove("ston").unwrap_err().to_string();
+    let fault = plugins.remove("ston").unwrap_err().with_hints();
     let near = "plugin `ston` is not installed; did you mean `stone`?";
     assert_eq!(fault, near);
     plugins.remove("stone").unwrap();
@@ -109,7 +110,7 @@ fn a_damaged_index_is_told_and_made_anew() {
     let whole = std::fs::read(&index).unwrap();
     for damaged in [&whole[..whole.len() / 2], b"{}", b""] {
         std::fs::write(&index, damaged).unwrap();
-        let fault = plugins.all().unwrap_err().to_string();
+        let fault = plugins.all().unwrap_err().with_hints();
         assert!(fault.contains("is corrupt"), "{fault}");
         assert!(fault.contains("plugin list --rebuild"), "{fault}");
         // Changes are refused while the index is corrupt.
@@ -118,12 +119,12 @@ fn a_damaged_index_is_told_and_made_anew() {
         assert_eq!(names(&plugins), ["gravel 1", "stone 1"]);
     }
     std::fs::remove_file(&index).unwrap();
-    let fault = plugins.all().unwrap_err().to_string();
+    let fault = plugins.all().unwrap_err().with_hints();
     assert!(fault.contains("the file is missing"), "{fault}");
     plugins.rebuild().unwrap();
 
     std::fs::write(&index, br#"{"format": 2, "all": []}"#).unwrap();
-    let fault = plugins.all().unwrap_err().to_string();
+    let fault = plugins.all().unwrap_err().with_hints();
     assert!(fault.contains("newer kubectl-chain"), "{fault}");
 }
 

@@ -102,6 +102,8 @@ impl fmt::Display for CertificateIdentity {
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
 
     const ISSUER: &str = "https://accounts.example";
@@ -151,7 +153,7 @@ mod tests {
             ("(", ISSUER, "invalid regular expression"),
         ] {
             let fault = CertificateIdentity::like(name, issuer).unwrap_err();
-            let fault = fault.to_string();
+            let fault = fault.with_hints();
             assert!(fault.contains(why), "{fault}");
             assert!(fault.contains("\nhint: --certificate-identity"), "{fault}");
         }

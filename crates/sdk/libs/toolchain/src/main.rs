@@ -6,6 +6,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use chain_diagnostic::{Diagnose as _, with_causes};
 use chain_plugin_toolchain::{BuildError, engine};
 
 /// The command-line arguments.
@@ -62,10 +63,5 @@ fn usage() -> ExitCode {
 
 #[allow(clippy::print_stderr)]
 fn report(fault: &BuildError) {
-    eprintln!("error: {fault}");
-    let mut cause = std::error::Error::source(fault);
-    while let Some(inner) = cause {
-        eprintln!("  caused by: {inner}");
-        cause = inner.source();
-    }
+    eprintln!("error: {}", with_causes(fault).with_hints());
 }

@@ -131,6 +131,8 @@ fn configure(
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
 
     fn configured(variables: &str) -> Result<AmazonS3Builder, S3Error> {
@@ -143,7 +145,7 @@ mod tests {
         let error = configured("PROFILE=work").err().unwrap();
         assert!(
             error
-                .to_string()
+                .with_hints()
                 .contains("aws configure export-credentials")
         );
     }

@@ -1,11 +1,12 @@
 //! Tests for the errors that a plugin's author sees when a build fails.
 
+use chain_diagnostic::Diagnose as _;
 use chain_plugin_toolchain::{component, warm};
 
 #[test]
 fn a_library_without_the_macro_is_told_to_use_it() {
     let fault = component::componentize("storage", &wat::parse_str("(module)").unwrap());
-    let text = fault.unwrap_err().to_string();
+    let text = fault.unwrap_err().with_hints();
     assert!(
         text.starts_with(
             "storage does not export a plugin\nhint: add `chain_plugin_sdk::export_plugin!("
@@ -28,7 +29,7 @@ fn a_panic_while_a_plugin_is_built_is_told_with_its_line() {
     ))
     .unwrap();
     assert_eq!(
-        warm::warm("storage", &module).unwrap_err().to_string(),
+        warm::warm("storage", &module).unwrap_err().with_hints(),
         "storage failed in warm: it panicked at src/lib.rs:7:5: no table"
     );
 }

@@ -1,5 +1,6 @@
 //! Checks that a component built by another tool becomes a plugin if it matches the contract.
 
+use chain_diagnostic::Diagnose as _;
 use chain_plugin_toolchain::{component, section};
 
 /// Returns a small guest module that simulates the output of another language's compiler.
@@ -31,7 +32,7 @@ fn a_component_is_asked_for_its_descriptor_and_stamped_once() {
 fn what_does_not_fit_is_told_by_name() {
     let fault = |text: &str| {
         let binary = wat::parse_str(text).unwrap();
-        component::stamp("guest", &binary).unwrap_err().to_string()
+        component::stamp("guest", &binary).unwrap_err().with_hints()
     };
     let with_wasi = fault(r#"(component (import "wasi:cli/environment@0.2.0" (instance)))"#);
     assert!(
