@@ -107,13 +107,15 @@ fn arguments_hint(schema: &Value) -> Text {
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use serde_json::json;
 
     use super::*;
 
     fn refused(schema: &Value, words: &[&str]) -> String {
         let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
-        arguments(schema, &words).unwrap_err().to_string()
+        arguments(schema, &words).unwrap_err().with_hints()
     }
 
     #[test]

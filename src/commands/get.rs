@@ -354,6 +354,8 @@ async fn document(connection: &Connection, row: &Row, context: &Context) -> anyh
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
     use chain_model::state::HomeLocation;
 
@@ -416,7 +418,7 @@ mod tests {
         assert_eq!(row.interruption_note(59_999), None);
         let said = row.interruption_note(60_000).unwrap();
         assert!(
-            said.to_string()
+            said.with_hints()
                 .ends_with("\nhint: kubectl chain doctor net --fix -n team"),
             "{said}"
         );

@@ -273,6 +273,8 @@ async fn forward(local: TcpStream, client: &kube::Client, to: &PodPort) -> anyho
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use serde_json::json;
 
     use super::*;
@@ -300,7 +302,7 @@ mod tests {
         for wrong in ["far", "x:9", "0", "70000", ""] {
             assert_eq!(read(wrong), None, "{wrong}");
         }
-        let said = known.resolve("far").unwrap_err().to_string();
+        let said = known.resolve("far").unwrap_err().with_hints();
         assert!(said.contains("these names: http, rpc"), "{said}");
     }
 

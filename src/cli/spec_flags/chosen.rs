@@ -143,6 +143,8 @@ pub(super) fn plugin_name(
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use chain_runtime::Plugin;
 
     use super::*;
@@ -159,7 +161,7 @@ mod tests {
         ] {
             assert_eq!(stack_name(typed, &catalog), stack);
         }
-        let error = catalog.stack("besu").unwrap_err().to_string();
+        let error = catalog.stack("besu").unwrap_err().with_hints();
         assert!(error.ends_with("did you mean `evm`?"), "{error}");
 
         let descriptor = r#"{"name": "acme", "stack": "besu"}"#;

@@ -45,7 +45,7 @@ impl TypedFlags<'_> {
         // Select each role's plugin first, because the valid options depend on the plugin.
         for (name, values) in self.values {
             let Some(flag) = flags.get(name) else {
-                bail!("{}", wrong_stack(name, stack, catalog));
+                bail!(wrong_stack(name, stack, catalog));
             };
             let rest = choose_plugin(spec, flag, values, catalog, &mut |pointer| {
                 note(pointer, name);

@@ -184,13 +184,17 @@ fn refuse_typo(
 
 #[cfg(test)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
 
     #[test]
     fn an_added_removed_changed_or_swapped_letter_is_a_typo() {
         let here = ["shop".to_owned()];
         for name in ["shpo", "sho", "shopp", "ship"] {
-            let message = refuse_typo(name, &here, "x", None).unwrap_err().to_string();
+            let message = refuse_typo(name, &here, "x", None)
+                .unwrap_err()
+                .with_hints();
             let commands = [
                 "kubectl chain apply shop".to_owned(),
                 format!("kubectl chain create {name}"),
@@ -213,7 +217,7 @@ mod tests {
             refuse_typo("ship", &here, "x", preview).unwrap_err(),
         ] {
             assert_eq!(
-                error.to_string().matches("--dry-run=server").count(),
+                error.with_hints().matches("--dry-run=server").count(),
                 2,
                 "{error}"
             );
@@ -222,7 +226,7 @@ mod tests {
 
     #[test]
     fn a_missing_name_suggests_apply_and_create() {
-        let message = name_needed(&["shop".to_owned()], "apply", None).to_string();
+        let message = name_needed(&["shop".to_owned()], "apply", None).with_hints();
         assert!(message.contains("kubectl chain apply shop"), "{message}");
         assert!(message.contains("kubectl chain create NAME"), "{message}");
     }

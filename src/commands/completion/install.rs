@@ -176,6 +176,8 @@ fn cannot_write(file: &Path, error: &std::io::Error) -> Diagnostic {
 #[cfg(test)]
 #[cfg(unix)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use std::os::unix::fs::symlink;
 
     use super::*;
@@ -203,7 +205,7 @@ mod tests {
         symlink(folder.path().join("nowhere"), &link).unwrap();
         for file in [&file, &link] {
             let fault = write(file, &script("kubectl-chain")).unwrap_err();
-            let said = fault.to_string();
+            let said = fault.with_hints();
             assert!(said.contains("already exists"), "{said}");
             assert!(said.contains("\nhint: move it away"), "{said}");
         }

@@ -45,7 +45,7 @@ pub enum ClusterError {
         "no kubeconfig found: {searched} does not exist, and the command is not running in a pod"
     )]
     #[hint(
-        "set KUBECONFIG or pass --kubeconfig; to render without a cluster, use --dry-run=client"
+        "set KUBECONFIG or pass --kubeconfig; to render without a cluster, use `create --dry-run=client`"
     )]
     NoKubeconfig {
         /// The path that was searched.

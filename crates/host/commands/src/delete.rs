@@ -27,6 +27,7 @@ use chain_engine::transaction::{edit_head, exclusive};
 use chain_engine::{Engine, Progress};
 use chain_model::state::journal::Journal;
 use chain_model::state::{Head, HomeLocation, ObjectId, Phase, Store as _, StoreError, StoredHead};
+use chain_render::chain_update::ChainUpdateError;
 
 /// A chain to delete.
 #[derive(Debug, Clone)]
@@ -212,8 +213,9 @@ pub async fn run(engine: &Engine, plan: &mut Plan, progress: &Progress) -> Resul
         // Continue only for the chain and the clusters whose deletion the user has confirmed.
         let head =
             head.filter(|head| head.uid == plan.head.uid && head.clusters == plan.head.clusters);
-        let head =
-            head.ok_or_else(|| chain_transaction::CommitError::Conflict(plan.head.chain.clone()))?;
+        let head = head.ok_or_else(|| ChainUpdateError::HeadConflict {
+            chain: plan.head.chain.clone(),
+        })?;
         plan.from_git = transaction::current()?.state().version.is_from_git();
         // Read the inventory again, because another command may have changed the chain since the plan was made.
         targets.read_inventory(&head).await?;

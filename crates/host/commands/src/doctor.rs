@@ -29,8 +29,8 @@ use chain_engine::transaction::{WhenBusy, exclusive};
 use chain_engine::{Engine, Progress};
 use chain_model::finding::{Code, Finding, Remedy};
 use chain_model::reasons::{Reason, groups};
+use chain_render::chain_update::ChainUpdateError;
 use chain_render::parties::rules;
-use chain_transaction::CommitError;
 
 pub use self::halt::Halt;
 
@@ -187,7 +187,7 @@ async fn fix(
         return Ok(true);
     };
     if applies && !chain_transaction::has_same_records(&head, &seen) {
-        return Err(CommitError::Conflict(head.chain).into());
+        return Err(ChainUpdateError::HeadConflict { chain: head.chain }.into());
     }
     let chain = ChainContext::of(engine, home, head, quiet).await?;
     Box::pin(engine.clean_up(&chain, &BTreeSet::new(), progress)).await?;

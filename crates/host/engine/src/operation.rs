@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::cell::Cell;
 
 use anyhow::Result;
+use chain_render::chain_update::ChainUpdateError;
 use chain_runtime::keywords::OperationKeywords;
 use futures::future::LocalBoxFuture;
 use serde_json::json;
@@ -31,7 +32,6 @@ use chain_plugin_sdk::descriptor::Changes;
 use chain_render::offline::run_offline;
 use chain_render::{Inputs, Resolved, ResolvedService, resolve};
 use chain_runtime::contract::operate::Report;
-use chain_transaction::CommitError;
 
 impl Engine {
     /// Runs an operation on a stored chain, and applies any spec changes that the operation requests.
@@ -85,8 +85,9 @@ impl Engine {
                     .iter()
                     .any(|subject| subject.id == request.subject)
             });
-            let operation =
-                latest.ok_or_else(|| CommitError::Conflict(chain.head.chain.clone()))?;
+            let operation = latest.ok_or_else(|| ChainUpdateError::HeadConflict {
+                chain: chain.head.chain.clone(),
+            })?;
             let request = Request {
                 operation,
                 ..request
@@ -216,7 +217,10 @@ impl Amender<'_> {
         // outdated spec would undo another command's change.
         let (seen, now) = (&self.chain.revision, &latest.revision);
         if seen.configuration() != now.configuration() || seen.public != now.public {
-            return Err(CommitError::Conflict(latest.head.chain).into());
+            return Err(ChainUpdateError::HeadConflict {
+                chain: latest.head.chain,
+            }
+            .into());
         }
         Box::pin(self.engine.check_may_render(&latest, &self.command)).await?;
         self.may_render.set(true);

@@ -131,7 +131,7 @@ pub enum RegistryError {
     #[error("{what} is not signed: found no {place}")]
     #[hint(
         "it must be signed by {key}; to install it without a signature, \
-         pass --unsigned to the `plugin install` command"
+         pass --unsigned to the `plugin install` command, instead of a key"
     )]
     Unsigned {
         what: String,

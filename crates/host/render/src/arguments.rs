@@ -3,7 +3,7 @@
 
 /// Returns whether a plugin checks the variables of its main container itself.
 pub(crate) fn is_read_by(service: &ResolvedService) -> bool {
-    service.plugin.descriptor.options.get(KEYWORD) == Some(&Value::Bool(true))
+    service.plugin.descriptor.options.get(container::KEYWORD) == Some(&Value::Bool(true))
 }
 
 #[cfg(test)]
@@ -16,7 +16,7 @@ use std::path::Path;
 use chain_diagnostic::{AsHints, Diagnostic, Suggestion, Text, text};
 use chain_model::object::objects_with;
 use chain_model::object::{list, text};
-use chain_plugin_sdk::container::INVALID_SETTING;
+use chain_plugin_sdk::container::{self, INVALID_SETTING};
 use chain_runtime::Note;
 use chain_runtime::contract::Subject;
 use serde::Deserialize;

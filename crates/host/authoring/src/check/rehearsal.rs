@@ -82,12 +82,13 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
                     .unwrap_or_default();
                 let Diagnostic { message, hints, .. } = fault.diagnose();
                 let general = "the rehearsal used a small chain with default options; to use another chain, pass -f FILE";
-                let message = diagnostic!("{of}{}", message.to_string().replace('\n', "; "));
-                check.fault(
-                    "",
-                    message.hint(&hints),
-                    hints.is_empty().then_some(general),
-                );
+                let mut lines = message
+                    .lines()
+                    .into_iter()
+                    .map(|line| diagnostic!("{of}{}", line.replace('\n', "; ")));
+                let last = lines.next_back().unwrap_or_default().hint(&hints);
+                lines.for_each(|line| check.fault("", line, None));
+                check.fault("", last, hints.is_empty().then_some(general));
             }
         }
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use chain_diagnostic::Diagnose;
+use chain_render::chain_update::ChainUpdateError;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -267,7 +268,7 @@ impl Records {
             Err(CommitError::ForeignVault { name, .. }) => {
                 Err(RecordsError::OtherKeys(name).into())
             }
-            result => Ok(result?),
+            result => Ok(result.map_err(ChainUpdateError::from)?),
         }
     }
 }

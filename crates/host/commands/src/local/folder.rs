@@ -7,6 +7,7 @@ use anyhow::Result;
 use chain_model::state::{Store, SubjectRecord, Vault};
 use chain_process::parallel;
 use chain_render::Resolved;
+use chain_render::chain_update::ChainUpdateError;
 use chain_render::chain_update::{Prepared, Verb};
 use chain_render::manifest::{Finished, Object, yaml};
 use chain_transaction::Transaction;
@@ -104,9 +105,15 @@ async fn write_to(
     if prepared.writes() || head.applied < head.revision || head.lock.is_some() {
         let records = prepared.records(resolved)?;
         transaction
-            .insert(records.begin(store, lock_request).await?)
+            .insert(
+                records
+                    .begin(store, lock_request)
+                    .await
+                    .map_err(ChainUpdateError::from)?,
+            )
             .commit(store, &records)
-            .await?;
+            .await
+            .map_err(ChainUpdateError::from)?;
     }
     // Read all stored keys, not only the new keys. An earlier run may have been interrupted after it stored keys, but before it
     // wrote their files.

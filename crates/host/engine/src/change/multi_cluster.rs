@@ -7,6 +7,7 @@ use chain_cluster::ClusterError;
 use chain_cluster::addresses::Reach;
 use chain_cluster::apply::{self, Hooks, Outcome};
 use chain_model::state::ObjectId;
+use chain_render::chain_update::ChainUpdateError;
 use chain_render::chain_update::Prepared;
 use chain_render::cluster_addresses::{Observed, assigned, is_multi_cluster, remember};
 use serde_json::Value;
@@ -53,7 +54,8 @@ impl Rollout<'_> {
         self.transaction(&records)
             .await?
             .claim(&chain.store, &records)
-            .await?;
+            .await
+            .map_err(ChainUpdateError::from)?;
         let prepared = self.render_with_addresses().await?;
         self.plan.replace_objects(prepared)
     }

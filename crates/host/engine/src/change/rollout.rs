@@ -6,6 +6,7 @@ use chain_cluster::preflight::ensure_namespace;
 use chain_cluster::prune::prune;
 use chain_model::state::Store as _;
 use chain_process::log_target::STEP;
+use chain_render::chain_update::ChainUpdateError;
 use chain_render::chain_update::draining::{is_drained, is_draining};
 use chain_render::chain_update::{self, Verb};
 use chain_render::growing_volumes;
@@ -32,7 +33,7 @@ use crate::stored::ChainContext;
 use crate::transaction;
 use crate::{Engine, Progress};
 use chain_model::state::Phase;
-use chain_transaction::{Commit, CommitError, Transaction};
+use chain_transaction::{Commit, Transaction};
 
 /// One attempt to apply a plan.
 pub(super) struct Rollout<'a> {
@@ -57,7 +58,10 @@ impl<'a> Rollout<'a> {
             )
             .await?
         {
-            return Err(CommitError::Conflict(records.head.chain.clone()).into());
+            return Err(ChainUpdateError::HeadConflict {
+                chain: records.head.chain.clone(),
+            }
+            .into());
         }
         transaction::current()
     }
@@ -161,9 +165,15 @@ impl<'a> Rollout<'a> {
         let records = prepared.records(&self.plan.request.resolved)?;
         let transaction = self.transaction(&records).await?;
         if prepared.writes() {
-            transaction.commit(store, &records).await?;
+            transaction
+                .commit(store, &records)
+                .await
+                .map_err(ChainUpdateError::from)?;
         } else if lacks_references {
-            transaction.claim(store, &records).await?;
+            transaction
+                .claim(store, &records)
+                .await
+                .map_err(ChainUpdateError::from)?;
         }
         Ok(())
     }
