@@ -266,7 +266,7 @@ mod tests {
              metadata:\n  name: \"kubectl-chain\"\n  namespace: \"team\"\n\
              rules:\n\
              - apiGroups: [\"\"]\n  resources: [\"configmaps\", \"services\"]\n  verbs: [\"list\", \"patch\"]\n\
-             - apiGroups: [\"apps\"]\n  resources: [\"statefulsets\"]\n  verbs: [\"patch\"]".into()
+             - apiGroups: [\"apps\"]\n  resources: [\"statefulsets\"]\n  verbs: [\"patch\"]"
         );
     }
 }

@@ -92,7 +92,11 @@ async fn the_last_copy_needs_its_own_flag_and_harmless_remedies_come_first() {
     allowed.guard(last(), &progress).await.unwrap();
     assert_eq!(
         *warnings.lock().unwrap(),
-        [format!("{} cannot be undone:{}", last().action, last().details()).into()]
+        [chain_diagnostic::text!(
+            "{} cannot be undone:{}",
+            last().action,
+            last().details()
+        )]
     );
 }
 

@@ -237,6 +237,8 @@ pub(crate) fn not_installed(listed: &OutsidePlugin) -> PluginError {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use chain_diagnostic::Diagnose as _;
+
     use super::*;
 
     /// Returns version 2 of the plugin `bed`, as if loaded from a file.
@@ -266,7 +268,7 @@ mod tests {
         let other = known(Some("sha256:1"), address);
         assert!(check(&plugin, &other, CHAIN_USES, &["bed".to_owned()].into()).is_ok());
         let error = check(&plugin, &other, CHAIN_USES, &none).unwrap_err();
-        let message = error.to_string();
+        let message = error.with_hints();
         let mismatch = "the chain uses plugin `bed` 1 (sha256:1), but ./bed.wasm is 2 (sha256:2)\n";
         assert!(message.starts_with(mismatch), "{message}");
         let install = format!("kubectl chain plugin install {address}\n");
@@ -278,7 +280,7 @@ mod tests {
         let catalog = Catalog::default();
         let told = |source: &str| {
             let listed = [known(None, source)];
-            stack("brook", &listed, &catalog).unwrap_err().to_string()
+            stack("brook", &listed, &catalog).unwrap_err().with_hints()
         };
         let fault = told("https://plugins.example/bed.wasm");
         assert!(fault.ends_with("install https://plugins.example/bed.wasm"));
@@ -286,7 +288,7 @@ mod tests {
         for source in ["oci://x/y:1; rm -rf ~", "$(reboot)", "-y"] {
             assert!(told(source).ends_with("install FILE.wasm"), "{source}");
         }
-        let unknown = stack("brook", &[], &catalog).unwrap_err().to_string();
+        let unknown = stack("brook", &[], &catalog).unwrap_err().with_hints();
         assert!(unknown.starts_with("unknown stack `brook`"), "{unknown}");
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use chain_diagnostic::Diagnose as _;
 use chain_model::spec::LoadedSpec;
 use chain_model::state::Revision;
 use chain_model::state::lock::LockRequest;
@@ -173,9 +174,7 @@ async fn silent_options(
                 }
             }
             Err(error)
-                if ["\nhint: ", name]
-                    .iter()
-                    .any(|part| error.to_string().contains(part)) => {}
+                if !error.diagnose().hints.is_empty() || error.to_string().contains(name) => {}
             Err(error) => silent.push(format!("{case}: {error}")),
         }
     }
