@@ -274,8 +274,7 @@ async fn pods_are_judged_by_the_level_of_their_namespace() {
     let told = found(&seth, &[host]).await;
     assert_eq!(told.len(), 1, "{told:?}");
     assert!(
-        told[0].to_string().contains("level \"baseline\"")
-            && told[0].to_string().contains("hostPath"),
+        told[0].contains("level \"baseline\"") && told[0].contains("hostPath"),
         "{told:?}"
     );
 }
