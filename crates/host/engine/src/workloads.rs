@@ -40,7 +40,7 @@ pub async fn ready_nodes(
 ) -> Result<BTreeSet<String>, ClusterError> {
     let mut places: BTreeMap<&str, BTreeSet<(ApiKind, String)>> = BTreeMap::new();
     for subject in subjects {
-        let is_deployment = workload(subject).is_some_and(|id| id.kind == "Deployment");
+        let is_deployment = workload_id(subject).is_some_and(|id| id.kind == "Deployment");
         let kind = if is_deployment {
             "Deployment"
         } else {
@@ -75,23 +75,6 @@ pub async fn ready_nodes(
         }
     }
     Ok(ready)
-}
-
-/// Returns the ID of a subject's workload.
-pub(crate) fn workload(subject: &Subject) -> Option<ObjectId> {
-    let (kind, name) = subject.workload.as_deref()?.split_once('/')?;
-    let kind = if kind == "deployment" {
-        "Deployment"
-    } else {
-        "StatefulSet"
-    };
-    Some(ObjectId {
-        group: "apps".to_owned(),
-        kind: kind.to_owned(),
-        namespace: subject.namespace.clone(),
-        name: name.to_owned(),
-        cluster: subject.cluster.clone(),
-    })
 }
 
 /// Returns whether one of these nodes still runs in the workload of another tool.

@@ -16,7 +16,7 @@ use crate::event::plan::Summary;
 use crate::operate::hooks::due;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 use crate::{Engine, Event, Progress, transaction};
 
 /// Reads the chain as it is before this change. Returns `None` if the plugin hook `before-apply`, which needs this data, will
@@ -88,7 +88,7 @@ pub(super) async fn add_hook_restarts(plan: &Plan, summary: &mut Summary) {
         let nodes = plan.own_subjects().filter(|node| {
             ids.iter().any(|id| *id == node.id) && !plan.prepared.changes.stopped.contains(&node.id)
         });
-        updates.restarted.extend(nodes.filter_map(workload));
+        updates.restarted.extend(nodes.filter_map(workload_id));
     }
     updates.objects += updates.restarted.len() - updates.restarts;
     updates.restarts = updates.restarted.len();

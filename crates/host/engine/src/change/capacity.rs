@@ -6,7 +6,7 @@ use chain_model::finding::{Code, Finding};
 use chain_model::spec::Nodes;
 
 use super::Plan;
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 
 /// Returns a warning if this command creates a new chain that needs more CPU or memory than a cluster has available. This is not
 /// an error, because an autoscaler may add capacity.
@@ -15,7 +15,10 @@ pub(super) async fn check_capacity(plan: &Plan) -> Option<Finding> {
         return None;
     }
     let workloads = plan.own_subjects().filter(|subject| subject.kind == "node");
-    let workloads: Vec<String> = workloads.filter_map(workload).map(|id| id.name).collect();
+    let workloads: Vec<String> = workloads
+        .filter_map(workload_id)
+        .map(|id| id.name)
+        .collect();
     for part in &plan.parts {
         let checking =
             capacity::shortage(&part.connection, &part.objects, &plan.chain.uid, &workloads);

@@ -1,6 +1,6 @@
 //! Builds the groups that limit how many workloads may be down at once.
 
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 use chain_cluster::apply::DisruptionGroup;
 use chain_model::state::ObjectId;
 use chain_render::Resolved;
@@ -11,7 +11,7 @@ pub(super) fn disruption_groups(resolved: &Resolved, prepared: &Prepared) -> Vec
     let subjects = &prepared.outcome.subjects;
     let rollout = resolved.stack.plugin.descriptor.rollout.iter();
     let groups = rollout.map(|group| {
-        let members: Vec<ObjectId> = members(group, subjects).filter_map(workload).collect();
+        let members: Vec<ObjectId> = members(group, subjects).filter_map(workload_id).collect();
         DisruptionGroup {
             name: group.name.clone(),
             max_unavailable: max_unavailable(group, members.len()),

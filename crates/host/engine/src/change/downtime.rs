@@ -18,7 +18,7 @@ use crate::event::plan::Downtime;
 use crate::network_view::{NetworkView, Nodes};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 
 impl Downtime {
     /// Simulates stopping each batch of nodes in `batches`, one batch at a time. Records what would fail as a result, such as
@@ -83,7 +83,7 @@ pub(super) async fn report_downtime(
     let changes = &plan.prepared.changes;
     let restarted = plan
         .own_subjects()
-        .filter(|node| workload(node).is_some_and(|id| restarts(&id) && !surges(plan, &id)));
+        .filter(|node| workload_id(node).is_some_and(|id| restarts(&id) && !surges(plan, &id)));
     let mut batches: Vec<Nodes> = restarted.map(|node| [node.id.clone()].into()).collect();
     if batches.is_empty() && changes.stopping.is_empty() {
         return Ok(());

@@ -6,7 +6,7 @@ use super::Plan;
 use super::quorum;
 use super::wait;
 use crate::operate::hooks::due;
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 use crate::{Progress, transaction};
 use anyhow::Result;
 use chain_model::state::ObjectId;
@@ -19,7 +19,7 @@ pub async fn pass_health_checks(
     progress: &Progress,
 ) -> Result<()> {
     let selected = plan.own_subjects().filter(|node| nodes.contains(&node.id));
-    let workloads: BTreeSet<ObjectId> = selected.filter_map(workload).collect();
+    let workloads: BTreeSet<ObjectId> = selected.filter_map(workload_id).collect();
     if !workloads.is_empty() {
         wait::wait_for_workloads(plan, &|id| workloads.contains(id), progress).await?;
     }

@@ -19,7 +19,7 @@ use crate::event::plan::Updates;
 use crate::guard::Holders;
 use crate::guard::off_volume::{self, Exposed};
 use crate::stored::ChainContext;
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 
 /// Finds the ledgers that applying the plan would destroy, because they are stored inside a pod and not on a volume. Returns the
 /// loss as a `Step` that the data-loss guard must approve.
@@ -48,7 +48,7 @@ pub(super) async fn lost_by_restart(
     restarts: impl Fn(&ObjectId) -> bool,
 ) -> Result<Option<Step>> {
     let mut exposed = exposed_nodes(plan).await?;
-    exposed.retain(|one| workload(&one.node).is_some_and(|id| restarts(&id)));
+    exposed.retain(|one| workload_id(&one.node).is_some_and(|id| restarts(&id)));
     Box::pin(loss(plan, exposed, restarts)).await
 }
 
@@ -80,7 +80,7 @@ async fn loss(
     let removed = changes.removed.iter().map(|node| node.id.clone());
     let leaving: BTreeSet<String> = removed.chain(changes.stopping.iter().cloned()).collect();
     exposed.retain(|one| {
-        leaving.contains(&one.node.id) || workload(&one.node).is_some_and(|id| restarts(&id))
+        leaving.contains(&one.node.id) || workload_id(&one.node).is_some_and(|id| restarts(&id))
     });
     if exposed.is_empty() {
         return Ok(None);

@@ -17,7 +17,7 @@ use crate::stored::ChainContext;
 use crate::stored::lost_volumes::{find, needs_repair};
 use crate::transaction::edit_head;
 use crate::workloads::object_id;
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 use chain_cluster::object_api::identify;
 use chain_model::state::store::digest_of;
 
@@ -75,7 +75,7 @@ impl Engine {
             }
             let names = volumes
                 .iter()
-                .filter_map(|volume| Some(format!("{}-{volume}", workload(node)?.name)));
+                .filter_map(|volume| Some(format!("{}-{volume}", workload_id(node)?.name)));
             claims.extend(names.map(|name| object_id(node, "", "PersistentVolumeClaim", &name)));
         }
         for part in &mut plan.parts {

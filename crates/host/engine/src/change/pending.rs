@@ -149,7 +149,7 @@ impl<'a> Latest<'a> {
         let rotated = plan
             .own_subjects()
             .filter(|node| rotations.contains_key(&node.id));
-        let rotated: Vec<_> = rotated.filter_map(crate::workloads::workload).collect();
+        let rotated: Vec<_> = rotated.filter_map(crate::workloads::workload_id).collect();
         let is_of_rotation = |id: &ObjectId| {
             rotated.contains(id) || (!rotated.is_empty() && id.kind == "PodDisruptionBudget")
         };

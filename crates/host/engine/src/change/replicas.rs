@@ -26,7 +26,7 @@ use crate::event::plan::{Summary, Updates};
 use crate::journal::edit_journal;
 use crate::stored::ChainContext;
 use crate::transaction::{self, edit_head};
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 use crate::{Engine, Progress};
 use chain_cluster::compare::git_managers::is_applied_from_git;
 use chain_cluster::compare::{applied_fields, is_unchanged};
@@ -271,7 +271,7 @@ async fn keep_replicas(plan: &mut Plan, nodes: &BTreeSet<String>) -> Result<usiz
     prepared.changes.removed.clear();
     prepared.changed_options.clear();
     let selected = plan.own_subjects().filter(|node| nodes.contains(&node.id));
-    let workloads: BTreeSet<ObjectId> = selected.filter_map(workload).collect();
+    let workloads: BTreeSet<ObjectId> = selected.filter_map(workload_id).collect();
     // If the whole chain stops or starts, also include the workloads of removed nodes that still exist. An interrupted change
     // may not have pruned them.
     let unpruned = plan
@@ -367,7 +367,7 @@ pub(super) fn live_workload<'a>(
     plan: &'a Plan,
     node: &chain_runtime::contract::Subject,
 ) -> Option<&'a Value> {
-    let id = workload(node)?;
+    let id = workload_id(node)?;
     plan.parts
         .iter()
         .find_map(|part| part.listed.as_ref()?.0.get(&id))

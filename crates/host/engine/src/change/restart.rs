@@ -17,7 +17,7 @@ use super::reporter::ApplyReporter;
 use super::rollout::Rollout;
 use super::safety;
 use crate::event::change::ChangeEvent;
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 
 impl Rollout<'_> {
     /// Restarts the pods of the subjects with these IDs.
@@ -32,7 +32,7 @@ impl Rollout<'_> {
                 self.progress
                     .emit(ChangeEvent::SkippedStopped(&subject.name));
             } else {
-                workloads.extend(workload(subject));
+                workloads.extend(workload_id(subject));
             }
         }
         if workloads.is_empty() {

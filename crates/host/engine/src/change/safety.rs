@@ -105,7 +105,7 @@ pub(super) async fn check_hosts(
             .collect();
         let live = LiveObjects::list(connection, cluster, chain, &wanted).await?;
         let pods: Vec<_> = selected()
-            .filter_map(|node| live.pod_of(&crate::workloads::workload(node)?))
+            .filter_map(|node| live.pod_of(&crate::workloads::workload_id(node)?))
             .collect();
         let all: Vec<_> = live.iter().map(|(_, pod)| pod).collect();
         outages.extend(chain_cluster::outage::find(connection, pods.iter().copied()).await?);

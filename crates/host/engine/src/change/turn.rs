@@ -8,7 +8,7 @@ use chain_model::state::ObjectId;
 
 use super::Plan;
 use crate::Progress;
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 
 /// Returns the ID of the next node to stop, chosen from the IDs in `waiting`. If `returned` is given, it is the ID of a node
 /// that has just restarted. The function then first waits until that node passes its health check.
@@ -22,13 +22,13 @@ pub async fn next_to_stop(
     let returned = plan
         .own_subjects()
         .find(|node| returned == Some(node.id.as_str()));
-    if let Some(member) = returned.and_then(workload) {
+    if let Some(member) = returned.and_then(workload_id) {
         Box::pin(hooks.gate(&member)).await?;
     }
     let waiting: Vec<(&String, ObjectId)> = plan
         .own_subjects()
         .filter(|node| waiting.contains(&node.id))
-        .filter_map(|node| Some((&node.id, workload(node)?)))
+        .filter_map(|node| Some((&node.id, workload_id(node)?)))
         .collect();
     let mut members: Vec<ObjectId> = waiting.iter().map(|(_, id)| id.clone()).collect();
     let first_group = plan

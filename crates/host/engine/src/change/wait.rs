@@ -18,7 +18,7 @@ use super::quorum;
 use crate::event::change::ChangeEvent;
 use crate::operate::hooks::subject_of;
 use crate::operate::network_hooks::{Heights, observed_heights};
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 use crate::{Progress, catch_up};
 
 /// How long to wait before checking for nodes that are catching up.
@@ -52,7 +52,7 @@ fn addon_workloads(plan: &Plan) -> BTreeSet<ObjectId> {
     let subjects = plan.prepared.outcome.subjects.iter();
     subjects
         .filter(|subject| chain_runtime::addon::addon_of(subject).is_some())
-        .filter_map(workload)
+        .filter_map(workload_id)
         .collect()
 }
 
@@ -75,7 +75,7 @@ async fn show_catch_up(
     let running: BTreeMap<String, ObjectId> = plan
         .own_subjects()
         .filter(|node| !changes.stopped.contains(&node.id))
-        .filter_map(|node| Some((node.id.clone(), workload(node)?)))
+        .filter_map(|node| Some((node.id.clone(), workload_id(node)?)))
         .collect();
     let asked = running.keys().cloned().collect();
     let observe = async || {
@@ -144,7 +144,7 @@ async fn wait_with_timeout(
     let draining: BTreeSet<ObjectId> = subjects
         .iter()
         .filter(|subject| head.subjects.get(&subject.id).is_some_and(is_draining))
-        .filter_map(workload)
+        .filter_map(workload_id)
         .collect();
     let inventory = plan.prepared.revision.inventory.iter();
     let expected =
@@ -153,7 +153,7 @@ async fn wait_with_timeout(
     let stopped: BTreeSet<ObjectId> = subjects
         .iter()
         .filter(|subject| plan.prepared.changes.stopped.contains(&subject.id))
-        .filter_map(workload)
+        .filter_map(workload_id)
         .collect();
     let shown = expected.clone().filter(|id| !stopped.contains(*id));
     let names: Vec<String> = shown.map(|id| name_of(subjects, id)).collect();

@@ -25,7 +25,7 @@ use crate::change::{ChangeError, Plan};
 use crate::event::plan::Updates;
 use crate::event::status::StatusEvent;
 use crate::network_view::{NetworkView, Nodes};
-use crate::workloads::workload;
+use crate::workloads::workload_id;
 
 /// The length of the time slot in which one party may stop a voter. It must be long enough for a pod to stop and for other nodes to notice.
 const TURN_MS: u64 = 10_000;
@@ -193,7 +193,7 @@ pub(in crate::change) async fn check_restarts(
     progress: &Progress,
 ) -> Result<()> {
     let restarted = plan.own_subjects();
-    let restarted = restarted.filter(|node| workload(node).is_some_and(|id| restarts(&id)));
+    let restarted = restarted.filter(|node| workload_id(node).is_some_and(|id| restarts(&id)));
     let restarted: Nodes = restarted.map(|node| node.id.clone()).collect();
     // A scheduled run skips this check, and waits before each restart instead.
     if plan.request.options.allow_quorum_loss
@@ -257,7 +257,7 @@ pub(in crate::change) async fn quorum_limits(
         .own_subjects()
         .filter(|node| quorum::may_vote(plan, node));
     let places: BTreeMap<&String, ObjectId> = voters
-        .filter_map(|node| Some((&node.id, workload(node)?)))
+        .filter_map(|node| Some((&node.id, workload_id(node)?)))
         .collect();
     if !places.values().any(|place| members.contains(place)) {
         return Ok(Default::default());
@@ -320,7 +320,7 @@ pub(in crate::change) async fn quorum_limits(
                     .iter()
                     .all(|quorum| !quorum.voters.contains(&node.id))
             })
-            .filter_map(workload)
+            .filter_map(workload_id)
             .filter(|place| members.contains(place));
         limits.extend(requirement_limits(needed.collect(), members, down));
     }
