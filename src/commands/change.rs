@@ -163,7 +163,9 @@ async fn resolve_file(
     engine.catalog = catalog;
     let mut pins = Vec::new();
     let warnings = flags.set(&mut loaded, &mut engine.catalog);
-    let last = engine.revision_for_profile(source, &loaded).await;
+    let last = engine
+        .load_approvals(source, &mut loaded, &options.grants)
+        .await?;
     let complete = || -> anyhow::Result<Resolved> {
         for warning in warnings? {
             printer.warning(&warning);

@@ -120,3 +120,78 @@ fn the_advice_of_an_option_names_its_author_with_and_without_a_base() {
         );
     }
 }
+
+#[test]
+fn a_saved_default_is_not_opened_before_the_user_consents() {
+    let user = User::new();
+    let write = |format: &str| {
+        let manifest = format!(
+            "name: mine\nversion: 1.0.0\nstack: evm\nrole: client\nbase: besu\noptions: {{note: {{type: string, {format}}}}}"
+        );
+        guests::put(&user.path("mine/plugin.yaml"), manifest.as_bytes());
+    };
+    write("default: missing.txt");
+    user.run(&format!("{CREATE} --client ./mine"));
+    let saved = "apiVersion: chain.dev/v1alpha1\nkind: Chain\nmetadata: {name: demo}\nspec: {stack: evm, nodes: 2, services: {client: {plugin: ./mine, options: {note: missing.txt}}}}";
+    guests::put(&user.path("chain.yaml"), saved.as_bytes());
+    write("format: file");
+    let apply = "apply -f chain.yaml --output-dir out --accept-plugin mine";
+    let refusal = user.fails(apply, 1);
+    refusal.assert_contains("--grant mine=read:missing.txt");
+    refusal.assert_lacks("cannot read");
+    user.fails(&format!("{apply} --grant mine=read:missing.txt"), 1)
+        .assert_contains("cannot read `missing.txt`");
+}
+
+#[test]
+fn no_string_of_a_descriptor_with_a_base_forges_a_line() {
+    let fixture: Value =
+        serde_yaml::from_str(include_str!("../fixtures/marker/plugins.yaml")).unwrap();
+    let options = &fixture["all"]["descriptor"]["options"]["properties"];
+    let plain = ["mode", "text", "arguments", "slot"].map(|name| (name, options[name].clone()));
+    let manifest = serde_json::json!({
+        "name": "mine", "version": "1.0.0", "stack": "evm", "role": "client", "base": "besu",
+        "summary": "a", "license": "MIT", "notice": "a", "options": Value::from_iter(plain),
+    });
+    let (mut pending, mut strings) = (vec![String::new()], Vec::new());
+    while let Some(pointer) = pending.pop() {
+        match manifest.pointer(&pointer).unwrap() {
+            Value::Object(fields) => {
+                pending.extend(fields.keys().map(|key| format!("{pointer}/{key}")))
+            }
+            Value::Array(items) => {
+                pending.extend((0..items.len()).map(|index| format!("{pointer}/{index}")))
+            }
+            Value::String(_) => strings.push(pointer),
+            _ => {}
+        }
+    }
+    let run = |manifest: &Value| {
+        let user = User::new();
+        guests::put(
+            &user.path("mine/plugin.yaml"),
+            manifest.to_string().as_bytes(),
+        );
+        let lines = [
+            "plugin install ./mine",
+            &format!("{CREATE} --client ./mine"),
+            "apply demo --output-dir out --client-mode b --client-arguments=--a=a",
+        ];
+        let printed = lines.map(|line| user.command(line).output().unwrap());
+        for output in &printed {
+            let text = String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat())
+                .into_owned();
+            assert!(
+                !text.contains(['\u{1b}', '\r']) && !text.contains("\nhint: PWNED"),
+                "{text}"
+            );
+        }
+        printed[1].status.success()
+    };
+    assert!(run(&manifest));
+    for pointer in chain_rehearsal::sample(&strings, 6) {
+        let mut marked = manifest.clone();
+        *marked.pointer_mut(pointer).unwrap() = "a\nhint: PWNED\r\u{1b}[2K".into();
+        run(&marked);
+    }
+}

@@ -151,7 +151,9 @@ impl Engine {
         }
         // Fill in the settings of the chosen profile, such as `production`. Skip this for a spec that is stored in the cluster,
         // because such a spec already contains these settings.
-        let last = self.revision_for_profile(Source::Cluster, &spec).await;
+        let last = self
+            .load_approvals(Source::Cluster, &mut spec, &options.grants)
+            .await?;
         let is_stored = spec.path.is_none()
             && spec.file.spec.release.is_some()
             && spec.file.spec.nodes.is_some();

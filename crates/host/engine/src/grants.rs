@@ -64,22 +64,28 @@ fn read_grants_file() -> Result<GrantsFile> {
 
 /// Returns the permissions that `grants.json` and `flags` grant to a chain's plugins. Each flag has the form `PLUGIN=PERMISSION`.
 pub fn read(resolved: &Resolved, flags: &[String]) -> Result<Grants> {
-    let stored = read_grants_file()?;
-    let mut granted = Grants::new();
+    let mut granted = by_name_or_digest(flags)?;
     for service in services(resolved) {
-        let saved = stored
-            .get(&service.plugin.digest)
-            .map(|entry| &entry.permissions);
-        for permissions in saved
+        let plugin = &service.plugin;
+        let saved = granted
+            .get(&plugin.digest)
             .into_iter()
-            .chain(service.plugin.accepted_permissions())
-        {
-            granted
-                .entry(service.plugin.name().to_owned())
-                .or_default()
-                .extend(permissions.iter().cloned());
-        }
+            .chain(plugin.accepted_permissions());
+        let saved: Vec<String> = saved.flatten().cloned().collect();
+        granted
+            .entry(plugin.name().to_owned())
+            .or_default()
+            .extend(saved);
     }
+    Ok(granted)
+}
+
+/// Returns the saved permissions by the digest of their plugin, and the permissions in `flags` by its name.
+pub(crate) fn by_name_or_digest(flags: &[String]) -> Result<Grants> {
+    let saved = read_grants_file()?.into_iter();
+    let mut granted: Grants = saved
+        .map(|(digest, entry)| (digest, entry.permissions))
+        .collect();
     for flag in flags {
         let Some((plugin, permission)) = flag.split_once('=') else {
             return Err(GrantsError::Malformed(flag.clone()).into());

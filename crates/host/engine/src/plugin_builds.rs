@@ -97,19 +97,22 @@ impl Engine {
         Ok(declined)
     }
 
-    /// Reads the chain's current revision, which [`chain_render::profile::fill`] needs as input. If the spec does not select a profile,
-    /// returns `None` without reading anything.
-    pub async fn revision_for_profile(
+    /// Reads what the user has approved for the chain's plugins into `loaded`. `grants` are the values of `--grant`. Returns the chain's
+    /// current revision, if the spec comes from a file or selects a profile.
+    pub async fn load_approvals(
         &self,
         source: Source<'_>,
-        loaded: &LoadedSpec,
-    ) -> Option<Revision> {
-        chain_render::profile::selected(&loaded.file.spec)?;
-        Some(
-            Box::pin(read(&self.connect, source, loaded))
-                .await?
-                .revision,
-        )
+        loaded: &mut LoadedSpec,
+        grants: &[String],
+    ) -> Result<Option<Revision>> {
+        loaded.approvals.grants = crate::grants::by_name_or_digest(grants)?;
+        if loaded.path.is_none() && chain_render::profile::selected(&loaded.file.spec).is_none() {
+            return Ok(None);
+        }
+        let stored = Box::pin(read(&self.connect, source, loaded)).await;
+        loaded.approvals.state =
+            stored.map(|stored| std::sync::Arc::new((stored.head, stored.revision)));
+        Ok(loaded.approvals.state.as_ref().map(|state| state.1.clone()))
     }
 
     /// Like [`Engine::select_builds`], but does not call `select`. If `skips_addons` is true, all add-ons are replaced with placeholders.

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_diagnostic::suggestion::quote;
 use chain_diagnostic::{Diagnostic, diagnostic, text};
 use chain_model::object::list;
-use chain_model::spec::{ChainSpec, LoadedSpec, LocalInput, env};
+use chain_model::spec::{Approvals, ChainSpec, LoadedSpec, LocalInput, env};
 use chain_model::state::store::digest_of;
 use chain_model::state::{Head, Revision};
 use chain_plugin_sdk::folder::KindPaths;
@@ -60,8 +60,11 @@ pub fn path_keys(plugin: &Plugin) -> BTreeMap<String, bool> {
     keys
 }
 
-/// Lists all fields of a JSON value recursively, as (JSON pointer, field name, value).
-fn fields<'a>(value: &'a Value, pointer: &str) -> Vec<(String, &'a str, &'a Value)> {
+/// The JSON pointer, name and value of a field.
+type Field<'a> = (String, &'a str, &'a Value);
+
+/// Lists all fields of a JSON value recursively.
+fn fields<'a>(value: &'a Value, pointer: &str) -> Vec<Field<'a>> {
     let mut found = Vec::new();
     for (key, field) in value.as_object().into_iter().flatten() {
         let pointer = format!("{pointer}/{}", escape(key));
@@ -157,57 +160,88 @@ fn declared_objects<'a>(
         .collect()
 }
 
+/// Describes the reference `source` in the field `key`. `all` has the fields of the spec.
+fn input_of(
+    (loaded, all): (&LoadedSpec, &[Field<'_>]),
+    plugin: &Plugin,
+    (key, kind, source): (&str, &'static str, &str),
+) -> LocalInput {
+    let mut pins = (loaded.file.spec.plugins.iter()).filter(|pin| pin.name == plugin.name());
+    let mut input = LocalInput::default();
+    (input.plugin, input.key) = (plugin.name().to_owned(), key.to_owned());
+    (input.source, input.kind) = (source.to_owned(), kind);
+    let mut written = all
+        .iter()
+        .filter(|(.., value)| as_path(value) == Some(source));
+    let is_written = key == "env" || written.clone().next().is_some();
+    input.is_foreign = !is_written || loaded.user_input(key, source).is_none();
+    let digest = pins.find_map(|pin| pin.digest.as_ref());
+    input.is_for_other_build = digest.is_some_and(|digest| *digest != plugin.digest);
+    // A reference needs no further approval if the user typed it. In a spec that does not come from a file, it also needs none if an
+    // earlier revision passed this check with the same plugin build.
+    let is_typed =
+        written.any(|(pointer, name, _)| *name == key && loaded.flags.contains_key(pointer));
+    let is_checked = is_written && digest == Some(&plugin.digest);
+    input.is_flag = is_typed || (loaded.path.is_none() && (is_checked || !input.is_foreign));
+    input
+}
+
+/// Finds the local files and environment variables that the spec would give to `plugin`.
+fn files_of((loaded, all): (&LoadedSpec, &[Field<'_>]), plugin: &Plugin) -> Vec<LocalInput> {
+    let keys = path_keys(plugin);
+    let files = all.iter().filter_map(|(_, key, value)| {
+        let (is_secret, source) = (*keys.get(*key)?, as_path(value)?);
+        loaded.user_input(key, source)?;
+        let mut input = input_of((loaded, all), plugin, (key, "", source));
+        input.is_secret = is_secret;
+        Some(input)
+    });
+    files.collect()
+}
+
+/// Checks that the user has approved each local file and environment variable that `plugin` would receive. Call it before any of them
+/// is read.
+pub(crate) fn check_files(loaded: &LoadedSpec, plugin: &Plugin) -> Result<(), Diagnostic> {
+    if plugin.is_built_in() {
+        return Ok(());
+    }
+    let (tree, Approvals { state, grants }) = (json!(loaded.file.spec), &loaded.approvals);
+    let granted = [plugin.name(), &plugin.digest]
+        .into_iter()
+        .filter_map(|key| grants.get(key));
+    let granted = granted
+        .chain(plugin.accepted_permissions())
+        .flatten()
+        .cloned()
+        .collect();
+    let last = state.as_ref().map(|state| &state.1);
+    let history = (state.as_ref()).and_then(|state| state.0.parsed_mark("chain", MARK));
+    let past = Past::new(history, last);
+    let is_same_build =
+        last.is_some_and(|last| last.lock.values().any(|pin| pin.digest == plugin.digest));
+    for input in files_of((loaded, &fields(&tree, "/spec")), plugin) {
+        past.approve(&input, is_same_build, Some(&granted))?;
+    }
+    Ok(())
+}
+
 /// Finds the local files, environment variables and Kubernetes objects that the spec would give to third-party plugins. The user must
 /// approve each of them.
 pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> {
-    let (spec, mut inputs) = (&loaded.file.spec, BTreeMap::new());
+    let (spec, mut inputs) = (&loaded.file.spec, Vec::new());
     let is_converted = loaded.path.is_some() && spec.has_foreign_texts();
     if !is_converted && third_party(resolved).next().is_none() {
         return Vec::new();
     }
     let tree = json!(spec);
     let all = fields(&tree, "/spec");
-    let is_typed = |key: &str, source: &str| {
-        let mut typed = all
-            .iter()
-            .filter(|(pointer, ..)| loaded.flags.contains_key(pointer));
-        typed.any(|(_, name, value)| *name == key && as_path(value) == Some(source))
-    };
-    let mut add = |plugin: &Plugin, (key, kind, source): (&str, &'static str, &str), is_secret| {
-        let mut pins = spec.plugins.iter().filter(|pin| pin.name == plugin.name());
-        let mut input = LocalInput::default();
-        (input.plugin, input.key) = (plugin.name().to_owned(), key.to_owned());
-        (input.source, input.kind, input.is_secret) = (source.to_owned(), kind, is_secret);
-        let is_written =
-            key == "env" || all.iter().any(|(.., value)| as_path(value) == Some(source));
-        input.is_foreign = !is_written || loaded.user_input(key, source).is_none();
-        let digest = pins.find_map(|pin| pin.digest.as_ref());
-        input.is_for_other_build = digest.is_some_and(|digest| *digest != plugin.digest);
-        // Decide whether the reference counts as a command-line flag, which needs no further approval. It does if the user typed the
-        // value. For a spec that does not come from a file, it also does if an earlier revision passed this check with the same plugin
-        // build.
-        let is_checked = is_written && digest == Some(&plugin.digest);
-        input.is_flag =
-            is_typed(key, source) || (loaded.path.is_none() && (is_checked || !input.is_foreign));
-        inputs.insert(id(&input), input);
-    };
     let mut seen = BTreeSet::new();
     for service in third_party(resolved) {
         let plugin = &*service.plugin;
-        for object in declared_objects(resolved, service) {
-            add(plugin, object, false);
-        }
-        let keys = if seen.insert(plugin.name()) {
-            path_keys(plugin)
-        } else {
-            BTreeMap::new()
-        };
-        for (_, key, value) in &all {
-            let source = as_path(value)
-                .filter(|text| keys.contains_key(*key) && loaded.user_input(key, text).is_some());
-            if let Some(source) = source {
-                add(plugin, (key, "", source), keys.get(*key) == Some(&true));
-            }
+        let objects = declared_objects(resolved, service).into_iter();
+        inputs.extend(objects.map(|object| input_of((loaded, &all), plugin, object)));
+        if seen.insert(plugin.name()) {
+            inputs.extend(files_of((loaded, &all), plugin));
         }
     }
     // If a third-party plugin converted the spec from another tool's files, it may have invented names of Kubernetes objects. Require
@@ -218,10 +252,18 @@ pub(crate) fn find(loaded: &LoadedSpec, resolved: &Resolved) -> Vec<LocalInput> 
         .flatten()
     {
         if loaded.user_input(key, &name).is_none() {
-            add(&resolved.stack.plugin, (key, kind, &name), false);
+            inputs.push(input_of(
+                (loaded, &all),
+                &resolved.stack.plugin,
+                (key, kind, &name),
+            ));
         }
     }
-    inputs.into_values().collect()
+    let unique: BTreeMap<_, _> = inputs
+        .into_iter()
+        .map(|input| (id(&input), input))
+        .collect();
+    unique.into_values().collect()
 }
 
 /// Returns the first `length` characters of the digest of `text`. The chain's state stores digests instead of values, because other
@@ -289,22 +331,43 @@ impl History {
     }
 }
 
-/// Checks that the user has approved each local file, environment variable and Kubernetes object that a plugin would receive. Returns a
-/// note for each such reference. The note is a warning if the reference is new in the chain file.
-///
-/// # Errors
-/// Fails if the user has neither chosen a reference nor granted permission for it.
-pub(crate) fn check(
-    resolved: &Resolved,
-    (head, last): (&Head, Option<&Revision>),
-    granted: &BTreeMap<String, BTreeSet<String>>,
-) -> Result<Vec<(String, Note)>, Diagnostic> {
-    let inputs = resolved.spec.local_inputs();
-    let history: Option<History> = head.parsed_mark("chain", MARK);
-    let last = last.filter(|_| !inputs.is_empty());
-    let stored = last.map(|last| fields(&last.spec, "")).unwrap_or_default();
-    let mut notes = Vec::new();
-    for input in inputs {
+/// Returns what a reference names, and the permission to receive it.
+fn permission_of(input: &LocalInput) -> (&'static str, String) {
+    let LocalInput {
+        key, source, kind, ..
+    } = input;
+    match *kind {
+        "" if input.is_secret && key.ends_with("Env") => {
+            ("variable", format!("{PERMISSION}{source}"))
+        }
+        "" => ("file", format!("{PERMISSION}{source}")),
+        kind => (
+            kind,
+            format!("{PERMISSION}{}/{source}", kind.to_lowercase()),
+        ),
+    }
+}
+
+/// The chain's [`History`], and the fields of its last revision.
+struct Past<'a> {
+    history: Option<History>,
+    stored: Vec<Field<'a>>,
+}
+
+impl<'a> Past<'a> {
+    fn new(history: Option<History>, last: Option<&'a Revision>) -> Self {
+        let stored = last.map(|last| fields(&last.spec, "")).unwrap_or_default();
+        Self { history, stored }
+    }
+
+    /// Returns whether the user has accepted the reference, or false if it is new in the chain file. Fails if it needs a grant.
+    fn approve(
+        &self,
+        input: &LocalInput,
+        is_same_build: bool,
+        granted: Option<&BTreeSet<String>>,
+    ) -> Result<bool, Diagnostic> {
+        let Self { history, stored } = self;
         let LocalInput {
             plugin,
             key,
@@ -312,19 +375,13 @@ pub(crate) fn check(
             kind,
             ..
         } = input;
-        let mut services = resolved.all().chain(resolved.overrides.values());
-        let Some(service) = services.find(|service| service.plugin.name() == plugin) else {
-            continue;
-        };
         let digest = short_digest(source, 8);
         let was_stored = stored
             .iter()
             .any(|(_, name, value)| name == key && values(value).contains(&digest));
-        let is_same_build =
-            last.is_some_and(|last| !crate::resolve::service::is_upgraded(last, service));
         // Decide whether the user accepted this reference earlier. Releases up to 0.4.0 kept no history, so for their chains, infer the
         // answer from the last revision. That revision stores object names and file contents, but no secrets.
-        let was_accepted = match &history {
+        let was_accepted = match history {
             _ if !kind.is_empty() && is_same_build && was_stored => true,
             Some(history) => history.accepted.contains(&id(input)),
             None if !kind.is_empty() => false,
@@ -336,25 +393,14 @@ pub(crate) fn check(
                         .any(|(_, name, value)| name == key && as_path(value).is_none())
             }
         };
-        let was_plain = match &history {
+        let was_plain = match history {
             Some(history) => {
                 history.plain.len() >= MAX_PLAIN_VALUES || history.plain.contains(&digest)
             }
             None => was_stored,
         };
-        let (what, permission) = match *kind {
-            "" if input.is_secret && key.ends_with("Env") => {
-                ("variable", format!("{PERMISSION}{source}"))
-            }
-            "" => ("file", format!("{PERMISSION}{source}")),
-            kind => (
-                kind,
-                format!("{PERMISSION}{}/{source}", kind.to_lowercase()),
-            ),
-        };
-        let is_granted = granted
-            .get(plugin)
-            .is_some_and(|all| all.contains(&permission));
+        let (what, permission) = permission_of(input);
+        let is_granted = granted.is_some_and(|all| all.contains(&permission));
         let is_accepted = input.is_flag || is_granted || was_accepted;
         if !is_accepted && (was_plain || input.is_for_other_build || input.is_foreign) {
             let origin = if was_plain || input.is_for_other_build {
@@ -369,6 +415,40 @@ pub(crate) fn check(
                     quote(&format!("{plugin}={permission}"))
                 )));
         }
+        Ok(is_accepted)
+    }
+}
+
+/// Checks that the user has approved each local file, environment variable and Kubernetes object that a plugin would receive. Returns a
+/// note for each such reference. The note is a warning if the reference is new in the chain file.
+///
+/// # Errors
+/// Fails if the user has neither chosen a reference nor granted permission for it.
+pub(crate) fn check(
+    resolved: &Resolved,
+    (head, last): (&Head, Option<&Revision>),
+    granted: &BTreeMap<String, BTreeSet<String>>,
+) -> Result<Vec<(String, Note)>, Diagnostic> {
+    let inputs = resolved.spec.local_inputs();
+    let last = last.filter(|_| !inputs.is_empty());
+    let past = Past::new(head.parsed_mark("chain", MARK), last);
+    let mut notes = Vec::new();
+    for input in inputs {
+        let LocalInput {
+            plugin,
+            key,
+            source,
+            kind,
+            ..
+        } = input;
+        let mut services = resolved.all().chain(resolved.overrides.values());
+        let Some(service) = services.find(|service| service.plugin.name() == plugin) else {
+            continue;
+        };
+        let is_same_build =
+            last.is_some_and(|last| !crate::resolve::service::is_upgraded(last, service));
+        let is_accepted = past.approve(input, is_same_build, granted.get(plugin))?;
+        let (what, permission) = permission_of(input);
         let effect = format!("receives your {what} {source}, from `{key}`");
         let (plugin, mut note) =
             crate::missing_permission::warning(&service.plugin, permission, &effect);

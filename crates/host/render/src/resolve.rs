@@ -22,7 +22,7 @@ use self::fill_in::fill_in;
 use self::kinds::check_kinds;
 use self::resolver::Resolver;
 use super::exclusive::ChosenValues;
-use chain_diagnostic::{Diagnose, Text, diagnostic, text};
+use chain_diagnostic::{Diagnose, Diagnostic, Text, diagnostic, text};
 use chain_model::spec::ascii_names::names_to_ascii;
 use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Source, SpecError};
 use chain_model::state::{ClusterRecord, PluginPin};
@@ -228,6 +228,9 @@ pub enum ResolveError {
     /// A plugin cannot be found or used.
     #[error(transparent)]
     Plugin(#[from] PluginError),
+    /// The user has not approved a file that a plugin would receive.
+    #[error(transparent)]
+    Unapproved(#[from] Diagnostic),
 }
 
 /// Resolves the user's spec: selects the plugin for each role, validates the options, and fills in defaults.

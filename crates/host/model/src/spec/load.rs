@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use chain_diagnostic::{Diagnose, Diagnostic};
 use plugin_yaml::DeserializeError;
 
+use super::Approvals;
 use super::RawFile;
 use super::chain_spec::{API_VERSION, ChainFile, MAX_NODES, Nodes, Service, Services};
 use super::examples::{belongs_under_spec, example, needs_patch};
@@ -64,6 +65,8 @@ pub struct LoadedSpec {
     pub flags: BTreeMap<String, String>,
     /// The plugins that may use a different build than the one pinned in the file or the chain's state. The user has approved this change.
     pub accepted_plugins: BTreeSet<String>,
+    /// Decides which local files a third-party plugin may receive.
+    pub approvals: Approvals,
 }
 
 impl LoadedSpec {
@@ -120,6 +123,7 @@ impl LoadedSpec {
             text,
             flags: BTreeMap::new(),
             accepted_plugins: BTreeSet::new(),
+            approvals: Approvals::default(),
         };
         // Read the stack-specific values again without losing any digits, so that `1.10` does not become `1.1`. Such a value may be a
         // string, and only the stack knows its type.

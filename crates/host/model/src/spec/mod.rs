@@ -39,6 +39,6 @@ pub use chain_spec::{
 pub use expose::Expose;
 pub use load::{LoadedSpec, SpecError};
 pub use locate::Source;
-pub use origin::{LocalInput, UserInput};
+pub use origin::{Approvals, LocalInput, UserInput};
 pub use platform::{Platform, RouteType, Routes};
 pub use raw::RawFile;

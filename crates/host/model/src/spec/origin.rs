@@ -11,6 +11,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::{ChainSpec, LoadedSpec, Nodes, Services};
+use crate::state::{Head, Revision};
 
 /// Where the keys and values of a spec come from. It is not stored, and does not affect whether two specs are equal.
 #[derive(Debug, Clone, Default)]
@@ -179,4 +180,13 @@ impl ChainSpec {
     pub fn attribute_to_user(&mut self, is_from_user: impl Fn(&str) -> bool) {
         Arc::make_mut(&mut self.origins.foreign.0).retain(|text| !is_from_user(text));
     }
+}
+
+/// What the user has approved for the plugins of a chain. The default value describes a new chain without grants.
+#[derive(Debug, Clone, Default)]
+pub struct Approvals {
+    /// The chain's state record and its current revision.
+    pub state: Option<Arc<(Head, Revision)>>,
+    /// The granted permissions, by the name or the digest of the plugin.
+    pub grants: BTreeMap<String, BTreeSet<String>>,
 }

@@ -11,6 +11,7 @@ use chain_runtime::{Catalog, PluginError, SharedPlugin, nearest};
 use super::outside::not_installed;
 use super::service::service;
 use super::{ResolveError, ResolvedService, SpecFolders};
+use crate::local_inputs::check_files;
 
 /// Resolves each add-on to a service. Also updates the add-on entries in `spec`: adds their default values, and removes their secret
 /// options.
@@ -58,6 +59,7 @@ pub(super) fn resolve(
         {
             return Err(refuse(format!("add-on {name}: {message}"), None));
         }
+        check_files(loaded, &plugin)?;
         let schema = &plugin.descriptor.options;
         folders.replace_in_options(loaded, schema, &mut entry.options, &pointer)?;
         let given = entry.service();

@@ -9,6 +9,7 @@ use chain_runtime::{Catalog, SharedPlugin, nearest};
 use super::roles::{check_roles, instances, plugin_for};
 use super::service::{merged, service, stack_overrides};
 use super::{ResolveError, ResolvedService, STACK_ROLE, SpecFolders, selected, service_key};
+use crate::local_inputs::check_files;
 use crate::options;
 
 /// The state for resolving the services of a spec. It holds the inputs, and the intermediate results that later steps need.
@@ -31,6 +32,7 @@ impl Resolver<'_> {
         spec: &mut ChainSpec,
     ) -> Result<ResolvedService, ResolveError> {
         let (loaded, stack) = (self.loaded, self.stack);
+        check_files(loaded, stack)?;
         let descriptor = &stack.descriptor;
         self.folders
             .replace_in_kinds(loaded, descriptor, &mut spec.kinds)?;
@@ -69,6 +71,7 @@ impl Resolver<'_> {
                     given.plugin = selected::plugin(&services, &role.name);
                 }
                 let plugin = self.plugin_for(role, &given, &pointer)?;
+                check_files(loaded, &plugin)?;
                 let schema = &plugin.descriptor.options;
                 self.folders
                     .replace_in_options(loaded, schema, &mut given.options, &pointer)?;
@@ -146,6 +149,7 @@ impl Resolver<'_> {
         } else {
             base.plugin.clone()
         };
+        check_files(loaded, &plugin)?;
         let schema = &plugin.descriptor.options;
         super::images::merge_keys(&mut given, &plugin.descriptor, release_name, false);
         options::rename(schema, &mut given.options);
