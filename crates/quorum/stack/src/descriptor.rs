@@ -122,6 +122,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
             health::operation(),
             connect::operation(),
             test_transaction::operation(),
+            crate::transaction::operation(),
             backup::operation(),
         ],
         releases: [(

@@ -5,7 +5,7 @@
 mod encodings;
 mod joined;
 mod parties;
-mod pool;
+pub mod pool;
 mod raft;
 mod validators;
 mod votes;

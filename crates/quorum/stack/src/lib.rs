@@ -2,8 +2,8 @@
 //!
 //! Each node is one pod with the client and an optional privacy manager. The stack determines the chain's subjects
 //! ([`Network::expand`]) and renders the objects that belong to no single role: Services, Ingresses, the `NetworkPolicy`, and the pod
-//! labels that they select. It provides the operations `status`, `health`, `test`, `observe`, `catch-up`, `connect` and `endpoints`. It
-//! learns the differences between clients from their facts and ports.
+//! labels that they select. It provides the operations `status`, `health`, `test`, `observe`, `catch-up`, `connect`, `endpoints` and
+//! `transaction`. It learns the differences between clients from their facts and ports.
 
 mod backup;
 mod connect;
@@ -26,6 +26,7 @@ mod rpc_service;
 mod status;
 mod support;
 mod test_transaction;
+mod transaction;
 
 use std::collections::BTreeMap;
 
@@ -165,6 +166,7 @@ impl Operate for RunningOperation {
             gate::NAME => gate::start(topology, request, host)?,
             health::NAME => health::start(topology, &request, host)?,
             test_transaction::NAME => test_transaction::start(topology, &request, host)?,
+            transaction::NAME => transaction::start(topology, &request, host)?,
             "status" => status::start(topology, request, host),
             _ => inherited::operations::start(topology, request, host)?,
         }))

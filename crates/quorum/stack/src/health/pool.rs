@@ -25,20 +25,22 @@ const MAX_SIMULATED: usize = 32;
 /// The amount of gas above which a transaction counts as heavy. A transaction with less gas finishes too quickly to delay a block.
 const HEAVY_GAS: u128 = 30_000_000;
 
-/// A transaction in the result of `txpool_content`.
-pub struct Pending(Value);
+/// A transaction in the result of `txpool_content` or `eth_getTransactionByHash`.
+pub struct Pending(pub Value);
 
 impl Pending {
-    fn text(&self, key: &str) -> &str {
+    /// Returns a field as text, which is empty if the field is missing.
+    pub fn text(&self, key: &str) -> &str {
         self.0.get(key).and_then(Value::as_str).unwrap_or_default()
     }
 
-    fn number(&self, key: &str) -> u128 {
+    /// Returns a field as a number, which is 0 if the field is missing.
+    pub fn number(&self, key: &str) -> u128 {
         self.0.get(key).and_then(rpc::wei).unwrap_or_default()
     }
 
     /// The price per gas that the transaction would pay.
-    fn price(&self, base_fee: u128) -> u128 {
+    pub fn price(&self, base_fee: u128) -> u128 {
         match self.number("maxFeePerGas") {
             0 => self.number("gasPrice"),
             cap => cap.min(base_fee.saturating_add(self.number("maxPriorityFeePerGas"))),
@@ -46,7 +48,7 @@ impl Pending {
     }
 
     /// The balance that the sender needs.
-    fn cost(&self) -> u128 {
+    pub fn cost(&self) -> u128 {
         let fee = self.price(u128::MAX).saturating_mul(self.number("gas"));
         fee.saturating_add(self.number("value"))
     }
