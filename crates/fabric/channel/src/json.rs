@@ -10,12 +10,14 @@ use fabric_proto::common::{
     Block, ChannelHeader, Envelope, HeaderType, SignatureHeader, Timestamp,
 };
 use fabric_proto::configuration::{ConfigEnvelope, ConfigUpdate, ConfigUpdateEnvelope};
+use fabric_proto::peer::ChaincodeHeaderExtension;
 use serde_json::{Map, Value, json};
 
 use crate::block::{BlockError, layer, open_envelope};
 
 mod organization;
 mod policy;
+mod transaction;
 mod tree;
 mod value;
 
@@ -79,7 +81,7 @@ pub fn block_json(block: &Block) -> Result<Value, BlockError> {
 /// stored as bytes, so prost's recursion limit does not apply to them.
 const MAX_ENVELOPES: usize = 4;
 
-/// Converts an envelope to JSON. A config or config update is decoded, and any other payload stays base64.
+/// Converts an envelope to JSON. A config, a config update or an endorser transaction is decoded, and any other payload stays base64.
 pub fn envelope_json(envelope: &Envelope) -> Result<Value, BlockError> {
     nested_json(envelope, 0)
 }
@@ -96,6 +98,10 @@ fn nested_json(envelope: &Envelope, depth: usize) -> Result<Value, BlockError> {
         Ok(HeaderType::ConfigUpdate) => {
             update_envelope_json(&layer("ConfigUpdateEnvelope", &opened.data)?)?
         }
+        // A block also holds the transactions that peers could not decode.
+        Ok(HeaderType::EndorserTransaction) => {
+            transaction::transaction_json(&opened.data).unwrap_or_else(|_| bytes(&opened.data))
+        }
         _ => bytes(&opened.data),
     };
     Ok(json!({
@@ -111,6 +117,14 @@ fn nested_json(envelope: &Envelope, depth: usize) -> Result<Value, BlockError> {
 }
 
 fn channel_header_json(header: &ChannelHeader) -> Value {
+    let extension = match layer("ChaincodeHeaderExtension", &header.extension) {
+        Ok(ChaincodeHeaderExtension {
+            chaincode_id: Some(id),
+        }) if header.r#type == HeaderType::EndorserTransaction as i32 => {
+            json!({"chaincode_id": transaction::chaincode_json(&id)})
+        }
+        _ => bytes(&header.extension),
+    };
     json!({
         "type": header.r#type,
         "version": header.version,
@@ -118,7 +132,7 @@ fn channel_header_json(header: &ChannelHeader) -> Value {
         "channel_id": header.channel_id,
         "tx_id": header.tx_id,
         "epoch": u64_text(header.epoch),
-        "extension": bytes(&header.extension),
+        "extension": extension,
         "tls_cert_hash": bytes(&header.tls_cert_hash),
     })
 }

@@ -16,7 +16,8 @@ mod proposals;
 mod transactions;
 
 pub use answers::{
-    ChaincodeAction, Endorsement, ProposalResponse, ProposalResponsePayload, Response,
+    ChaincodeAction, ChaincodeEvent, Endorsement, ProposalResponse, ProposalResponsePayload,
+    Response,
 };
 pub use channels::{
     BlockchainInfo, BootstrappingSnapshotInfo, ChannelInfo, ChannelQueryResponse,

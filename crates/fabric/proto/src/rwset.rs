@@ -1,10 +1,8 @@
-//! The chaincodes and collections that a transaction writes to, from `ledger/rwset` and `peer/events.proto`. Keys and values are not
-//! decoded.
+//! The keys that a transaction reads and writes, from `ledger/rwset` and `peer/events.proto`. Private values are not decoded.
 
 use std::collections::BTreeMap;
 
 use crate::common::Block;
-use crate::peer::Empty;
 
 /// The public result of a simulation.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -28,15 +26,174 @@ pub struct NsReadWriteSet {
     pub collection_hashed_rwset: Vec<CollectionHashedReadWriteSet>,
 }
 
-/// The writes of a transaction to a chaincode's public state.
+/// The reads and writes of a transaction in a chaincode's public state.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct KvRwSet {
+    /// One entry for each key that was read.
+    #[prost(message, repeated, tag = "1")]
+    pub reads: Vec<KvRead>,
+    /// One entry for each range query.
+    #[prost(message, repeated, tag = "2")]
+    pub range_queries_info: Vec<RangeQueryInfo>,
     /// One entry for each written value.
     #[prost(message, repeated, tag = "3")]
-    pub writes: Vec<Empty>,
+    pub writes: Vec<KvWrite>,
     /// One entry for each changed key-level policy.
     #[prost(message, repeated, tag = "4")]
-    pub metadata_writes: Vec<Empty>,
+    pub metadata_writes: Vec<KvMetadataWrite>,
+}
+
+/// The position of the transaction that last wrote a key.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ::prost::Message)]
+pub struct Version {
+    /// The number of the block.
+    #[prost(uint64, tag = "1")]
+    pub block_num: u64,
+    /// The index in the block.
+    #[prost(uint64, tag = "2")]
+    pub tx_num: u64,
+}
+
+/// A read of public state.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KvRead {
+    /// The key.
+    #[prost(string, tag = "1")]
+    pub key: String,
+    /// The version that was read, or `None` if the key did not exist.
+    #[prost(message, optional, tag = "2")]
+    pub version: Option<Version>,
+}
+
+/// A write of public state.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KvWrite {
+    /// The key.
+    #[prost(string, tag = "1")]
+    pub key: String,
+    /// Whether the key is deleted.
+    #[prost(bool, tag = "2")]
+    pub is_delete: bool,
+    /// The new value.
+    #[prost(bytes = "vec", tag = "3")]
+    pub value: Vec<u8>,
+}
+
+/// A change to the metadata of public state.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KvMetadataWrite {
+    /// The key.
+    #[prost(string, tag = "1")]
+    pub key: String,
+    /// The new metadata.
+    #[prost(message, repeated, tag = "2")]
+    pub entries: Vec<KvMetadataEntry>,
+}
+
+/// One item of metadata, such as the endorsement policy of a key.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KvMetadataEntry {
+    /// The name of the item.
+    #[prost(string, tag = "1")]
+    pub name: String,
+    /// The encoded item.
+    #[prost(bytes = "vec", tag = "2")]
+    pub value: Vec<u8>,
+}
+
+/// A range query. Peers repeat it to detect phantom reads.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RangeQueryInfo {
+    /// The first key of the range.
+    #[prost(string, tag = "1")]
+    pub start_key: String,
+    /// The end of the range, or empty if it has none.
+    #[prost(string, tag = "2")]
+    pub end_key: String,
+    /// Whether the chaincode read all results.
+    #[prost(bool, tag = "3")]
+    pub itr_exhausted: bool,
+    /// The results, if there are few.
+    #[prost(message, optional, tag = "4")]
+    pub raw_reads: Option<QueryReads>,
+    /// The hashes of the results, if there are many.
+    #[prost(message, optional, tag = "5")]
+    pub reads_merkle_hashes: Option<QueryReadsMerkleSummary>,
+}
+
+/// The results of a range query.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct QueryReads {
+    /// One entry for each result.
+    #[prost(message, repeated, tag = "1")]
+    pub kv_reads: Vec<KvRead>,
+}
+
+/// The top level of a Merkle tree over the results of a range query.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct QueryReadsMerkleSummary {
+    /// The maximum number of children of a node.
+    #[prost(uint32, tag = "1")]
+    pub max_degree: u32,
+    /// The height of the level.
+    #[prost(uint32, tag = "2")]
+    pub max_level: u32,
+    /// The hashes of the level.
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    pub max_level_hashes: Vec<Vec<u8>>,
+}
+
+/// The hashes of the private data that a transaction reads and writes.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct HashedRwSet {
+    /// One entry for each key that was read.
+    #[prost(message, repeated, tag = "1")]
+    pub hashed_reads: Vec<KvReadHash>,
+    /// One entry for each written value.
+    #[prost(message, repeated, tag = "2")]
+    pub hashed_writes: Vec<KvWriteHash>,
+    /// One entry for each changed key-level policy.
+    #[prost(message, repeated, tag = "3")]
+    pub metadata_writes: Vec<KvMetadataWriteHash>,
+}
+
+/// A read of private data.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KvReadHash {
+    /// The SHA-256 hash of the key.
+    #[prost(bytes = "vec", tag = "1")]
+    pub key_hash: Vec<u8>,
+    /// The version that was read, or `None` if the key did not exist.
+    #[prost(message, optional, tag = "2")]
+    pub version: Option<Version>,
+}
+
+/// A write of private data.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KvWriteHash {
+    /// The SHA-256 hash of the key.
+    #[prost(bytes = "vec", tag = "1")]
+    pub key_hash: Vec<u8>,
+    /// Whether the key is deleted.
+    #[prost(bool, tag = "2")]
+    pub is_delete: bool,
+    /// The SHA-256 hash of the new value.
+    #[prost(bytes = "vec", tag = "3")]
+    pub value_hash: Vec<u8>,
+    /// Whether the key's history is purged.
+    #[prost(bool, tag = "4")]
+    pub is_purge: bool,
+}
+
+/// A change to the metadata of private data.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KvMetadataWriteHash {
+    /// The SHA-256 hash of the key.
+    #[prost(bytes = "vec", tag = "1")]
+    pub key_hash: Vec<u8>,
+    /// The new metadata.
+    #[prost(message, repeated, tag = "2")]
+    pub entries: Vec<KvMetadataEntry>,
 }
 
 /// The hashed reads and writes of a transaction in one private data collection.
@@ -45,6 +202,9 @@ pub struct CollectionHashedReadWriteSet {
     /// The name of the collection.
     #[prost(string, tag = "1")]
     pub collection_name: String,
+    /// The hashes of the keys and values.
+    #[prost(message, optional, tag = "2")]
+    pub hashed_rwset: Option<HashedRwSet>,
     /// The hash of the private writes. Empty if the transaction only reads.
     #[prost(bytes = "vec", tag = "3")]
     pub pvt_rwset_hash: Vec<u8>,

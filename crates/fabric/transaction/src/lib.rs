@@ -15,6 +15,7 @@ pub mod deliver;
 pub mod endorsement;
 pub mod failure;
 pub mod grpc;
+pub mod ledger;
 pub mod metrics;
 pub mod open;
 pub mod package;

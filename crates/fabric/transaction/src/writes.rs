@@ -1,18 +1,19 @@
 //! Inspects the write sets of endorsed transactions.
 
 use fabric_proto::Message as _;
-use fabric_proto::common::{BlockMetadataIndex, Envelope};
+use fabric_proto::common::Envelope;
 use fabric_proto::peer::{ChaincodeAction, ProposalResponse, ProposalResponsePayload};
 use fabric_proto::rwset::{BlockAndPrivateData, NsReadWriteSet, TxReadWriteSet};
 
+use crate::ledger::validation_codes;
 use crate::open;
 
-fn action(response: &ProposalResponse) -> Option<ChaincodeAction> {
+pub(crate) fn action(response: &ProposalResponse) -> Option<ChaincodeAction> {
     let payload = ProposalResponsePayload::decode(response.payload.as_slice()).ok()?;
     ChaincodeAction::decode(payload.extension.as_slice()).ok()
 }
 
-fn namespaces(action: &ChaincodeAction) -> Option<Vec<NsReadWriteSet>> {
+pub(crate) fn namespaces(action: &ChaincodeAction) -> Option<Vec<NsReadWriteSet>> {
     Some(
         TxReadWriteSet::decode(action.results.as_slice())
             .ok()?
@@ -46,16 +47,7 @@ pub fn is_read_only(response: &ProposalResponse) -> bool {
 /// write whose data is missing. Ignores invalid transactions.
 pub fn missing_private_data(delivered: &BlockAndPrivateData) -> Vec<(String, String)> {
     let block = delivered.block.iter();
-    let codes = block
-        .clone()
-        .filter_map(|block| {
-            block
-                .metadata
-                .as_ref()?
-                .metadata
-                .get(BlockMetadataIndex::TransactionsFilter as usize)
-        })
-        .flatten();
+    let codes = block.clone().flat_map(validation_codes);
     let envelopes = block
         .flat_map(|block| &block.data)
         .flat_map(|data| &data.data);

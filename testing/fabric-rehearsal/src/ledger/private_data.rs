@@ -5,10 +5,11 @@ use std::ops::Range;
 use chain_rehearsal::{Exec, Response};
 use fabric_proto::Message as _;
 use fabric_proto::common::{Block, Envelope};
-use fabric_proto::peer::{ChaincodeAction, Empty, ProposalResponsePayload};
+use fabric_proto::peer::{ChaincodeAction, ProposalResponsePayload};
 use fabric_proto::rwset::{
-    BlockAndPrivateData, CollectionHashedReadWriteSet, CollectionPvtReadWriteSet, KvRwSet,
-    NsPvtReadWriteSet, NsReadWriteSet, PrivateDeliverResponse, TxPvtReadWriteSet, TxReadWriteSet,
+    BlockAndPrivateData, CollectionHashedReadWriteSet, CollectionPvtReadWriteSet, KvRead, KvRwSet,
+    KvWrite, NsPvtReadWriteSet, NsReadWriteSet, PrivateDeliverResponse, TxPvtReadWriteSet,
+    TxReadWriteSet, Version,
 };
 use fabric_service::lifecycle::SKIPPED_PRIVATE_DATA;
 use fabric_transaction::open;
@@ -17,7 +18,7 @@ use super::Ledger;
 use super::chain::ReadWriteSet;
 
 impl ReadWriteSet {
-    /// Encodes the written namespaces and collections in Fabric's format, and appends an extra entry for the simulator. The name field of
+    /// Encodes the keys and the written collections in Fabric's format, and appends an extra entry for the simulator. The name field of
     /// that entry holds the whole read-write set as JSON.
     pub(super) fn encode(&self) -> Vec<u8> {
         let entry = |namespace: String| NsReadWriteSet {
@@ -31,20 +32,41 @@ impl ReadWriteSet {
                     set.collection_hashed_rwset
                         .push(CollectionHashedReadWriteSet {
                             collection_name: collection.to_owned(),
+                            hashed_rwset: None,
                             pvt_rwset_hash: vec![1],
                         });
                 }
                 None => {
                     set.rwset = Some(KvRwSet {
-                        writes: vec![Empty {}],
-                        metadata_writes: Vec::new(),
+                        writes: vec![KvWrite {
+                            key: key.clone(),
+                            ..KvWrite::default()
+                        }],
+                        ..KvRwSet::default()
                     });
                 }
             }
             set
         });
+        let reads = self.reads.iter().map(|((namespace, key), block)| {
+            let read = KvRead {
+                key: key.clone(),
+                version: block.map(|block_num| Version {
+                    block_num,
+                    tx_num: 0,
+                }),
+            };
+            NsReadWriteSet {
+                rwset: Some(KvRwSet {
+                    reads: vec![read],
+                    ..KvRwSet::default()
+                }),
+                ..entry(namespace.clone())
+            }
+        });
         TxReadWriteSet {
             ns_rwset: writes
+                .chain(reads)
                 .chain(serde_json::to_string(self).map(entry))
                 .collect(),
         }

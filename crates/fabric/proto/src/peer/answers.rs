@@ -67,6 +67,23 @@ pub struct ChaincodeAction {
     pub chaincode_id: Option<ChaincodeId>,
 }
 
+/// An event that a chaincode emits, from `peer/chaincode_event.proto`.
+#[derive(Clone, PartialEq, Eq, ::prost::Message)]
+pub struct ChaincodeEvent {
+    /// The name of the chaincode.
+    #[prost(string, tag = "1")]
+    pub chaincode_id: String,
+    /// The ID of the transaction.
+    #[prost(string, tag = "2")]
+    pub tx_id: String,
+    /// The name of the event.
+    #[prost(string, tag = "3")]
+    pub event_name: String,
+    /// The data of the event.
+    #[prost(bytes = "vec", tag = "4")]
+    pub payload: Vec<u8>,
+}
+
 /// One peer's signature over a simulation result.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct Endorsement {

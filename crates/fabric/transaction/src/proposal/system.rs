@@ -64,6 +64,14 @@ pub fn transaction(channel: &str, tx_id: &str) -> Call {
     )
 }
 
+/// Builds a query for the [`Block`](fabric_proto::common::Block) that contains a transaction.
+pub fn block_of_transaction(channel: &str, tx_id: &str) -> Call {
+    call(
+        "qscc",
+        &[b"GetBlockByTxID", channel.as_bytes(), tx_id.as_bytes()],
+    )
+}
+
 /// Builds a query for the [`Block`](fabric_proto::common::Block) with the given number.
 pub fn block(channel: &str, number: u64) -> Call {
     call(

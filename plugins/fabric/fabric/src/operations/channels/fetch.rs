@@ -1,13 +1,15 @@
 //! The `channel-fetch` operation, which writes a block of a channel to a file.
 
-use chain_plugin_sdk::{Blob, Diagnostics, Report};
+use chain_plugin_sdk::{Blob, Diagnostics, Report, warning};
 use fabric_channel::block::block_header_hash;
 use fabric_channel::json::block_json;
 use fabric_proto::Message as _;
 use fabric_service::fault::at as fault_at;
+use fabric_transaction::commit;
+use fabric_transaction::ledger::validation_codes;
 use serde_json::{Value, json};
 
-use crate::client::blocks::{self, parse_selector};
+use crate::client::blocks::{self, BlockSelector, parse_selector};
 use crate::client::context::OperationContext;
 
 /// Returns the argument schema of `channel-fetch`.
@@ -33,13 +35,30 @@ pub async fn fetch(
         .get("block")
         .and_then(Value::as_str)
         .unwrap_or_default();
-    let block = blocks::fetch(context, channel, parse_selector(said)?).await?;
+    let mut block = blocks::fetch(context, channel, parse_selector(said)?).await?;
     let header = block.header.clone().unwrap_or_default();
     let hash: String = block_header_hash(&header)
         .iter()
         .map(|byte| format!("{byte:02x}"))
         .collect();
     let as_json = args.get("json").and_then(Value::as_bool).unwrap_or(false);
+    let mut notes = Vec::new();
+    let configured = blocks::last_config_number(&block);
+    // Only peers validate transactions, so a block from an orderer has no validation codes. A config block needs none.
+    if as_json && configured != Some(header.number) && validation_codes(&block).is_empty() {
+        match blocks::from_peers(context, channel, BlockSelector::Number(header.number)).await {
+            Ok(validated) => block = validated,
+            Err(error) => {
+                let message = format!(
+                    "the block has no validation codes, because no peer returned it: {}",
+                    error.message
+                );
+                notes.push(warning("channel", "", message));
+            }
+        }
+    }
+    let codes = validation_codes(&block).iter();
+    let codes: Vec<&str> = codes.map(|code| commit::name((*code).into())).collect();
     let (ending, bytes) = if as_json {
         let value = block_json(&block).map_err(fault_at("channel", ""))?;
         let mut bytes = serde_json::to_vec_pretty(&value).map_err(fault_at("channel", ""))?;
@@ -50,7 +69,6 @@ pub async fn fetch(
     };
     let number = header.number;
     let transactions = block.data.as_ref().map_or(0, |body| body.data.len());
-    let configured = blocks::last_config_number(&block);
     let by = configured.map_or_else(String::new, |by| format!("; last config block {by}"));
     let text = format!(
         "channel {}: block {number}, {transactions} transactions, hash {hash}{by}",
@@ -60,12 +78,13 @@ pub async fn fetch(
         text,
         table: json!({
             "channel": channel.name, "number": number, "hash": hash, "transactions": transactions, "config": configured,
+            "codes": codes,
         })
         .to_string(),
         files: vec![Blob {
             name: format!("{}-{number}.{ending}", channel.name),
             bytes,
         }],
-        notes: Vec::new(),
+        notes,
     })
 }
