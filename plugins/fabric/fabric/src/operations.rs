@@ -11,6 +11,7 @@ pub mod channels;
 pub mod identities;
 pub mod ordering;
 pub mod spec;
+mod transaction;
 pub mod upgrade;
 
 use std::future::Future;

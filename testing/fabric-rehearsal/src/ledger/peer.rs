@@ -451,6 +451,13 @@ fn query_ledger(chain: &Chain, function: &str, argument: &[u8]) -> Outcome {
                 None => fault(format!("Entry not found in index: block {text}")),
             }
         }
+        "GetBlockByTxID" => {
+            let mut blocks = chain.blocks.iter().zip(&chain.entries);
+            match blocks.find(|(_, entries)| entries.iter().any(|entry| entry.id == text)) {
+                Some((block, _)) => Ok(block.encode_to_vec()),
+                None => fault(format!("no such transaction ID [{text}] in index")),
+            }
+        }
         "GetTransactionByID" => {
             for (block, entries) in chain.blocks.iter().zip(&chain.entries) {
                 let data = block.data.iter().flat_map(|contents| &contents.data);

@@ -18,6 +18,7 @@ mod rotation;
 mod shared_network;
 mod spec_changes;
 mod test_transaction;
+mod transaction;
 mod upgrades;
 mod votes;
 

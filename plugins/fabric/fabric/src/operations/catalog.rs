@@ -10,7 +10,7 @@ use super::{
     channels::members, channels::removed_orgs, channels::signing, channels::snapshot,
     channels::update, identities::profile, identities::register, identities::renew,
     identities::revoke, ordering::consenter_remove, ordering::migrate, ordering::orderer_remove,
-    ordering::orderers, upgrade,
+    ordering::orderers, transaction, upgrade,
 };
 use crate::config::quorum;
 
@@ -282,6 +282,17 @@ pub(super) const OPERATIONS: &[Operation] = &[
             start.run(|run| async move {
                 invoke::query(&run.context, &run.what.subject, &run.args).await
             })
+        },
+    },
+    Operation {
+        name: transaction::NAME,
+        summary: "show what happened to a transaction, and what to do",
+        changes: None,
+        kind: "",
+        args: transaction::args,
+        secrets: ADMIN_KEYS,
+        start: |start| {
+            start.run(|run| async move { transaction::run(&run.context, &run.args).await })
         },
     },
     Operation {
