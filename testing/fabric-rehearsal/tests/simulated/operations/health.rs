@@ -199,6 +199,33 @@ fn a_peer_that_stays_behind_is_an_error_and_one_that_catches_up_is_not() {
 }
 
 #[test]
+fn peers_with_external_addresses_must_discover_each_other_if_they_can_connect() {
+    for (port, severity) in [(443, Severity::Error), (444, Severity::Warning)] {
+        let org = |name: &str| json!({"name": name, "peers": [{"name": "peer0", "host": format!("{name}.example:{port}")}]});
+        let kinds = json!({"orderers": 1, "orgs": [org("org1"), org("org2")], "channels": [{"name": "mychannel"}]});
+        let (mut network, mut ledger) =
+            brought_up(Spec::new(Release::V2_5, Orderers::Raft, &kinds));
+        ledger.restart(PEER);
+        ledger.sleep(1_600);
+        let (args, none) = (json!({"running": running(&ledger, &[])}), Faults::none());
+        let mut pods = addresses::Routes(ledger);
+        let report = run(
+            &mut network,
+            &mut pods,
+            "health",
+            "chain",
+            &args,
+            &[],
+            &none,
+        );
+        let note = report.unwrap().notes.remove(0);
+        note.message
+            .assert_contains("has discovered 0 of the 1 other peers");
+        assert_eq!(note.severity, severity);
+    }
+}
+
+#[test]
 fn without_keys_the_metrics_still_show_a_peer_that_is_ahead() {
     let (mut network, mut ledger) = restored();
     network.may_read_secrets = false;

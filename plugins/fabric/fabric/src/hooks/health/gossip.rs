@@ -7,11 +7,12 @@ use chain_plugin_sdk::{Diagnostic, error, warning};
 
 use super::NAME;
 use super::survey::{ChannelState, Member};
-use crate::client::context::OperationContext;
+use crate::client::context::{Node, OperationContext};
+use crate::client::dial::{Dialed, dial};
 use crate::client::hint;
 
 /// Returns a note about the first peer that has not yet discovered as many peers as this party runs in the channel.
-pub fn check(context: &OperationContext, state: &ChannelState<'_>) -> Option<Diagnostic> {
+pub async fn check(context: &OperationContext, state: &ChannelState<'_>) -> Option<Diagnostic> {
     let peers = state.peers.iter();
     let peers = peers.filter(|peer| peer.ledger.is_some() && peer.receives_blocks);
     let peers: Vec<&Member<'_>> = peers.filter(|peer| peer.problem.is_none()).collect();
@@ -24,7 +25,7 @@ pub fn check(context: &OperationContext, state: &ChannelState<'_>) -> Option<Dia
         "{} has discovered {known} of the {others} other peers in channel {}",
         peer.name, state.channel.name
     );
-    let note = if can_discover(state, &peers) {
+    let note = if can_discover(context, state, peer, &peers).await {
         error(NAME, "", message)
     } else {
         warning(NAME, "", message)
@@ -36,16 +37,31 @@ pub fn check(context: &OperationContext, state: &ChannelState<'_>) -> Option<Dia
 }
 
 /// Returns whether these peers are sure to discover each other.
-/// This requires that one of them is an anchor peer, and that none has an external address.
+/// This requires that one of them is an anchor peer, and that the peer `from` can connect to the external addresses of the others.
 /// Peers that never discover each other still work for clients that choose their endorsers explicitly.
-fn can_discover(state: &ChannelState<'_>, peers: &[&Member<'_>]) -> bool {
+async fn can_discover(
+    context: &OperationContext,
+    state: &ChannelState<'_>,
+    from: &Node,
+    peers: &[&Member<'_>],
+) -> bool {
     let organizations = state
         .model()
         .into_iter()
         .flat_map(|model| model.organizations);
     let mut anchors = organizations.flat_map(|organization| organization.anchor_peers);
-    peers
-        .iter()
-        .all(|peer| peer.node.known_as == peer.node.host)
-        && anchors.any(|anchor| peers.iter().any(|peer| peer.node.host == anchor.host))
+    let nodes = || peers.iter().map(|peer| peer.node);
+    if !anchors.any(|anchor| nodes().any(|node| node.known_as == anchor.host)) {
+        return false;
+    }
+    // Skip the peer's own address, because some load balancers do not route a pod's connection back to that pod.
+    for node in nodes().filter(|node| node.id != from.id && node.known_as != node.host) {
+        if !context.network.is_copy()
+            && dial(context, &from.id, &node.known_as, Some(node.known_port)).await
+                != Dialed::Reached
+        {
+            return false;
+        }
+    }
+    true
 }

@@ -59,7 +59,7 @@ pub async fn of_survey(
         findings.extend(members.filter_map(|member| of_member(context, survey, state, member)));
         findings.extend(of_consenters(context, state));
         findings.extend(party_notes::of_channel(context, state));
-        let undiscovered = gossip::check(context, state);
+        let undiscovered = Box::pin(gossip::check(context, state)).await;
         match chaincodes {
             Some(chaincodes) if undiscovered.is_none() => findings.extend(
                 chaincodes
