@@ -86,6 +86,8 @@ fn a_read_conflict_names_the_key_and_the_transaction_that_won() {
     let args = json!({"block": "newest", "json": true});
     let fetched = run_operation(&mut network, &mut ledger, "channel-fetch", CHANNEL, &args);
     assert_eq!(table(&fetched)["codes"], json!(["MVCC_READ_CONFLICT"]));
+    let line = format!("\n{}: MVCC_READ_CONFLICT", loser.as_str().unwrap());
+    fetched.text.assert_contains(&line);
     let block: Value = serde_json::from_slice(&fetched.files[0].bytes).unwrap();
     let payload = &block["data"]["data"][0]["payload"]["data"]["actions"][0]["payload"];
     let spec = &payload["chaincode_proposal_payload"]["input"]["chaincode_spec"];

@@ -6,7 +6,7 @@ use fabric_channel::json::block_json;
 use fabric_proto::Message as _;
 use fabric_service::fault::at as fault_at;
 use fabric_transaction::commit;
-use fabric_transaction::ledger::validation_codes;
+use fabric_transaction::ledger::{entries, validation_codes};
 use serde_json::{Value, json};
 
 use crate::client::blocks::{self, BlockSelector, parse_selector};
@@ -70,12 +70,14 @@ pub async fn fetch(
     let number = header.number;
     let transactions = block.data.as_ref().map_or(0, |body| body.data.len());
     let by = configured.map_or_else(String::new, |by| format!("; last config block {by}"));
-    let text = format!(
+    let mut lines = vec![format!(
         "channel {}: block {number}, {transactions} transactions, hash {hash}{by}",
         channel.name
-    );
+    )];
+    let invalid = entries(&block).into_iter().filter(|entry| entry.code != 0);
+    lines.extend(invalid.map(|entry| format!("{}: {}", entry.id, commit::name(entry.code))));
     Ok(Report {
-        text,
+        text: lines.join("\n"),
         table: json!({
             "channel": channel.name, "number": number, "hash": hash, "transactions": transactions, "config": configured,
             "codes": codes,
