@@ -207,7 +207,7 @@ fn peers_with_external_addresses_must_discover_each_other_if_they_can_connect() 
             brought_up(Spec::new(Release::V2_5, Orderers::Raft, &kinds));
         ledger.restart(PEER);
         ledger.sleep(1_600);
-        let (args, none) = (json!({"running": running(&ledger, &[])}), Faults::none());
+        let (args, faults) = (json!({"running": running(&ledger, &[])}), Faults::none());
         let mut pods = addresses::Routes(ledger);
         let report = run(
             &mut network,
@@ -216,7 +216,7 @@ fn peers_with_external_addresses_must_discover_each_other_if_they_can_connect() 
             "chain",
             &args,
             &[],
-            &none,
+            &faults,
         );
         let note = report.unwrap().notes.remove(0);
         note.message

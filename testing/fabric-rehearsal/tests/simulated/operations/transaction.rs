@@ -32,7 +32,7 @@ fn endorse(
     ledger: &Ledger,
     args: &Value,
 ) -> (Value, impl Fn(&mut Ledger) + use<>) {
-    let (mut copy, none) = (Recorder(ledger.clone(), None), Faults::none());
+    let (mut copy, faults) = (Recorder(ledger.clone(), None), Faults::none());
     let report = run(
         network,
         &mut copy,
@@ -40,7 +40,7 @@ fn endorse(
         BASIC,
         args,
         &[],
-        &none,
+        &faults,
     );
     let (node, port, http) = copy.1.unwrap();
     let submit = move |ledger: &mut Ledger| drop(ledger.http(&node, &port, &http).unwrap());
