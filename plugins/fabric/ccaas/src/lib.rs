@@ -151,6 +151,7 @@ impl Plugin for Ccaas {
         }
         if let Some(code) = built {
             builder = source::render(builder, at, &server, code);
+            builder = source::share_downloads(builder, &self.network, subject, &server)?;
         }
         if !server.command.is_empty() {
             builder = builder.pod(

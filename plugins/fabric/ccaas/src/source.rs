@@ -5,10 +5,11 @@
 //! For Java, the build uses a different main class.
 
 use chain_plugin_sdk::descriptor::Image;
-use chain_plugin_sdk::{CallContext, Change, Delivery, RenderedBuilder};
-use fabric_service::container;
+use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, RenderedBuilder, Subject};
 use fabric_service::extra::{Language, Server, Source};
+use fabric_service::{Network, container};
 use serde_json::json;
+use sha2::{Digest as _, Sha256};
 
 use crate::{CONTAINER, TLS_CERTIFICATE, TLS_KEY};
 
@@ -19,6 +20,9 @@ const SOURCE_DIR: &str = "/source";
 const SCRIPT_DIR: &str = "/scripts";
 /// The file name and content of the wrapper script. The wrapper runs the language-specific build script and reports any errors.
 const BUILD_SCRIPT: (&str, &str) = ("build.sh", pod_script::include!("source/build.sh"));
+
+/// The port on which a Java server offers the downloads of its build.
+const DOWNLOADS_PORT: u16 = 29_999;
 
 /// How the chaincode of one language is built and started.
 struct Toolchain {
@@ -171,6 +175,46 @@ pub fn render(
             }],
         },
     }))
+}
+
+/// Lets a Java build copy Maven's and Gradle's downloads from a running server of the same chaincode and organization.
+///
+/// Each edit starts a new pod beside the old pod, possibly on another Kubernetes node, so the two cannot share a volume. The transfer
+/// relies on the organization's `NetworkPolicy`, like the chaincode's own port. A chaincode with `tls` does not rely on that policy, so
+/// its builds share nothing.
+pub fn share_downloads(
+    builder: RenderedBuilder,
+    network: &Network,
+    subject: &Subject,
+    server: &Server,
+) -> Result<RenderedBuilder, Diagnostics> {
+    let language = server.source.as_ref().map(|source| source.language);
+    let is_java = matches!(language, Some(Language::Maven | Language::Gradle));
+    if !is_java || server.tls || server.port == Some(DOWNLOADS_PORT) {
+        return Ok(builder);
+    }
+    let (chain, org) = (&network.topology.chain, &network.org(subject)?.id);
+    let owner = format!("{chain} {org} {}", server.chaincode);
+    let name = format!("{chain}-cache-{:.8}", hex::encode(Sha256::digest(owner)));
+    let labels = json!({"fabric/downloads": name});
+    let env = container::environment(&[("CHAIN_DOWNLOADS", format!("{name}:{DOWNLOADS_PORT}"))]);
+    let builder = builder.pod(&json!({
+        "metadata": {"labels": labels},
+        "spec": {"initContainers": [{"name": BUILD, "env": env}], "containers": [{"name": CONTAINER, "env": env}]},
+    }));
+    // All versions and replicas share one Service, which the current main server renders.
+    if server.draining || Network::replica_of(subject).is_some() {
+        return Ok(builder);
+    }
+    Ok(builder.object(&json!({
+        "apiVersion": "v1", "kind": "Service",
+        "metadata": {"name": name},
+        "spec": {
+            "type": "ClusterIP",
+            "selector": {"chain.dev/chain": chain, "fabric/downloads": name},
+            "ports": [{"name": "tcp-downloads", "port": DOWNLOADS_PORT, "targetPort": DOWNLOADS_PORT, "protocol": "TCP"}],
+        },
+    })))
 }
 
 #[cfg(test)]

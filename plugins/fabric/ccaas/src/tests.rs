@@ -358,3 +358,64 @@ fn source_is_built_and_run_with_the_image_of_its_language() {
         );
     }
 }
+
+#[test]
+fn the_versions_of_a_java_chaincode_share_one_service_for_their_downloads() {
+    use fabric_service::extra::{Language, Source};
+
+    // Returns the address that the build reads, and the name of the rendered Service.
+    let names = |language, change: fn(&mut Server)| {
+        let topology = network(|server| {
+            let digest = "ab".repeat(32);
+            server.source = Some(Source { language, digest });
+            change(server);
+        });
+        let call = TestHost::call(
+            SERVER,
+            role::CHAINCODE,
+            &json!({}),
+            &[("maven", "m:1"), ("node", "n:1")],
+        );
+        let rendered = Ccaas::open(topology)
+            .unwrap()
+            .render(&TestHost::new().at(&call));
+        let fragments = rendered.unwrap().fragments;
+        let bodies: Vec<Value> = fragments
+            .iter()
+            .map(|fragment| from_str(&fragment.body).unwrap())
+            .collect();
+        let address = bodies
+            .iter()
+            .find_map(|body| body.pointer("/spec/initContainers/0/env/0/value"));
+        let service = bodies.iter().find(|body| body["kind"] == "Service");
+        (
+            address.cloned(),
+            service.map(|body| body["metadata"]["name"].clone()),
+        )
+    };
+    let (address, service) = names(Language::Maven, |_| {});
+    // The host refuses a Service whose name does not start with the chain's name.
+    let prefix = format!("{}-", network(|_| {}).chain);
+    assert!(
+        service
+            .iter()
+            .any(|name| name.as_str().unwrap().starts_with(&prefix))
+    );
+    assert_eq!(
+        address,
+        Some(json!(format!(
+            "{}:29999",
+            service.unwrap().as_str().unwrap()
+        )))
+    );
+    let earlier = names(Language::Maven, |server| {
+        server.label.push('0');
+        server.draining = true;
+    });
+    assert_eq!(earlier, (address.clone(), None));
+    assert_ne!(
+        names(Language::Maven, |server| server.chaincode.push('2')).0,
+        address
+    );
+    assert_eq!(names(Language::Node, |_| {}), (None, None));
+}

@@ -1,7 +1,12 @@
 import io.github.classgraph.ClassGraph;
 import io.github.classgraph.ClassInfoList;
 import io.github.classgraph.ScanResult;
+import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.nio.file.Files;
+import java.nio.file.Paths;
 import java.util.jar.JarFile;
 import java.util.jar.Manifest;
 import org.hyperledger.fabric.contract.ContractRouter;
@@ -14,6 +19,7 @@ import org.hyperledger.fabric.traces.Traces;
 /** Serves the chaincode in a JAR at the address that peers dial. The usual main classes dial a peer, or need client certificates. */
 public final class StartServer {
     public static void main(String[] arguments) throws Exception {
+        serveDownloads(System.getenv("CHAIN_DOWNLOADS"));
         Class<?> main = mainClass(arguments[0]);
         if (main == ContractRouter.class) {
             ContractRouter router = new ContractRouter(new String[0]);
@@ -28,6 +34,25 @@ public final class StartServer {
             // The chaincode starts its own server.
             main.getMethod("main", String[].class).invoke(null, (Object) new String[0]);
         }
+    }
+
+    /** Sends the build's downloads to each client, so that the build of the next version need not download them again. */
+    private static void serveDownloads(String address) throws IOException {
+        if (address == null) {
+            return;
+        }
+        ServerSocket server = new ServerSocket(Integer.parseInt(address.substring(address.indexOf(':') + 1)));
+        Thread thread = new Thread(() -> {
+            while (true) {
+                try (Socket client = server.accept()) {
+                    Files.copy(Paths.get("/build/downloads.tar"), client.getOutputStream());
+                } catch (IOException error) {
+                    // The client then uses its repositories.
+                }
+            }
+        });
+        thread.setDaemon(true);
+        thread.start();
     }
 
     private static Class<?> mainClass(String path) throws Exception {

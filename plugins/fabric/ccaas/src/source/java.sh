@@ -11,6 +11,14 @@ export GRADLE_OPTS="-Duser.home=$HOME ${GRADLE_OPTS:-}" MAVEN_OPTS="-Duser.home=
 # The official image sets this variable to a folder, and Maven's wrapper reads it as arguments.
 unset MAVEN_CONFIG
 
+# Start with the downloads of a running server of this chaincode, if there is one. See `share_downloads` in source.rs.
+if [ -n "${CHAIN_DOWNLOADS:-}" ] && [ ! -d "$MAVEN_USER_HOME" ] && [ ! -d "$GRADLE_USER_HOME" ]; then
+	# shellcheck disable=SC2016 # bash expands the argument
+	timeout 60 bash -c 'cat <"/dev/tcp/${0%:*}/${0#*:}"' "$CHAIN_DOWNLOADS" 2>/dev/null | tar -xf - -C "$HOME" 2>/dev/null || :
+	# The archive ends with this file, so the transfer is incomplete without it.
+	[ -f "$HOME/complete" ] || rm -rf "$MAVEN_USER_HOME" "$GRADLE_USER_HOME"
+fi
+
 # Sets `tool` to the project's wrapper $1 if it can download its version, and otherwise to the image's program $2.
 choose_tool() {
 	tool=$2
@@ -70,7 +78,8 @@ if [ -f build.gradle ] || [ -f build.gradle.kts ] || [ -f settings.gradle ] || [
 	"$tool" --no-daemon --quiet --warning-mode none --init-script "$HOME/libraries.gradle" copyChaincode
 else
 	choose_tool mvnw mvn
-	package() { "$tool" --batch-mode --quiet -Dmaven.test.skip=true package "$@"; }
+	# Without -U, Maven does not retry a failed download for a day.
+	package() { "$tool" --batch-mode --quiet -U -Dmaven.test.skip=true package "$@"; }
 	package
 	collect
 	if [ -z "$(choose_module)" ]; then
@@ -88,4 +97,11 @@ mv "$module" "$lib"
 if ! javac -nowarn -proc:none -Xmaxerrs 1 -cp "$lib/*" -d ../launcher "${0%/*}/StartServer.java"; then
 	echo "the chaincode needs a version of fabric-chaincode-shim that can run as a server, such as 2.5"
 	exit 1
+fi
+if [ -n "${CHAIN_DOWNLOADS:-}" ]; then
+	cd "$HOME" || exit
+	set -- .m2/repository .m2/wrapper .gradle/caches/modules-2 .gradle/wrapper
+	mkdir -p "$@"
+	touch complete
+	tar -cf "${lib%/*}/downloads.tar" --exclude '*.lock' --exclude gc.properties "$@" complete
 fi
