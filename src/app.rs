@@ -17,9 +17,9 @@ pub use self::groups::grouped;
 use crate::cli::connect::ConnectArgs;
 use crate::cli::{positionals, spec_flags};
 use crate::commands::{
-    apply, backup, completion, connect, convert, cp, create, dashboard, delete, describe, diff,
-    doctor, events, exec, explain, export, get, graph, history, images, join, logs, manual,
-    metrics, options, plugin, port_forward, repair, report, restart, restore, rollback, run,
+    apply, backup, clone, completion, connect, convert, cp, create, dashboard, delete, describe,
+    diff, doctor, events, exec, explain, export, get, graph, history, images, join, logs, manual,
+    metrics, options, plugin, port_forward, repair, report, reset, restart, restore, rollback, run,
     run_schedule, scale, schema, set, status, stop, take_over, test, version, wait,
 };
 use crate::ui::{ColorChoice, program};
@@ -112,6 +112,8 @@ pub enum Command {
     Schema(schema::Schema),
     Backup(backup::Backup),
     Restore(restore::Restore),
+    Clone(clone::CloneChain),
+    Reset(reset::Reset),
     Delete(delete::Delete),
     #[command(subcommand)]
     Plugin(plugin::PluginCommand),

@@ -195,6 +195,8 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
         Command::Convert(command) => command.run(&context),
         Command::Backup(command) => Box::pin(command.run(&mut context)).await,
         Command::Restore(command) => Box::pin(command.run(&mut context)).await,
+        Command::Clone(command) => Box::pin(command.run(&mut context)).await,
+        Command::Reset(command) => Box::pin(command.run(&mut context)).await,
         Command::Schema(command) => command.run(&mut context),
         Command::Completion(command) => command.run(&context, super::command),
         Command::Explain(command) => command.run(&mut context),

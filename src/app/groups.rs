@@ -13,7 +13,10 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "apply", "diff", "set", "scale", "history", "rollback", "wait",
         ],
     ),
-    ("Operation commands", &["run", "stop", "start", "restart"]),
+    (
+        "Operation commands",
+        &["run", "stop", "start", "restart", "reset"],
+    ),
     (
         "Monitoring commands",
         &[
@@ -39,7 +42,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ),
     (
         "Recovery commands",
-        &["backup", "restore", "repair", "rotate"],
+        &["backup", "restore", "clone", "repair", "rotate"],
     ),
     (
         "Multi-party and migration commands",

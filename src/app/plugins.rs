@@ -115,6 +115,8 @@ fn needs_plugins(command: &Command) -> bool {
         | Command::Convert(_)
         | Command::Backup(_)
         | Command::Restore(_)
+        | Command::Clone(_)
+        | Command::Reset(_)
         | Command::Plugin(List(_) | New(_)) => true,
         Command::Status(command) => command.probe,
         Command::Wait(command) => command.condition == wait::Condition::Ready,

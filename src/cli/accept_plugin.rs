@@ -4,7 +4,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 
 /// The ID that the flag has in all commands.
 const ID: &str = "accept_plugin";
-const COMMANDS: [&str; 21] = [
+const COMMANDS: [&str; 22] = [
     "backup",
     "connect",
     "dashboard",
@@ -15,9 +15,10 @@ const COMMANDS: [&str; 21] = [
     "images",
     "metrics",
     "repair",
-    "rotate",
     "report",
+    "reset",
     "restart",
+    "rotate",
     "run",
     "scale",
     "start",

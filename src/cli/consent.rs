@@ -9,13 +9,15 @@ const GRANT: &str = "grant";
 const PREFIX: &str = "host.";
 
 /// The commands that stop or replace pods.
-const COMMANDS: [&str; 14] = [
+const COMMANDS: [&str; 16] = [
     "apply",
+    "clone",
     "create",
     "delete",
     "image",
     "join",
     "repair",
+    "reset",
     "restart",
     "restore",
     "rollback",
@@ -31,7 +33,7 @@ const COMMANDS: [&str; 14] = [
 pub(crate) fn with_flags(mut command: Command) -> Command {
     // Add `--grant` to these commands. They apply an earlier spec, and the user may need to grant permissions for the patches in that spec
     // again.
-    if ["restore", "rollback"].contains(&command.get_name()) {
+    if ["clone", "restore", "rollback"].contains(&command.get_name()) {
         let permission = |value: &str| {
             let permission = value.strip_prefix("patches=").map(str::to_owned);
             permission.ok_or("expected patches=PERMISSION")

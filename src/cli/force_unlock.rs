@@ -6,9 +6,10 @@ use chain_engine::transaction::WhenBusy;
 
 const ID: &str = "host.force-unlock";
 const FLAG: &str = "force-unlock";
-const COMMANDS: [&str; 18] = [
+const COMMANDS: [&str; 20] = [
     "apply",
     "backup",
+    "clone",
     "connect",
     "create",
     "delete",
@@ -16,10 +17,11 @@ const COMMANDS: [&str; 18] = [
     "image",
     "join",
     "repair",
-    "rotate",
+    "reset",
     "restart",
     "restore",
     "rollback",
+    "rotate",
     "run",
     "scale",
     "start",

@@ -122,7 +122,7 @@ impl Backup {
     /// Writes the backup.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         if let Some(BackupCommand::Verify(command)) = self.command {
-            return command.run(&context.printer);
+            return Box::pin(command.run(context)).await;
         }
         self.plugins.add_to(&mut context.engine.catalog)?;
         let output = self.output.clone().context("--output is required")?;

@@ -285,7 +285,10 @@ async fn execute(
                     "cannot save the paths of local folders, so pass them again after an edit: {error}"
                 ));
             }
-            let outcome = engine.apply(plan, progress).await?;
+            let outcome = Box::pin(chain_commands::repair::peer_data::apply(
+                engine, plan, progress,
+            ))
+            .await?;
             context.halt_risk.set(outcome.halt_risk);
             if let Some(format) = output {
                 print_objects(format, &[], &outcome.objects, true, printer)?;

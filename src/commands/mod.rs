@@ -3,6 +3,7 @@
 pub mod apply;
 pub mod backup;
 mod change;
+pub mod clone;
 pub mod completion;
 pub mod connect;
 pub mod convert;
@@ -33,6 +34,7 @@ pub mod plugin;
 pub mod port_forward;
 pub mod repair;
 pub mod report;
+pub mod reset;
 pub mod restart;
 pub mod restore;
 pub mod rollback;

@@ -73,7 +73,7 @@ impl Test {
     }
 }
 
-fn print(chain: &str, outcome: &Outcome, printer: &Printer) -> std::io::Result<()> {
+pub(super) fn print(chain: &str, outcome: &Outcome, printer: &Printer) -> std::io::Result<()> {
     let mut table = Table::new(["ledger", "block", "latency", "transaction"]);
     for commit in &outcome.commits {
         table.row([

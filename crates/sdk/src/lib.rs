@@ -13,13 +13,14 @@
 //! `docs/reference/contract.md` is the reference, and `sample-plugins/` has complete plugins.
 //!
 //! With `default-features = false`, the crate contains the JSON types that the host and plugins exchange:
-//! [`backup`], [`change`], [`checkpoint`], [`companion_files`], [`connect`], [`descriptor`], [`folder`], [`health`], [`metrics`],
+//! [`backup`], [`change`], [`checkpoint`], [`clone`], [`companion_files`], [`connect`], [`descriptor`], [`folder`], [`health`], [`metrics`],
 //! [`observe`], [`quorum`], [`repair`], [`spec`] and [`status`]. It also contains the [`duration`] parser.
 
 pub mod backup;
 pub mod before_apply;
 pub mod change;
 pub mod checkpoint;
+pub mod clone;
 pub mod companion_files;
 pub mod connect;
 pub mod container;

@@ -27,7 +27,8 @@ pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
         BackupEvent::Skipped { node, source } => {
             printer.note(format!("skipping {node}, which the copy of {source} restores"));
         }
-        BackupEvent::KeysRestored(name) => {
+        BackupEvent::Step(text) => printer.note(text),
+BackupEvent::KeysRestored(name) => {
             let _ = printer.line(format!("secret/{name} created"));
         }
         BackupEvent::DataKept(node) => printer.note(format!(

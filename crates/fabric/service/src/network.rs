@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 
+use chain_plugin_sdk::clone::Original;
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::spec::ServiceSpec;
 use chain_plugin_sdk::{Diagnostics, Subject, Topology};
@@ -34,12 +35,26 @@ pub struct Network {
     pub session: SessionInput,
     /// The Fabric release of the chain.
     pub release: Release,
+    /// The places of the original, if the chain is a copy.
+    original: Option<Original>,
     places: HashMap<String, usize>,
 }
 
 impl Network {
     /// Indexes a topology. Fails if its release is unknown.
-    pub fn new(topology: Topology) -> Result<Self, Diagnostics> {
+    pub fn new(mut topology: Topology) -> Result<Self, Diagnostics> {
+        // The channels and certificates of a copy name the original's addresses. A proxy in each pod leads them to the copy's nodes.
+        let original = Original::of(&topology);
+        for subject in &mut topology.subjects {
+            if let Some(addresses) = original
+                .as_ref()
+                .and_then(|original| original.addresses.get(&subject.id))
+            {
+                for endpoint in &mut subject.endpoints {
+                    endpoint.outside = addresses.get(&endpoint.port).cloned();
+                }
+            }
+        }
         let release = Release::of(&topology.release).ok_or_else(|| {
             let known = Release::ALL.map(Release::name).join(", ");
             let message = format!("release {} is not one of {known}", topology.release);
@@ -49,6 +64,7 @@ impl Network {
         Ok(Self {
             session: serde_json::from_str(&topology.extra).unwrap_or_default(),
             release,
+            original,
             places: places
                 .map(|(place, subject)| (subject.id.clone(), place))
                 .collect(),
@@ -131,6 +147,32 @@ impl Network {
         self.service(role).map_or(&[], |service| &service.ports)
     }
 
+    /// Returns whether `clone` has made the chain.
+    pub fn is_copy(&self) -> bool {
+        self.original.is_some()
+    }
+
+    /// Returns the namespace by which certificates, channels and the spec know a subject. For a copy, that is the original's namespace.
+    pub fn known_namespace<'a>(&'a self, of: &'a Subject) -> &'a String {
+        let original = self
+            .original
+            .as_ref()
+            .and_then(|original| original.namespaces.get(&of.namespace));
+        original.unwrap_or(&of.namespace)
+    }
+
+    /// Like [`address`](Self::address), for programs other than the nodes. They have no proxy, so they need a copy's own namespace.
+    pub fn direct_address(&self, to: &Subject, port: &str) -> Result<(String, u16), Diagnostics> {
+        let (host, number) = self.address(to, port)?;
+        match host
+            .split_once('.')
+            .filter(|_| self.is_copy() && !to.foreign)
+        {
+            Some((service, _)) => Ok((format!("{service}.{}", to.namespace), number)),
+            None => Ok((host, number)),
+        }
+    }
+
     /// Returns the external host and port for a subject's named port, if it has an external address.
     pub fn outside(to: &Subject, port: &str) -> Option<(String, u16)> {
         let endpoint = to.endpoints.iter().find(|endpoint| endpoint.port == port)?;
@@ -159,7 +201,7 @@ impl Network {
         let home = self.chain()?;
         if !to.foreign && to.cluster == home.cluster {
             return Ok((
-                format!("{}.{}", endpoint.service, to.namespace),
+                format!("{}.{}", endpoint.service, self.known_namespace(to)),
                 endpoint.number,
             ));
         }

@@ -10,6 +10,7 @@ pub mod network_graph;
 pub mod node_arguments;
 pub mod rebalance;
 pub mod repair;
+pub mod reset;
 pub mod restore;
 pub mod rotate;
 pub mod schedule;

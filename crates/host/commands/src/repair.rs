@@ -4,6 +4,7 @@ mod discard;
 mod infrastructure;
 mod keys;
 mod node_steps;
+pub mod peer_data;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -322,7 +323,9 @@ impl NodeRepair<'_> {
             }
             self.chain = self.chain.reload(self.engine).await?;
         }
-        if !needed.is_empty() || self.chain.stopped()?.contains(id) {
+        if self.needs_peer_data() {
+            Box::pin(self.steps().start_from_peer()).await?;
+        } else if !needed.is_empty() || self.chain.stopped()?.contains(id) {
             Box::pin(self.steps().start()).await?;
         }
         self.chain = self.chain.reload(self.engine).await?;
@@ -344,6 +347,14 @@ impl NodeRepair<'_> {
             head.cancel_health_checks(&[id.clone()].into());
         });
         Ok(marking.await?)
+    }
+
+    /// Returns whether the node lacks a ledger that it cannot sync, because the chain is a copy with new keys.
+    fn needs_peer_data(&self) -> bool {
+        let (head, id) = (&self.chain.head, &self.node.id);
+        let lacks_data =
+            !head.lost_volumes(id).is_empty() || head.journal().repairing.contains_key(id);
+        lacks_data && head.copy().is_some_and(|copy| copy.has_new_keys)
     }
 
     /// Returns the plugin operations that implement the given hook for this kind of node.
@@ -458,7 +469,9 @@ impl NodeRepair<'_> {
         }
         self.chain = self.chain.reload(self.engine).await?;
         // Give the node some time to start. Ignore a timeout, because the plugins can also examine a node that does not start.
-        let _ = self.wait_until_ready(FIRST_START).await;
+        if !self.needs_peer_data() {
+            let _ = self.wait_until_ready(FIRST_START).await;
+        }
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 //! rest.
 
 mod checks;
+pub mod clone;
 mod error;
 mod existing_data;
 pub(crate) mod external_keys;
@@ -91,12 +92,21 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Returns the name of the command in the chain's lock and history.
+    fn command(&self) -> &'static str {
+        if self.head.is_unfinished_copy() {
+            "clone"
+        } else {
+            "restore"
+        }
+    }
+
     /// Returns the options to use each time the restore applies the chain.
     fn options(&self) -> Options {
         Options {
             timeout: self.request.timeout,
             accept_plugins: self.request.accept_plugins.clone(),
-            command: Some("restore".to_owned()),
+            command: Some(self.command().to_owned()),
             // Postpone the plugin hooks, because they need all nodes to be running. Even a restore can trigger hooks: if the backup is from
             // an older version of this program, the current version may add new subjects to the chain.
             postpone_hooks: true,
@@ -200,7 +210,14 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
     let mut file = file_of(&connection, &head, &revision).await?;
     let warnings = node_files::omit_paths(&mut file.spec, &revision, &engine.catalog);
     if stage != Stage::Exists {
-        checks::plugins(engine, &request, &mut file, &revision, &records.folders).await?;
+        checks::plugins(
+            engine,
+            &request.accept_plugins,
+            &mut file,
+            &revision,
+            &records.folders,
+        )
+        .await?;
     }
     if !is_partial {
         // Clear each revision's list of applied Kubernetes objects (its inventory). Otherwise, the restored chain could prune objects that
@@ -210,6 +227,11 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
         }
         // Remove the references to PVCs that the user provided (`nodeClaims`), so that the nodes get new PVCs.
         file.spec.node_claims.clear();
+        // Treat the first node port as a value that the host has chosen, so that it replaces taken ports.
+        if let Some(port) = file.spec.expose.port.take() {
+            head.chosen
+                .insert(chain_render::exclusive::FIRST_PORT.to_owned(), port.into());
+        }
         if let Some(class) = &request.storage_class {
             moving::set_storage_class(&mut file.spec, class);
         }

@@ -18,6 +18,7 @@ use chain_diagnostic::Diagnose;
 
 pub use keys::{
     Identity, KeyError, Recipient, parse_identities, parse_recipient, parse_recipients,
+    temporary_key,
 };
 
 /// The scrypt work factor of new backups, as a power of two. This factor needs 256 MiB of memory, and is also used by the program `age`. We

@@ -71,6 +71,12 @@ pub struct Export {
 impl Export {
     /// Reads the addresses of a chain. Fails if the user cannot list its Services.
     pub async fn read(chain: &ChainContext, settings: &Settings) -> Result<Self> {
+        if chain.head.copy().is_some() {
+            anyhow::bail!(
+                "chain `{}` is an isolated copy, so no other party can join it",
+                chain.head.chain
+            );
+        }
         let addresses = AddressFinder::of(chain).await?;
         let (mut subjects, mut unreachable) = (Vec::new(), Vec::new());
         for subject in own_subjects(&chain.topology.subjects) {

@@ -77,9 +77,10 @@ pub const TEST: &str = "test";
 pub const ROTATE: &str = chain_plugin_sdk::rotate::HOOK;
 /// The plugin hook that is called when a node is added to a running chain. The host calls it without waiting for any pod to be ready.
 pub const AFTER_START: &str = "after-start";
-/// The names of the plugin hooks. A hook is an operation that the host calls automatically. [`AFTER_START`] is omitted, because adding it
-/// would change the length of this public array and break the API.
-pub const HOOKS: [&str; 19] = [
+/// The hook that prepares a copy of the chain.
+pub const CLONE: &str = chain_plugin_sdk::clone::HOOK;
+/// The names of the plugin hooks, except [`AFTER_START`]. A hook is an operation that the host calls automatically.
+pub const HOOKS: [&str; 20] = [
     "before-add",
     "after-ready",
     BACKUP,
@@ -88,6 +89,7 @@ pub const HOOKS: [&str; 19] = [
     "before-remove",
     BEFORE_RESTART,
     CHOOSE_OPTIONS,
+    CLONE,
     CONNECT,
     GATE,
     HEALTH,

@@ -10,6 +10,7 @@ mod advice;
 mod changed_options;
 mod checks;
 mod commit;
+mod copies;
 mod default_limits;
 mod defaults;
 mod differs;
@@ -28,6 +29,7 @@ pub mod party_update;
 pub mod recorded_quorums;
 pub mod rendered_files;
 pub(crate) mod replacement;
+mod resets;
 mod returning;
 mod selectors;
 mod shared_claims;
@@ -167,6 +169,7 @@ pub async fn prepare_from<S: Store>(
     let (last, mut public) = load_last_revision(store, &head).await?;
     let last = crate::migrate::before_change(last, &mut public, resolved);
     head::forget_purged(&head, &mut public);
+    resets::forget_genesis(&head, &mut public);
     let run = Run {
         store,
         settings,

@@ -2,6 +2,7 @@
 //! keep their immutable fields.
 
 pub(crate) mod addon_subjects;
+mod copy_subjects;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -62,7 +63,11 @@ pub fn expand(
     now_ms: u64,
     runtime: &Runtime,
 ) -> Result<Vec<Subject>, PluginError> {
-    let input = spec_for_stack(resolved, &foreign);
+    let mut input = spec_for_stack(resolved, &foreign);
+    let (copy, home) = (head.and_then(Head::copy), &resolved.namespace);
+    if let Some(copy) = &copy {
+        input.namespace.clone_from(&copy.original);
+    }
     let text = serde_json::to_string(&input).unwrap_or_default();
     let is_of_stack = |kind: &str| {
         !is_addon_kind(kind)
@@ -83,6 +88,12 @@ pub fn expand(
         .filter(|(id, record)| is_of_stack(&record.kind) && !is_of_addon(id))
         .map(|(id, record)| Subject {
             parent: record.parent.clone().filter(|_| !record.retired),
+            namespace: copy
+                .as_ref()
+                .map_or(&*record.namespace, |copy| {
+                    copy.original_namespace(&record.namespace, home)
+                })
+                .to_owned(),
             ..recorded_subject(id, record)
         })
         .collect();
@@ -95,6 +106,9 @@ pub fn expand(
     let mut sandbox = Sandbox::new(runtime, &resolved.stack.plugin, Arc::new(EmptyView))?;
     let subjects = sandbox.expand(&text, &known, &next, now_ms);
     let mut subjects = subjects.map_err(|fault| with_source_lines(fault, &resolved.source))?;
+    if let Some(copy) = &copy {
+        copy_subjects::relocate(&mut subjects, copy, home);
+    }
     check(resolved, head, &subjects)?;
     if let Some(head) = head {
         cluster_addresses::restore_observed(&mut subjects, head);

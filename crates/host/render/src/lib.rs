@@ -23,6 +23,7 @@ pub mod expand;
 pub mod file_kind;
 pub mod graph;
 pub mod growing_volumes;
+pub mod isolation;
 
 pub mod connect_secrets;
 pub mod local_inputs;

@@ -274,6 +274,7 @@ impl Run<'_> {
             sealed: known.public.sealed.clone(),
             parties: known.public.parties.clone(),
             init_limits: known.public.init_limits,
+            resets: known.public.resets,
             architecture_affinity: known.public.architecture_affinity,
             ..PublicData::default()
         };

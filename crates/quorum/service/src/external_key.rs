@@ -132,6 +132,9 @@ impl Facts {
 impl ExternalKey {
     /// Reads the external key options of the node that this plugin call targets. Fails if the options are incomplete or contradictory.
     pub fn of(nodes: &Nodes, at: &CallContext<'_>) -> Result<Option<Self>, Diagnostics> {
+        if nodes.extra.is_copy {
+            return Ok(None);
+        }
         let (file, token): (FileOptions, TokenOptions) = (at.options()?, at.options()?);
         let node = nodes.name(&at.call.subject);
         let lacks = |given: &str, missing: &str| {

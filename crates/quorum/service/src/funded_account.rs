@@ -113,7 +113,7 @@ pub fn has_keys_since(version: u8, at: &CallContext<'_>) -> bool {
 }
 
 /// Derives the keys of the additional signers. Genesis blocks fund their addresses, so the derivation must never change.
-fn signers(first: &NodeKey) -> Result<Vec<KeyPair>, Diagnostics> {
+pub fn signers(first: &NodeKey) -> Result<Vec<KeyPair>, Diagnostics> {
     let seed = first.pair().private().as_slice();
     (1..ACCOUNTS)
         .map(|index| test_key(&[seed, &[index]].concat()).map_err(fault_at("account", "")))
@@ -131,13 +131,23 @@ pub fn private_keys(first: &str) -> Result<String, Diagnostics> {
     Ok(keys.join(","))
 }
 
-/// Generates the key of the first funded account. Generates no key if the genesis block already exists.
+/// Returns whether the chain is a copy with new keys, whose accounts get their funds after the copied blocks.
+fn is_funded_later(nodes: &Nodes) -> bool {
+    nodes.extra.is_copy
+        && nodes
+            .extra
+            .service(crate::CLIENT)
+            .is_some_and(|client| client.plugin == "besu")
+}
+
+/// Generates the key of the first funded account, unless nothing could fund it.
 pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
     let options: Options = at.options()?;
     let has_genesis =
         options.genesis.is_some() || at.kept(GENESIS_FILE).is_some() || has_earlier_keys(nodes, at);
     let mut keep = Vec::new();
-    if !has_genesis && options.funded_account != Some(false) && at.kept(ADDRESS).is_none() {
+    let is_wanted = !has_genesis && options.funded_account != Some(false);
+    if (is_wanted || is_funded_later(nodes)) && at.kept(ADDRESS).is_none() {
         let key = NodeKey::generate(&mut |length| at.host.entropy(length))
             .map_err(fault_at("entropy", ""))?;
         keep.push(item(KEY, &format!("0x{}", *key.key_file()), true));

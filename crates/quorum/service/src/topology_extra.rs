@@ -19,17 +19,23 @@ pub struct Extra {
     pub options: Value,
     /// The `expose` section of the user's spec.
     pub expose: Value,
+    /// Whether `clone` has made the chain. A copy has no external addresses, keys or peers, whatever its options say.
+    #[serde(skip)]
+    pub is_copy: bool,
 }
 
 impl Extra {
     /// Parses the topology's `extra` field. Returns the default value if the field is malformed.
     pub fn of(topology: &Topology) -> Self {
-        serde_json::from_str(&topology.extra).unwrap_or_default()
+        Self {
+            is_copy: chain_plugin_sdk::clone::Original::of(topology).is_some(),
+            ..serde_json::from_str(&topology.extra).unwrap_or_default()
+        }
     }
 
     /// Returns whether nodes connect to each other through their external addresses.
     pub fn peers_outside(&self) -> bool {
-        self.options.get(PEERS_OUTSIDE) == Some(&Value::Bool(true))
+        !self.is_copy && self.options.get(PEERS_OUTSIDE) == Some(&Value::Bool(true))
     }
 
     /// Returns the plugin that fills a role.

@@ -146,7 +146,7 @@ pub(crate) fn parse_validator(
 /// The stored state of the chain.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct StoredChain {
+pub struct StoredChain {
     /// The addresses of the validators. An operation stores this list each time it observes that a vote has passed.
     pub validators: Vec<String>,
     /// The old node IDs that key rotations have replaced. Stored only if the client has no list of permitted nodes.
@@ -157,7 +157,30 @@ pub(crate) struct StoredChain {
     pub former_nodes: BTreeSet<String>,
     /// The votes that still need other parties to vote. The map key is the lowercase address of the validator to add or remove.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub open_votes: BTreeMap<String, OpenVote>,
+    pub(crate) open_votes: BTreeMap<String, OpenVote>,
+    /// Where the new keys of a copy continue the ledger.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub handover: Option<Handover>,
+}
+
+/// The point at which a copy's validators replace those of the original.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Handover {
+    /// The number of the last copied block.
+    pub block: u64,
+    /// The hash of that block.
+    pub hash: String,
+    /// The timestamp of that block, in seconds since 1970.
+    pub time: u64,
+    /// The time of the handover, in seconds since 1970.
+    pub now: u64,
+    /// The time until which blocks pay a reward to the first of `accounts`, in seconds since 1970.
+    pub reward_until: u64,
+    /// The addresses of the copy's first validators.
+    pub validators: Vec<String>,
+    /// The addresses of the test account and the funded accounts.
+    pub accounts: Vec<String>,
 }
 
 /// A vote that this party cannot decide alone.
@@ -169,12 +192,14 @@ pub(crate) struct OpenVote {
 }
 
 impl StoredChain {
+    /// Reads the state.
     pub fn read(host: &dyn Host) -> Self {
         host.state(CHAIN)
             .and_then(|text| serde_json::from_str(&text).ok())
             .unwrap_or_default()
     }
 
+    /// Replaces the state.
     pub async fn store(&self, runner: &StepRunner) -> Result<(), Diagnostics> {
         let store = step(CHAIN, "", 0, Act::Remember(json!(self).to_string()));
         runner.act(store).await.answer.map(drop).map_err(|failure| {

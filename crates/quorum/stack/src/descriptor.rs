@@ -124,6 +124,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
             test_transaction::operation(),
             crate::transaction::operation(),
             backup::operation(),
+            chain_plugin_sdk::clone::operation(crate::clone::NAME),
         ],
         releases: [(
             profile.release.to_owned(),

@@ -154,7 +154,7 @@ pub fn url(
     port: &Port,
     scheme: &str,
 ) -> Option<String> {
-    routed_ports(nodes, options).find(|routed| *routed == port)?;
+    routed_ports(nodes, options).find(|routed| *routed == port && !nodes.extra.is_copy)?;
     // If no host name is configured, use the address that the Ingress controller assigned. The node's external URL contains that address.
     let assigned = || {
         let endpoint = node

@@ -6,6 +6,7 @@
 //! `transaction`. It learns the differences between clients from their facts and ports.
 
 mod backup;
+mod clone;
 mod connect;
 pub mod convert;
 mod descriptor;
@@ -163,6 +164,7 @@ impl Operate for RunningOperation {
             connect::NAME => AsyncOperation::ready(connect::describe(topology, &request, host)?),
             backup::NAME => AsyncOperation::ready(backup::describe(topology, host)?),
             "observe" => observe::start(topology, &request, host)?,
+            clone::NAME => clone::start(topology, &request, host)?,
             gate::NAME => gate::start(topology, request, host)?,
             health::NAME => health::start(topology, &request, host)?,
             test_transaction::NAME => test_transaction::start(topology, &request, host)?,

@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_plugin_sdk::spec::ExpandSpec;
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_service::fault::refuse;
+use fabric_service::kind;
 use fabric_service::{CHAIN, extra, port, role};
 
 use self::new_subjects::NewSubjects;
@@ -51,9 +52,22 @@ pub fn expand(
     subjects.extend(shared::brokers(&mut new_subjects)?);
     check::names(&subjects)?;
     check::addresses(&subjects, existing)?;
-    let removed = Removed::extra(existing, &subjects);
+    let mut extra = Removed::extra(existing, &subjects);
+    if let Some(fields) = extra.as_object_mut() {
+        // `reset` keeps the state and the volumes of these kinds and roles.
+        let kept = [
+            kind::ORG,
+            kind::USER,
+            kind::CA,
+            kind::CLI,
+            kind::DOCKER,
+            kind::SERVER,
+            role::MSP,
+        ];
+        fields.insert("outsideLedger".to_owned(), kept.as_slice().into());
+    }
     if let Some(chain) = subjects.first_mut() {
-        chain.extra = removed.to_string();
+        chain.extra = extra.to_string();
     }
     Ok(subjects)
 }

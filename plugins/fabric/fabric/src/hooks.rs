@@ -5,6 +5,7 @@
 pub mod backup;
 pub mod before_apply;
 mod before_restart;
+mod clone;
 pub mod connect;
 pub mod gate;
 pub mod health;
@@ -145,6 +146,7 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
             "check that each channel can commit, and that the nodes agree on its blocks",
         ),
         plugin_pods::descriptor::test("commit a read-only transaction on each channel"),
+        chain_plugin_sdk::clone::operation(clone::NAME),
         orderer_repair(),
         plugin_pods::descriptor::repair(
             repair::OF_PEERS,
@@ -206,6 +208,8 @@ pub fn start(
         repair::start(all.clone(), what, host)?
     } else if name == test_transaction::NAME {
         test_transaction::start(all.clone(), what, host)?
+    } else if name == clone::NAME {
+        clone::start(all.clone(), what, host)?
     } else if name == backup::NAME {
         let report = backup::rules(all);
         AsyncOperation::new(now, |_| async { Ok(report) })

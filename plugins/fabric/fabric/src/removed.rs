@@ -50,10 +50,11 @@ impl Removed {
     pub fn of(network: &Network) -> Self {
         let extra = network
             .chain()
-            .and_then(extra::of::<BTreeMap<String, Self>>);
+            .and_then(extra::of::<Value>)
+            .unwrap_or_default();
         extra
-            .unwrap_or_default()
-            .remove("private")
+            .get("private")
+            .and_then(|list| Self::deserialize(list).ok())
             .unwrap_or_default()
     }
 

@@ -200,7 +200,7 @@ impl Plugin for FabricCa {
         let mounted = |file: &str| format!("{MOUNTED_FILES}/{file}");
         let tls = match (options.tls, made) {
             (false, _) => Tls::Off,
-            (true, false) => Tls::SelfSigned(hosts(here)),
+            (true, false) => Tls::SelfSigned(hosts(&self.network, here)),
             (true, true) => Tls::Provided {
                 certificate: mounted("tls-cert.pem"),
                 key: mounted("tls-key.pem"),
@@ -317,9 +317,9 @@ fn tls_ca_name(ca: &str) -> String {
 }
 
 /// Returns the host names that clients use for a CA server: in its cluster, from outside, and through a forwarded port.
-fn hosts(here: &Subject) -> Vec<String> {
+fn hosts(network: &Network, here: &Subject) -> Vec<String> {
     let mut all = Vec::new();
-    let namespace = &here.namespace;
+    let namespace = network.known_namespace(here);
     for endpoint in here
         .endpoints
         .iter()

@@ -47,7 +47,7 @@ impl ChaincodeRuntime {
             return Ok(Self::Service);
         };
         let address = || {
-            let (host, number) = network.address(peer, port::PEER_CHAINCODE)?;
+            let (host, number) = network.direct_address(peer, port::PEER_CHAINCODE)?;
             Ok::<_, Diagnostics>(format!("{host}:{number}"))
         };
         match runtime.kind.as_str() {

@@ -152,8 +152,21 @@ impl Plugin for Msp {
     }
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
+        let mut network = Network::new(topology)?;
+        // The peers of a copy dial a chaincode server by its name in the original, so its certificate needs that name.
+        let known: Vec<String> = network
+            .topology
+            .subjects
+            .iter()
+            .map(|subject| network.known_namespace(subject).clone())
+            .collect();
+        for (subject, namespace) in network.topology.subjects.iter_mut().zip(known) {
+            if subject.kind == fabric_service::kind::SERVER {
+                subject.namespace = namespace;
+            }
+        }
         Ok(Self {
-            network: Network::new(topology)?,
+            network,
             authorities: Authorities::default(),
             folder: RefCell::default(),
         })

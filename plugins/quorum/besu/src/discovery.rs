@@ -20,6 +20,19 @@ pub struct Discovery {
 }
 
 impl Discovery {
+    /// Like [`Self::of`], but a copy has no peers outside the chain.
+    pub fn of_chain(nodes: &quorum_service::nodes::Nodes, options: &Options) -> Self {
+        let discovery = Self::of(options);
+        if nodes.extra.is_copy {
+            return Self {
+                bootnodes: Bootnodes::default(),
+                peering: Peering::default(),
+                ..discovery
+            };
+        }
+        discovery
+    }
+
     /// Reads the discovery settings. As in Besu, the `bootnodes` option replaces the bootnodes of the genesis file.
     pub fn of(options: &Options) -> Self {
         let listed = options.genesis.as_deref().and_then(listed_in);

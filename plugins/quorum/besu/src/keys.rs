@@ -7,6 +7,7 @@ use quorum_formats::node_key::NodeKey;
 use quorum_service::container::item;
 use quorum_service::external_key::ExternalKey;
 use quorum_service::fault::at as fault_at;
+use quorum_service::nodes::Nodes;
 use serde::Deserialize;
 
 /// The name of the item that holds the node's private key.
@@ -26,6 +27,7 @@ pub struct ImportedKey {
 
 /// Returns the node's public key. For a new node, also returns the keys that the host must store.
 pub fn identity(
+    nodes: &Nodes,
     at: &CallContext<'_>,
     external: Option<&ExternalKey>,
 ) -> Result<(Vec<Item>, NodeId), Diagnostics> {
@@ -42,7 +44,8 @@ pub fn identity(
         return Ok((public(key.id), key.id));
     }
     let ImportedKey { node_key } = at.options()?;
-    let key = match node_key {
+    // The chain file of a copy can still name the keys of the original.
+    let key = match node_key.filter(|_| !nodes.extra.is_copy) {
         Some(text) => NodeKey::parse(&text).map_err(fault_at("node-key", "/nodeKey"))?,
         None => NodeKey::generate(&mut |length| at.host.entropy(length))
             .map_err(fault_at("entropy", ""))?,

@@ -5,6 +5,7 @@
 //! manager.
 
 mod arguments;
+mod clone;
 mod config_values;
 mod contract_notes;
 mod convert;
@@ -150,11 +151,11 @@ impl Plugin for Besu {
         let node = self.nodes.subject(&at.call.subject)?;
         let external =
             ExternalKey::provision(&self.nodes, at, at.kept_text(keys::NODE_ID).as_deref())?;
-        let (keep, id) = keys::identity(at, external.as_ref())?;
+        let (keep, id) = keys::identity(&self.nodes, at, external.as_ref())?;
         let stored_key =
             external_key::stored_key_warning(&self.nodes, at).filter(|_| !keep.is_empty());
         let fork_times = at.options::<Schedule>()?.times();
-        let discovery = discovery::Discovery::of(&options::Options::of(at)?);
+        let discovery = discovery::Discovery::of_chain(&self.nodes, &options::Options::of(at)?);
         if !keep.is_empty() {
             discovery.check()?;
             schedule::check_new_node(&self.nodes, at, &fork_times)?;

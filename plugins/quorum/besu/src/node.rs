@@ -17,6 +17,7 @@ pub use quorum_service::nodes::min_peers;
 use quorum_service::nodes::{is_rpc_node, plain_enode};
 use quorum_service::rpc_policy::Policy;
 use quorum_service::transitions::FILE as WITH_TRANSITIONS;
+use quorum_service::voting::StoredChain;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, Nodes, P2P, container};
 use quorum_service::{rpc_proxy, static_peers};
 use serde_json::{Value, json};
@@ -92,7 +93,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
         plain_enode(nodes, node, id)
     });
     let mut enodes = enodes.collect::<Result<Vec<_>, Diagnostics>>()?;
-    let external = Discovery::of(&options).bootnodes;
+    let external = Discovery::of_chain(nodes, &options).bootnodes;
     enodes.extend(external.static_peers(&enodes, None));
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
     let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes, at)?
@@ -103,7 +104,11 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
         .file(static_peers::NAME, peers_script(nodes, &options));
     if !options.allowed_accounts.is_empty() {
         // Besu exits at startup if an account is listed twice, even in different case.
-        let given = options.allowed_accounts.iter();
+        let of_copy = StoredChain::read(at.host)
+            .handover
+            .unwrap_or_default()
+            .accounts;
+        let given = options.allowed_accounts.iter().chain(&of_copy);
         let accounts: BTreeSet<String> =
             given.map(|account| account.to_ascii_lowercase()).collect();
         let text = format!("accounts-allowlist={}\n", json!(accounts));
@@ -197,7 +202,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     } else {
         (DATA_FOLDER, quorum_service::checkpoint::rules())
     };
-    let discovery = Discovery::of(&options);
+    let discovery = Discovery::of_chain(nodes, &options);
     let identity: ClientFacts = at.fact(&node.id, CLIENT)?;
     let mut policy = Policy::of(nodes, node);
     let mut arguments =

@@ -54,6 +54,7 @@ impl Operate for RunningOperation {
             upgrade::SCHEDULE => upgrade::schedule(topology, &request, host)?,
             upgrade::CHECK => upgrade::check(topology, request, host)?,
             encoding::NAME => encoding::start(topology, &request, host)?,
+            crate::clone::NAME => crate::clone::start(topology, &request, host)?,
             peer_list::NAME => peer_list::start(topology, &request, host)?,
             resync::NAME => {
                 let options: Options = serde_json::from_str(&request.options).unwrap_or_default();
@@ -91,7 +92,11 @@ pub fn operations() -> Vec<Operation> {
     all.push(genesis_file::operation());
     all.push(transition_check::operation());
     all.extend(upgrade::operations());
-    all.extend([encoding::operation(), peer_list::operation()]);
+    all.extend([
+        encoding::operation(),
+        peer_list::operation(),
+        crate::clone::operation(),
+    ]);
     all.push(metrics::operation());
     all.push(Operation {
         exec: vec![CONTAINER.to_owned()],

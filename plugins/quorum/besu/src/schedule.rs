@@ -10,9 +10,11 @@ use chain_plugin_sdk::{CallContext, Diagnostic, Diagnostics, warning};
 use quorum_formats::besu_releases::Feature;
 use quorum_formats::genesis::block::File;
 use quorum_formats::version::Version;
+use quorum_service::facts::ClientChain;
 use quorum_service::facts::{ConsensusFacts, known};
 use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::transitions::{FIRST_TIME, take, with_config};
+use quorum_service::voting::StoredChain;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -92,7 +94,9 @@ pub fn config_of(genesis: &str) -> Value {
 
 /// Whether nodes read a copy of the genesis file with scheduled forks or transitions.
 pub fn extends_genesis(at: &CallContext<'_>) -> Result<bool, Diagnostics> {
-    Ok(!at.options::<Schedule>()?.times().is_empty() || transitions::of(at)?.is_some())
+    Ok(!at.options::<Schedule>()?.times().is_empty()
+        || transitions::of(at)?.is_some()
+        || StoredChain::read(at.host).handover.is_some())
 }
 
 /// Returns the copy of the genesis file with scheduled forks or transitions, if the nodes need one.
@@ -108,7 +112,21 @@ pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics>
     let original = config_of(&text);
     with_config(&text, |config| {
         add_forks(config, &original, &times, &consensus.kind)?;
-        transitions::add(config, &original, &consensus.kind, at)
+        transitions::add(config, &original, &consensus.kind, at)?;
+        if let Some(handover) = StoredChain::read(at.host).handover {
+            let (chain, first_fork): (ClientChain, _) = (
+                at.fact(CHAIN, CLIENT)?,
+                transitions::first_fork_time(config),
+            );
+            crate::clone::hand_over(
+                config,
+                &consensus.kind,
+                &handover,
+                chain.chain_id,
+                first_fork,
+            );
+        }
+        Ok(())
     })
     .map(Some)
 }

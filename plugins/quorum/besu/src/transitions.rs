@@ -56,7 +56,7 @@ pub fn add(
 }
 
 /// The time of the first time-based fork.
-fn first_fork_time(config: &Map<String, Value>) -> Option<u64> {
+pub fn first_fork_time(config: &Map<String, Value>) -> Option<u64> {
     let forks = config
         .iter()
         .filter(|(key, _)| key.to_ascii_lowercase().ends_with("time"));

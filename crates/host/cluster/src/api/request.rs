@@ -341,7 +341,8 @@ impl Connection {
         }
     }
 
-    async fn delete_within(
+    /// Like [`Self::delete`], but a pod gets only this many seconds to stop.
+    pub async fn delete_within(
         &self,
         kind: &ApiKind,
         namespace: &str,

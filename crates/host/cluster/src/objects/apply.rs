@@ -30,7 +30,8 @@ use crate::stop_order::{StopOrder, wait_for_earlier};
 use crate::watch::wait_ready;
 use chain_model::state::ObjectId;
 
-pub(crate) use applier::{Applier, wait_gone};
+pub(crate) use applier::Applier;
+pub use applier::wait_gone;
 pub use hooks::{Hooks, NoHooks, Outcome};
 pub(crate) use items::Item;
 pub use pods::PodSample;

@@ -55,6 +55,25 @@ pub async fn remove_identity(
     run(client, request, DISOWN, &arguments).await.map(drop)
 }
 
+/// A script that writes the chain UID `$2` into the markers in the folder `$1`. A folder from a shared PVC can contain further volumes.
+const CHANGE_OWNER: &str = r#"cd "$1" || exit
+for it in .chain-seed */.chain-seed; do
+[ -e "$it" ] || continue
+{ echo "chain $2" && tail -n +2 "$it"; } >"$it.new" && mv "$it.new" "$it" || exit
+done"#;
+
+/// Hands a copied volume over to the chain with this UID. Ignores `request.command`.
+pub async fn change_owner(
+    client: &kube::Client,
+    request: &ExecRequest,
+    folder: &str,
+    uid: &str,
+) -> Result<(), CopyError> {
+    run(client, request, CHANGE_OWNER, &[folder, uid])
+        .await
+        .map(drop)
+}
+
 /// A script that prints the first line of a folder's marker file `.chain-seed`, which names its chain. A node's first volume may be unused,
 /// so the script also looks one level deeper. Without a marker, it prints the name of an entry, if there is any.
 const OWNER: &str = r#"[ -e "$1" ] || exit 0

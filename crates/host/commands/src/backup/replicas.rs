@@ -120,7 +120,8 @@ pub fn select(
 }
 
 impl Replica {
-    fn new(node: &NodeVolumes, source: &NodeVolumes, group: &Replicas) -> Self {
+    /// Describes how `node` is filled from the volumes of `source`.
+    pub fn new(node: &NodeVolumes, source: &NodeVolumes, group: &Replicas) -> Self {
         let volumes = group.volumes.iter().filter_map(|(name, exclude)| {
             let (claim, exclude) = (node.claim(name)?.to_owned(), exclude.clone());
             Some((

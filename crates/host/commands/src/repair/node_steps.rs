@@ -188,6 +188,27 @@ impl NodeSteps<'_> {
         .await
     }
 
+    /// Replaces the node's data with the data of a peer, and starts both.
+    pub(super) async fn start_from_peer(self) -> Result<()> {
+        let (engine, image, timeout) = (self.engine, self.request.image, self.request.timeout);
+        self.stop().await?;
+        let (chain, nodes) = (
+            &self.chain.reload(engine).await?,
+            [self.node.id.clone()].into(),
+        );
+        let peer = Box::pin(super::peer_data::fill(
+            engine,
+            chain,
+            &nodes,
+            (image, timeout),
+            self.progress,
+        ))
+        .await?;
+        let chain = &chain.reload(engine).await?;
+        Box::pin(NodeSteps { chain, ..self }.start()).await?;
+        Box::pin(engine.resume(&chain.reload(engine).await?, &peer, timeout, self.progress)).await
+    }
+
     async fn stop(self) -> Result<()> {
         let digest = self.configuration.digest.borrow().clone();
         let (connection, workload) = volumes::workload(self.chain, self.node).await?;

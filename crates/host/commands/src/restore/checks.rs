@@ -162,15 +162,15 @@ pub(super) async fn storage_classes(clusters: &Clusters, spec: &ChainSpec) -> Re
 /// upgrades a plugin, removes the old default values of that plugin from the spec.
 pub(super) async fn plugins(
     engine: &chain_engine::Engine,
-    request: &super::Request,
+    accepted: &[String],
     file: &mut ChainFile,
     revision: &Revision,
     archives: &BTreeMap<String, Vec<u8>>,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<chain_render::Resolved> {
     let (mut catalog, mut loaded) = (engine.catalog.clone(), LoadedSpec::default());
     loaded
         .accepted_plugins
-        .extend(catalog.accepted_names(&request.accept_plugins));
+        .extend(catalog.accepted_names(accepted));
     let is_needed = |name: &str| !loaded.accepted_plugins.contains(name);
     let declined = engine
         .acceptance
@@ -184,9 +184,7 @@ pub(super) async fn plugins(
     settings::remove_defaults(&mut file.spec, revision, &loaded.accepted_plugins, &catalog);
     loaded.file = file.clone();
     let namespace = file.metadata.namespace.clone().unwrap_or_default();
-    declined
-        .check(
-            resolve_pinned(Inputs { loaded, namespace }, &mut catalog).map_err(anyhow::Error::from),
-        )
-        .map(drop)
+    declined.check(
+        resolve_pinned(Inputs { loaded, namespace }, &mut catalog).map_err(anyhow::Error::from),
+    )
 }

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use chain_cluster::copy::CopyError;
 use chain_cluster::exec::ExecRequest;
 use chain_cluster::volume_pod::wait_stopped;
-use chain_cluster::volume_stream::{VolumeUpload, remove_identity};
+use chain_cluster::volume_stream::{VolumeUpload, change_owner, remove_identity};
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, spawn_blocking};
 
@@ -55,7 +55,15 @@ pub(super) async fn fill(
     let (mut nodes, _) = volumes::find(chain).await?;
     saved.rename_claims(&nodes);
     let (rules, _) = Box::pin(NetworkHooks::new(chain)?.backup_rules_and_risks()).await?;
-    saved.share_newest_copies(&rules.restore_from_newest, &nodes)?;
+    if chain
+        .head
+        .copy()
+        .is_some_and(|copy| copy.has_new_keys && !copy.is_complete)
+    {
+        saved.share_one_copy(&rules.replicas, &nodes)?;
+    } else {
+        saved.share_newest_copies(&rules.restore_from_newest, &nodes)?;
+    }
     nodes.retain(|node| restored.contains(&node.id));
     for node in nodes.iter().filter(|node| node.is_shared) {
         existing_data::check_claim(node).await?;
@@ -276,6 +284,9 @@ impl Filler<'_> {
                         .await?;
                     if let Some(own) = own {
                         remove_identity(&node.connection.client, pod, claim, &own.exclude).await?;
+                    } else if self.saved.contents.uid != self.chain.head.uid {
+                        change_owner(&node.connection.client, pod, claim, &self.chain.head.uid)
+                            .await?;
                     }
                 }
                 Ok(())

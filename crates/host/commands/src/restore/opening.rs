@@ -108,6 +108,28 @@ impl Saved {
             .chain(replicas.map(|replica| (&replica.id, Some(replica))))
     }
 
+    /// Fills all nodes of each group from its newest copy, without any key. This includes the node that was copied.
+    pub(super) fn share_one_copy(
+        &mut self,
+        groups: &[Replicas],
+        nodes: &[NodeVolumes],
+    ) -> Result<()> {
+        self.replicas.clear();
+        for group in groups {
+            let members = || nodes.iter().filter(|node| group.nodes.contains(&node.id));
+            let mut whole = self
+                .copied
+                .iter()
+                .rev()
+                .filter(|data| !self.truncated.contains(&data.id));
+            let source = whole.find_map(|data| members().find(|node| node.id == data.id));
+            let source = source.context("the backup has no complete copy of the ledger")?;
+            self.replicas
+                .extend(members().map(|node| Replica::new(node, source, group)));
+        }
+        Ok(())
+    }
+
     /// Makes interchangeable nodes use the same backed-up data. For each group of such nodes, selects the newest copy that is not
     /// truncated. All other nodes of the group are then restored from that copy.
     pub(super) fn share_newest_copies(

@@ -20,6 +20,7 @@ use chain_engine::{Engine, Event, Progress};
 pub(super) async fn renew_expired(
     engine: &Engine,
     chain: ChainContext,
+    command: &str,
     progress: &Progress,
 ) -> Result<ChainContext> {
     if certificates::expired(&chain).is_empty() {
@@ -27,6 +28,7 @@ pub(super) async fn renew_expired(
     }
     let hooks = NetworkHooks::new(&chain)?;
     let renewer = Renewer {
+        command,
         engine,
         chain: &chain,
         progress,
@@ -59,9 +61,10 @@ pub(super) async fn renew_expired(
     chain.reload(engine).await
 }
 
-/// Applies a certificate renewal during a restore. The new revision is recorded under the command name `restore`, so that other commands
+/// Applies a certificate renewal during a restore. The new revision is recorded under the name of the running command, so that other commands
 /// still see the restore as unfinished.
 struct Renewer<'a> {
+    command: &'a str,
     engine: &'a Engine,
     chain: &'a ChainContext,
     progress: &'a Progress,
@@ -71,7 +74,7 @@ impl Amend for Renewer<'_> {
     fn amend(&self, amendment: Amendment) -> LocalBoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let options = Options {
-                command: Some("restore".to_owned()),
+                command: Some(self.command.to_owned()),
                 postpone_hooks: true,
                 allow_quorum_loss: true,
                 ..Options::default()

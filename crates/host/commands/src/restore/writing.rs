@@ -64,7 +64,13 @@ pub(super) async fn write(
     }
     let mut filled = ChainContext::current(engine, &connection, &chain).await?;
     if !plan.is_partial {
-        filled = Box::pin(renewal::renew_expired(engine, filled, progress)).await?;
+        filled = Box::pin(renewal::renew_expired(
+            engine,
+            filled,
+            plan.command(),
+            progress,
+        ))
+        .await?;
     }
     let starter = Starter {
         engine,
@@ -79,13 +85,13 @@ pub(super) async fn write(
 }
 
 /// Creates the chain's state record, or locks the existing record.
-async fn lock(engine: &Engine, plan: &Plan, progress: &Progress) -> Result<()> {
+pub(super) async fn lock(engine: &Engine, plan: &Plan, progress: &Progress) -> Result<()> {
     let (connection, chain) = (plan.clusters.of("")?, plan.head.chain.clone());
     let home = connection.namespace.clone();
     if plan.stage == Stage::NotBegun {
         create_namespaces(&plan.clusters, &plan.head, progress).await?;
         let user = connection.user_name().await;
-        if !transaction::create(&plan.store, plan.head.clone(), "restore", user).await? {
+        if !transaction::create(&plan.store, plan.head.clone(), plan.command(), user).await? {
             return Err(RestoreError::CreatedMeanwhile { chain, home }.into());
         }
         return Ok(());
@@ -110,7 +116,7 @@ async fn lock(engine: &Engine, plan: &Plan, progress: &Progress) -> Result<()> {
 }
 
 /// Writes the records and the key Secrets that are missing. Returns whether a surviving chain has got a key Secret back.
-async fn write_records(plan: &Plan, progress: &Progress) -> Result<bool> {
+pub(super) async fn write_records(plan: &Plan, progress: &Progress) -> Result<bool> {
     tracing::info!(target: STEP, "writing the state and keys");
     let (records, store, transaction) = (&plan.saved.records, &plan.store, transaction::current()?);
     let head = transaction.read(store).await?.head;
@@ -204,7 +210,7 @@ async fn plan_lost_nodes(
 }
 
 /// Creates the chain's objects without the pods of the restored nodes, and fills the volumes of these nodes.
-async fn fill(
+pub(super) async fn fill(
     engine: &mut Engine,
     plan: &mut Plan,
     interrupt: &Interrupt,
@@ -239,6 +245,10 @@ async fn fill(
         .change(change::Request::new(file, options), progress)
         .await?;
     let created = ChainContext::read(engine, &connection, Some(&name), progress).await?;
+    if created.head.copy().is_some() && partial.is_none() {
+        let proving = super::clone::prove_isolation(&created, plan.request.timeout, progress);
+        Box::pin(interrupt.during(proving)).await?;
+    }
     let all = || created.nodes().map(|node| node.id.clone()).collect();
     let restored = partial
         .as_ref()
@@ -268,7 +278,9 @@ async fn fill(
         ))
         .await?;
     }
-    let held = &parties::nodes_to_hold(&created).await? & &restored;
+    let mut held = &parties::nodes_to_hold(&created).await? & &restored;
+    // A copy cannot reach the other parties, so it cannot fork their ledger.
+    held.retain(|_| created.head.copy().is_none());
     let marking = edit_head(&plan.store, |head| {
         // A node that stays stopped may need the steps of `repair`, although it has data again.
         if let Some(partial) = &partial {

@@ -193,8 +193,10 @@ pub(super) async fn check_pending(
     if command.split(' ').next() != Some(ROTATE) {
         conflicts::check_members(&stored.head, &plan.prepared.head, home)?;
     }
-    if options.refuse_pending {
+    if options.refuse_pending || stored.head.is_unfinished_copy() {
         conflicts::check_restore(&stored.head, revision, home, command)?;
+    }
+    if options.refuse_pending {
         latest
             .check_finished(&plan.request.command.name, &plan.prepared.revision.spec)
             .await?;

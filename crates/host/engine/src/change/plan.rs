@@ -122,6 +122,17 @@ impl Plan {
         &self.request.resolved
     }
 
+    /// Makes the plan neither wait for nodes nor call their hooks. Returns the options that complete the change in a second request.
+    pub fn postpone(&mut self) -> super::Options {
+        let options = &mut self.request.options;
+        let rest = super::Options {
+            overlay: None,
+            ..options.clone()
+        };
+        (options.wait, options.postpone_hooks) = (false, true);
+        rest
+    }
+
     /// Returns the rendered objects, and the state that would be stored.
     pub fn prepared(&self) -> &Prepared {
         &self.prepared

@@ -276,7 +276,7 @@ impl ResolvedRequest {
     }
 
     /// Like [`ResolvedRequest::prepare`], but takes a state record that was already read, or `None` for a new chain.
-    pub(super) async fn prepare_from<S: Store>(
+    pub async fn prepare_from<S: Store>(
         &self,
         mut stored: Option<StoredHead>,
         store: &S,

@@ -41,6 +41,12 @@ pub enum UnfinishedError {
         chain: String,
         resume: Box<Suggestion>,
     },
+    #[error("the copy of chain `{chain}` is unfinished")]
+    #[hint(chain_model::state::copy::unfinished_hint(chain, home))]
+    Copy { chain: String, home: String },
+    #[error("the reset of chain `{chain}` is unfinished")]
+    #[hint("to finish it, run: {}", suggest!("apply", chain, "--wait").in_namespace(home))]
+    Reset { chain: String, home: String },
     #[error(
         "{node} cannot start, because it could fork the ledger if another party is ahead of the restored backup"
     )]
@@ -60,6 +66,12 @@ type Checked = Result<(), UnfinishedError>;
 /// starting nodes, because a node may fail to start. `join` is allowed while the restore compares block heights with other parties,
 /// because the restore may need their current addresses.
 pub(crate) fn check_restore(head: &Head, latest: &Revision, home: &str, command: &str) -> Checked {
+    if head.is_unfinished_copy() && command != "clone" {
+        return Err(UnfinishedError::Copy {
+            chain: head.chain.clone(),
+            home: home.to_owned(),
+        });
+    }
     let journal = head.journal();
     let heals = matches!(journal.restore, Some(Restore::Starting(_)))
         && (["repair", "restart"].contains(&command)
@@ -76,6 +88,14 @@ pub(crate) fn check_restore(head: &Head, latest: &Revision, home: &str, command:
 /// Refuses to start nodes that an unfinished restore keeps stopped. The restore must first confirm that no other party is ahead of
 /// the backup. Otherwise, these nodes could fork the ledger.
 pub fn check_start(chain: &ChainContext, nodes: &BTreeSet<String>) -> Checked {
+    let (name, home) = (chain.head.chain.clone(), chain.resolved.namespace.clone());
+    if chain.head.is_unfinished_copy() {
+        return Err(UnfinishedError::Copy { chain: name, home });
+    }
+    // The stopped pods would start on the old ledger.
+    if chain.head.resets("chain") > 0 && chain.head.applied == 0 {
+        return Err(UnfinishedError::Reset { chain: name, home });
+    }
     let held = chain.head.journal().unconfirmed;
     held.intersection(nodes).next().map_or(Ok(()), |id| {
         Err(UnfinishedError::Unconfirmed {

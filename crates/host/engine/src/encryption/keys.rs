@@ -231,3 +231,9 @@ impl<F: Fn() -> Result<ssh::Identity, DecryptError>> age::Identity for Encrypted
         }
     }
 }
+
+/// Generates a key pair that exists only in memory, for a backup that nothing else will read.
+pub fn temporary_key() -> (Recipient, Identity) {
+    let identity = x25519::Identity::generate();
+    (Box::new(identity.to_public()), Box::new(identity))
+}

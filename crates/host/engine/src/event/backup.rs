@@ -25,6 +25,8 @@ pub enum BackupEvent<'a> {
     },
     /// The temporary snapshot of a PVC could not be deleted.
     SnapshotLeft(&'a str, &'a ClusterError),
+    /// `clone` or `reset` begins the step that this text describes.
+    Step(&'a str),
     /// A surviving chain has got the key Secret with this name back.
     KeysRestored(&'a str),
     /// The volume of this node already has its data, which the restore keeps.

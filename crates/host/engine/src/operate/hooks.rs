@@ -24,9 +24,9 @@ use chain_cluster::Clusters;
 use chain_cluster::rights::Right;
 use chain_model::state::{Head, ObjectId, Store, StoreError};
 use chain_operate::operate::{
-    AFTER_START, BACKUP, BEFORE_APPLY, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, GATE, HEALTH,
-    HOOKS, METRICS, OBSERVE, OperateError, OperationCall, OperationScope, QUORUM, READY, REPAIR,
-    STATUS, TEST, about, hooks, run_operation, serves,
+    AFTER_START, BACKUP, BEFORE_APPLY, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, CLONE, GATE,
+    HEALTH, HOOKS, METRICS, OBSERVE, OperateError, OperationCall, OperationScope, QUORUM, READY,
+    REPAIR, STATUS, TEST, about, hooks, run_operation, serves,
 };
 use chain_operate::secrets::{Consents, Secrets, SecretsUser};
 use chain_render::chain_update::Prepared;
@@ -410,6 +410,7 @@ pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
         BEFORE_APPLY,
         BEFORE_CHANGE,
         CHOOSE_OPTIONS,
+        CLONE,
         HEALTH,
         METRICS,
         OBSERVE,

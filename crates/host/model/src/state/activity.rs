@@ -46,6 +46,7 @@ impl Head {
                 };
                 self.applied < self.revision
                     || self.restored_backup().is_some()
+                    || self.is_unfinished_copy()
                     || self.subjects.values().any(has_pending_work)
             }
         }
@@ -83,6 +84,11 @@ impl Head {
     pub fn unfinished_finding(&self, home: &str) -> Finding {
         let (lead, remedy) = if self.is_being_deleted() {
             (None, Remedy::Delete)
+        } else if self.is_unfinished_copy() {
+            (
+                Some(super::copy::unfinished_hint(&self.chain, home).to_string()),
+                Remedy::Manual,
+            )
         } else if self.restored_backup().is_some() {
             (
                 Some("with the same backup file, run".to_owned()),

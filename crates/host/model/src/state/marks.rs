@@ -35,6 +35,9 @@ const OUTDATED_SPEC: &str = "chain.dev/outdated-spec";
 const CONNECT_USERS: &str = "chain.dev/connect-users";
 /// The name of the state entry that holds an [`OldDefaultsAnswer`], and the revision that carried it out.
 const OLD_DEFAULTS: &str = "chain.dev/old-defaults";
+/// The name of the state entry that counts the resets of the chain. Each node whose volumes a reset empties has the same entry.
+pub const RESETS: &str = "chain.dev/resets";
+
 /// The subject ID of the chain itself.
 pub(super) const CHAIN: &str = "chain";
 
@@ -186,6 +189,11 @@ impl Head {
             names.insert(secret.clone());
             self.set_mark(subject, LOST_KEYS, Some(json!(names)));
         }
+    }
+
+    /// Returns the number of the last `reset` that applies to a subject, or 0.
+    pub fn resets(&self, subject: &str) -> u32 {
+        self.parsed_mark(subject, RESETS).unwrap_or_default()
     }
 
     /// Returns whether the state was rebuilt beside surviving objects, which may be newer than the stored spec.

@@ -7,6 +7,7 @@
 
 pub mod activity;
 pub mod bundle;
+pub mod copy;
 pub mod external_keys;
 pub mod head;
 pub mod home_reference;

@@ -94,6 +94,9 @@ pub struct PublicData {
     /// because turning it on would restart their pods.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub architecture_affinity: bool,
+    /// The number of resets that the chain had when `configured` was computed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resets: Option<u32>,
     /// The digests of the folder archives that this revision needs. Each archive is a folder that the spec refers to or that a pod mounts.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub folders: BTreeSet<String>,

@@ -19,8 +19,9 @@ use super::party_update::{Update, check_conflicts};
 use super::rendered_files::rendered_files;
 use super::replacement::{self, Replacement};
 use super::{
-    ChainUpdateError, RunSettings, Verb, advice, default_limits, defaults, differs, draining,
-    entries, hosts, own_secrets, returning, selectors, shared_claims, volume_sizes,
+    ChainUpdateError, RunSettings, Verb, advice, copies, default_limits, defaults, differs,
+    draining, entries, hosts, own_secrets, resets, returning, selectors, shared_claims,
+    volume_sizes,
 };
 use crate::budget::Budget;
 use crate::connect_secrets as connect_secret;
@@ -34,7 +35,7 @@ use crate::resolve::Resolved;
 use crate::resolve::outside::check_record;
 use crate::run::{Known, Outcome, PipelineError, run_within};
 use crate::shape::{Identity, shape};
-use crate::{cluster_addresses, release_images, stopped};
+use crate::{cluster_addresses, isolation, release_images, stopped};
 use chain_model::spec::schedule::{PUBLISHED_RECIPIENT, with_published_recipient};
 
 /// Warnings, each with the name of its plugin.
@@ -111,6 +112,9 @@ impl<S: Store> Run<'_, S> {
             changed
         });
         notes.extend(super::folders::check_keys(&resolved, public)?);
+        if head.copy().is_some() {
+            copies::detach(&mut resolved, self.settings, &mut notes)?;
+        }
         Ok((resolved, notes))
     }
 
@@ -204,6 +208,9 @@ impl<S: Store> Run<'_, S> {
 
         let effective_stopped = stopped::effective_stopped(resolved, before, last, &subjects);
         let mut stopped = stopped::stopped(&effective_stopped, &subjects)?;
+        if let Some(before) = before {
+            copies::hold_new_nodes(head, before, resolved, &subjects);
+        }
         stopped.extend(head.journal().held_down().cloned());
         head.cancel_health_checks(&stopped);
         let phase = if effective_stopped == Stopped::All(true) {
@@ -371,6 +378,7 @@ impl<S: Store> Run<'_, S> {
         super::addon_layout::add(&mut shape, &mut parts, resolved, &for_addons);
         crate::growing_volumes::size(&mut shape, resolved, head, before.zip(last));
         shared_claims::add_checks(&mut shape, head, before, last);
+        resets::add_scripts(&mut shape, head);
         shape.connect_secrets = connect_secrets.objects;
         shape.schedules = crate::schedules::objects(&resolved.spec, &shape, is_stopped);
         (shape.is_stopped, shape.removed) = (is_stopped, head::removed_pods(head));
@@ -398,10 +406,17 @@ impl<S: Store> Run<'_, S> {
                 resolved, spec, &with_pods, subjects, &objects,
             )?);
         }
-        notes.extend(advice::exposed_nodes(resolved, subjects));
+
         notes.extend(
             crate::platform::unused_routes(resolved, &objects).filter(|_| !shape.is_partial),
         );
+        if let Some(copy) = head.copy() {
+            objects = isolation::isolate(objects, &copy, &shape, &isolation::image(&resolved.spec))
+                .map_err(refusal)?;
+            claims.clear();
+        } else {
+            notes.extend(advice::exposed_nodes(resolved, subjects));
+        }
         outcome.notes.extend(notes);
         claims.extend(node_port_claims(&objects));
         let mut inventory: Inventory = objects.iter().map(Finished::id).collect();

@@ -134,7 +134,9 @@ impl<'a> Finisher<'a> {
         };
         // Remove the TTL. Otherwise the next `apply` would run an expired Job again.
         spec.remove("ttlSecondsAfterFinished");
-        let hash = short_hash(&[&id.name, &json!([spec, options]).to_string()], 8);
+        let mut inputs = vec![json!(spec), json!(options)];
+        inputs.extend((self.layout.resets > 0).then(|| json!(self.layout.resets)));
+        let hash = short_hash(&[&id.name, &json!(inputs).to_string()], 8);
         if self.layout.is_stopped {
             spec.insert("suspend".to_owned(), json!(true));
         }

@@ -284,6 +284,8 @@ pub struct ChainLayout {
     pub removed: Vec<(String, u32)>,
     /// True if an add-on's plugin is not installed and a placeholder is used instead. The add-on's objects are then missing.
     pub is_partial: bool,
+    /// The number of resets. Jobs run again after each reset.
+    pub resets: u32,
     /// Whether the whole chain is stopped.
     pub is_stopped: bool,
     /// The Secrets that give applications their connection settings. No object of the chain may refer to these Secrets.

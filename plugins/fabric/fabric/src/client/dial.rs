@@ -1,7 +1,8 @@
 //! Tests whether an address is reachable from a node's pod. The test must run in a pod, because the workstation has different DNS and
 //! routes.
 
-use chain_plugin_sdk::async_operation::StepRunner;
+use super::context::OperationContext;
+
 use chain_plugin_sdk::{Act, Exec, Step};
 
 /// The container in an orderer's pod that runs the connection test.
@@ -54,7 +55,11 @@ fn command(host: &str, port: Option<u16>) -> Vec<String> {
 }
 
 /// Tests whether an address is reachable from the pod of an orderer or peer (`from`). If `port` is `None`, only resolves the host name.
-pub async fn dial(runner: &StepRunner, from: &str, host: &str, port: Option<u16>) -> Dialed {
+pub async fn dial(context: &OperationContext, from: &str, host: &str, port: Option<u16>) -> Dialed {
+    // The nodes of a copy dial through a proxy, which the script would bypass.
+    let Some(runner) = context.runner().ok().filter(|_| !context.network.is_copy()) else {
+        return Dialed::NotTried;
+    };
     let step = Step {
         on: from.to_owned(),
         says: String::new(),

@@ -16,7 +16,7 @@ use crate::options::{Namespaces, Options};
 /// Returns the spec entries of this party's organizations.
 pub fn orgs(network: &Network) -> Result<Vec<Org>, Diagnostics> {
     let options = Options::of(&network.session.options)?;
-    let home = network.chain()?.namespace.clone();
+    let home = network.known_namespace(network.chain()?);
     let own = || network.of_kind(kind::ORG).filter(|org| !org.foreign);
     let mut all = Vec::new();
     for org in own() {
@@ -26,15 +26,19 @@ pub fn orgs(network: &Network) -> Result<Vec<Org>, Diagnostics> {
             .count();
         let usual_namespace = match options.namespaces {
             Namespaces::PerOrg => &org.name,
-            Namespaces::One => &home,
+            Namespaces::One => home,
         };
         let alone = options.namespaces == Namespaces::PerOrg && tenants == 1;
-        let usual_domain = if alone { &org.namespace } else { &org.name };
+        let usual_domain = if alone {
+            network.known_namespace(org)
+        } else {
+            &org.name
+        };
         let unlike = |said: &str, usual: &str| (said != usual).then(|| said.to_owned());
         all.push(Org {
             name: org.name.clone(),
             msp_id: unlike(&about.msp_id, &names::msp_id(&org.name)),
-            namespace: unlike(&org.namespace, usual_namespace),
+            namespace: unlike(network.known_namespace(org), usual_namespace),
             domain: unlike(&about.domain, usual_domain),
             host: about.host.clone(),
             ordering: about.ordering,
@@ -112,7 +116,11 @@ fn own_sans(
         usual += 1;
     }
     // Also skip the names of the Service in front of all peers.
-    let shared = names::peer_service_hosts(&network.topology.chain, &org.name, &org.namespace);
+    let shared = names::peer_service_hosts(
+        &network.topology.chain,
+        &org.name,
+        network.known_namespace(org),
+    );
     let own = about.sans.iter().skip(usual);
     own.filter(|name| !shared.contains(name)).cloned().collect()
 }

@@ -182,7 +182,8 @@ impl RecordedChain<'_> {
             .as_ref()
             .and_then(|revision| revision.as_ref().ok());
         let is_restoring = head.journal().is_restoring(revision);
-        if head.is_being_deleted() || head.restored_backup().is_some() {
+        if head.is_being_deleted() || head.restored_backup().is_some() || head.is_unfinished_copy()
+        {
             chain.faults.push(head.unfinished_finding(self.home));
             return ChangeState::Interrupted;
         } else if is_restoring && head.phase != Phase::Tombstone {

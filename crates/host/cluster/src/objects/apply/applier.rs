@@ -266,7 +266,7 @@ fn restart_of(item: &Item<'_>, time: &str) -> Value {
 }
 
 /// Waits until a terminating object has been deleted or replaced by a new object.
-pub(crate) async fn wait_gone(
+pub async fn wait_gone(
     connection: &Connection,
     kind: &ApiKind,
     id: &ObjectId,

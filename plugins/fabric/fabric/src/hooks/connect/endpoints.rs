@@ -140,8 +140,11 @@ fn route<'a>(
         })
     };
     let (node_host, port) = network.address(first, port_name)?;
-    let [_, shared_host, ..] =
-        peer_service_hosts(&network.topology.chain, &org.name, &org.namespace);
+    let [_, shared_host, ..] = peer_service_hosts(
+        &network.topology.chain,
+        &org.name,
+        network.known_namespace(org),
+    );
     let has_shared_service = first.kind == kind::PEER && peer_service(network, org).is_some();
     let fails_over = has_shared_service && all_cover(&shared_host);
     let (local_tls_name, fallbacks) = if all_cover(LOCALHOST) {
@@ -154,7 +157,16 @@ fn route<'a>(
     let cli_host = if shares_cli { &shared_host } else { &node_host };
     let outside = nodes
         .iter()
-        .find_map(|node| Network::outside(node, port_name));
+        .find_map(|node| Network::outside(node, port_name))
+        .filter(|_| !network.is_copy());
+    // The Services of a copy are not in the namespace that its certificates name.
+    let located = |host: &str| {
+        format!(
+            "{}.{}.svc:{port}",
+            host.split('.').next().unwrap_or(host),
+            org.namespace
+        )
+    };
     let endpoint = Endpoint {
         name: first.name.clone(),
         scheme: scheme.to_owned(),
@@ -165,7 +177,7 @@ fn route<'a>(
             .take(fallbacks)
             .map(|node| node.id.clone())
             .collect(),
-        service: format!("{service_host}.svc:{port}"),
+        service: located(service_host),
         outside: outside
             .map(|(name, port)| format!("{scheme}://{name}:{port}"))
             .unwrap_or_default(),
@@ -174,7 +186,7 @@ fn route<'a>(
         org,
         node: first,
         endpoint,
-        cli_address: format!("{cli_host}.svc:{port}"),
+        cli_address: located(cli_host),
         cluster_tls_name: service_host.clone(),
         needs_renewal: has_shared_service && !fails_over && nodes.len() > 1,
         local_tls_name,

@@ -25,13 +25,11 @@ async fn unreachable<'a>(
     from: &str,
     addresses: &[&'a str],
 ) -> Vec<&'a str> {
-    let (Ok(runner), mut failed) = (context.runner(), Vec::new()) else {
-        return Vec::new();
-    };
+    let mut failed = Vec::new();
     for chunk in addresses.chunks(PARALLEL_DIALS) {
         let attempts = chunk.iter().map(|address| async move {
             let (host, number) = split(address);
-            let result = dial(runner, from, &host, number).await;
+            let result = dial(context, from, &host, number).await;
             matches!(result, Dialed::Unresolved | Dialed::Unanswered).then_some(*address)
         });
         failed.extend(join_all(attempts).await.into_iter().flatten());

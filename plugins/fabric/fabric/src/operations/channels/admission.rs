@@ -202,13 +202,7 @@ async fn check_route(
         .anchor_peers;
     let from = Source::peer(context, channel).await?.node;
     for anchor in anchors.iter().take(MAX_ANCHORS) {
-        let result = dial(
-            context.runner().ok()?,
-            &from.id,
-            &anchor.host,
-            anchor.port.try_into().ok(),
-        )
-        .await;
+        let result = dial(context, &from.id, &anchor.host, anchor.port.try_into().ok()).await;
         if matches!(result, Dialed::Reached | Dialed::NotTried) {
             return None;
         }

@@ -126,6 +126,22 @@ impl Directory<'_> {
     /// Returns the address that clients use for a node's port, or `None` if the node has no external address.
     fn address(&self, node: &Subject, port: &str) -> Result<Option<Target>, Diagnostics> {
         let address = match &self.addresses {
+            Addresses::Cluster if self.network.is_copy() && !node.foreign => {
+                let ((host, number), (tls_name, _)) = (
+                    self.network.direct_address(node, port)?,
+                    self.network.address(node, port)?,
+                );
+                return Ok(Some(Target {
+                    address: format!("{host}:{number}"),
+                    tls_name,
+                }));
+            }
+            // These addresses lead to the original and its partners.
+            _ if self.network.is_copy()
+                && (node.foreign || matches!(self.addresses, Addresses::Outside)) =>
+            {
+                None
+            }
             _ if node.foreign => self.network.address(node, port).ok(),
             Addresses::Cluster => Some(self.network.address(node, port)?),
             Addresses::Outside => Network::outside(node, port),

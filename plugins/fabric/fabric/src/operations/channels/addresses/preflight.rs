@@ -100,11 +100,10 @@ fn attempts(context: &OperationContext) -> Result<Vec<Attempt<'_>>, Diagnostics>
 
 /// Fails if an address is unreachable from the orderers' pods. Returns the names of the orderers that another orderer reached.
 async fn check_routes(context: &OperationContext) -> Result<BTreeSet<String>, Diagnostics> {
-    let runner = context.runner()?;
     let all = attempts(context)?;
     let dialed = all
         .iter()
-        .map(|attempt| dial(runner, &attempt.from.id, &attempt.host, attempt.port));
+        .map(|attempt| dial(context, &attempt.from.id, &attempt.host, attempt.port));
     let dialed = join_all(dialed.collect::<Vec<_>>()).await;
     let (mut reached, mut faults) = (BTreeSet::new(), Diagnostics::new());
     for (attempt, dialed) in all.into_iter().zip(dialed) {
