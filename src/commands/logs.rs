@@ -1,23 +1,33 @@
 //! `kubectl chain logs`: prints node logs, and follows them across restarts and pod replacements.
 
+mod versions;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chain_diagnostic::with_causes;
 use clap::Args;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use jiff::Timestamp;
 
+use self::versions::Versions;
 use crate::cli::number;
 use crate::ui::Printer;
 use crate::ui::events::{self, stored::note_partial_view};
 use crate::ui::log_lines::LogLines;
 use chain_cluster::connect::{ConnectFlags, Connection};
 use chain_cluster::logs::{
-    Containers, LogError, LogEvent, LogOptions, LogTarget, NodePod, Since, find_nodes, stream,
+    Containers, FindError, LogError, LogEvent, LogOptions, LogTarget, NodePod, Since, find_nodes,
+    stream,
 };
 use chain_cluster::{OtherNamespaces, Records, home_of, list_other_namespaces, records};
 use chain_commands::node_arguments;
 use chain_engine::stored::home_connection::{note_home, sole_reference};
 use chain_model::state::Head;
+
+/// How often `--follow` looks for the pods of a new version.
+const VERSION_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Print the logs of nodes
 ///
@@ -41,8 +51,8 @@ use chain_model::state::Head;
   # Show the last five minutes of consensus logs from all nodes
   kubectl chain logs --chain test-chain -c consensus --since=5m")]
 pub struct Logs {
-    /// Names of nodes or of groups such as organizations, optionally preceded by
-    /// the name of the chain (default: all nodes)
+    /// Names of nodes or of groups such as organizations and chaincodes, optionally
+    /// preceded by the name of the chain (default: all nodes)
     #[arg(value_name = "NODE")]
     pub nodes: Vec<String>,
     /// Select all nodes of the chain (the default if no node is named)
@@ -91,6 +101,26 @@ struct FoundNodes {
     connection: Connection,
     nodes: Vec<NodePod>,
     away: OtherNamespaces,
+    /// The names on the command line that select several versions.
+    versions: Vec<Versions>,
+}
+
+impl FoundNodes {
+    /// Lists the current pods of [`Self::versions`].
+    async fn version_pods(&self) -> Result<Vec<NodePod>, FindError> {
+        let (client, namespace) = (&self.connection.client, &self.connection.namespace);
+        let mut pods = BTreeSet::new();
+        for versions in &self.versions {
+            let nodes =
+                find_nodes(client, namespace, &self.away, Some(&versions.chain), &[]).await?;
+            pods.extend(
+                nodes
+                    .into_iter()
+                    .filter(|node| versions.includes(&node.node)),
+            );
+        }
+        Ok(pods.into_iter().collect())
+    }
 }
 
 impl Logs {
@@ -101,13 +131,71 @@ impl Logs {
         connection: &Connection,
         printer: &Printer,
     ) -> anyhow::Result<bool> {
-        let targets = self.targets(flags, connection, printer).await?;
+        let found = self.find(flags, connection, printer).await?;
+        for error in found
+            .away
+            .iter()
+            .filter_map(|other| other.reach.as_ref().err())
+        {
+            printer.warning(with_causes(error).message);
+        }
+        let targets = self.targets(&found, &found.nodes)?;
+        if self.follow && self.limit_bytes.is_none() && !found.versions.is_empty() {
+            return self.follow_versions(&found, printer).await;
+        }
+        self.print(targets, &self.options(), false, printer).await
+    }
+
+    /// Follows the logs of the found nodes, and of each pod that a new version adds. Ends when no such pod is left.
+    async fn follow_versions(&self, found: &FoundNodes, printer: &Printer) -> anyhow::Result<bool> {
+        let (mut logs, mut all_read) = (FuturesUnordered::new(), true);
+        let (mut open, mut ended) = (BTreeSet::new(), BTreeSet::new());
+        let (mut pods, mut options) = (found.nodes.clone(), self.options());
+        while !(pods.is_empty() && logs.is_empty()) {
+            // An evicted pod stays listed after its log has ended. Once a pod is gone, a later version can reuse its name.
+            ended.retain(|pod| pods.contains(pod));
+            pods.retain(|pod| !ended.contains(pod) && open.insert(pod.clone()));
+            for pod in pods {
+                let targets = self.targets(found, std::slice::from_ref(&pod))?;
+                let options = options.clone();
+                logs.push(async move { (self.print(targets, &options, true, printer).await, pod) });
+            }
+            // Print the logs of later pods from their start.
+            (options.tail, options.since) = (None, None);
+            let poll = async {
+                tokio::time::sleep(VERSION_POLL_INTERVAL).await;
+                // The open logs report a lost connection, and the next poll tries again.
+                found.version_pods().await.unwrap_or_default()
+            };
+            tokio::pin!(poll);
+            pods = loop {
+                tokio::select! {
+                    pods = &mut poll => break pods,
+                    Some((is_read, pod)) = logs.next() => {
+                        all_read &= is_read?;
+                        open.remove(&pod);
+                        ended.insert(pod);
+                    }
+                }
+            };
+        }
+        Ok(all_read)
+    }
+
+    /// Prints logs until they end. Returns `true` if all of them could be read.
+    async fn print(
+        &self,
+        targets: Vec<(kube::Client, LogTarget)>,
+        options: &LogOptions,
+        is_one_of_several: bool,
+        printer: &Printer,
+    ) -> anyhow::Result<bool> {
         let labels: Vec<String> = targets
             .iter()
             .map(|(_, target)| target.label.clone())
             .collect();
-        let lines = LogLines::new(printer, &labels, self.prefix);
-        let mut events = stream(targets, &self.options());
+        let lines = LogLines::new(printer, &labels, self.prefix || is_one_of_several);
+        let mut events = stream(targets, options);
         let mut all_read = true;
         loop {
             // Flush only when no event is pending, so that bursts are batched and single lines appear immediately.
@@ -132,7 +220,9 @@ impl Logs {
                 LogEvent::Gap(gap) => lines.mark(target, &gap.to_string()),
                 LogEvent::Note(note) => lines.mark(target, &note),
                 LogEvent::End(None) => {}
-                LogEvent::End(Some(error)) if labels.len() == 1 => {
+                // A newer version has replaced a pod that never started.
+                LogEvent::End(Some(LogError::NoPod { .. })) if is_one_of_several => {}
+                LogEvent::End(Some(error)) if labels.len() == 1 && !is_one_of_several => {
                     lines.flush()?;
                     return Err(error.into());
                 }
@@ -146,20 +236,11 @@ impl Logs {
         Ok(all_read)
     }
 
-    async fn targets(
+    fn targets(
         &self,
-        flags: &ConnectFlags,
-        connection: &Connection,
-        printer: &Printer,
+        found: &FoundNodes,
+        nodes: &[NodePod],
     ) -> anyhow::Result<Vec<(kube::Client, LogTarget)>> {
-        let FoundNodes {
-            connection,
-            nodes,
-            away,
-        } = self.find(flags, connection, printer).await?;
-        for error in away.iter().filter_map(|other| other.reach.as_ref().err()) {
-            printer.warning(with_causes(error).message);
-        }
         let which = match &self.container {
             Some(name) => Containers::Named(name.clone()),
             None if self.all_containers => Containers::All,
@@ -167,13 +248,13 @@ impl Logs {
         };
         let mut targets = Vec::new();
         for node in nodes {
-            let there = away.iter().find(|other| {
+            let there = found.away.iter().find(|other| {
                 other.cluster == node.cluster
                     && other.namespace == node.namespace
                     && other.chains.contains(&node.chain)
             });
             let there = there.and_then(|other| other.reach.as_ref().ok());
-            let client = &there.unwrap_or(&connection).client;
+            let client = &there.unwrap_or(&found.connection).client;
             let own = node.targets(&which)?.into_iter();
             targets.extend(own.map(|target| (client.clone(), target)));
         }
@@ -260,29 +341,50 @@ impl Logs {
     ) -> anyhow::Result<FoundNodes> {
         let away = list_other_namespaces(flags, connection, &heads, chain).await;
         let (client, namespace) = (&connection.client, &connection.namespace);
-        let names = self.names(&heads);
-        let nodes = find_nodes(client, namespace, &away, chain, &names).await?;
-        Ok(FoundNodes {
+        let (names, versions) = self.names(&heads);
+        let mut nodes = Vec::new();
+        if versions.is_empty() || !names.is_empty() {
+            nodes = find_nodes(client, namespace, &away, chain, &names).await?;
+        }
+        let mut found = FoundNodes {
             connection: connection.clone(),
             nodes,
             away,
-        })
+            versions,
+        };
+        let mut pods = found.version_pods().await?;
+        pods.retain(|pod| !found.nodes.contains(pod));
+        found.nodes.extend(pods);
+        anyhow::ensure!(
+            !found.nodes.is_empty(),
+            "no pods of {} exist",
+            self.nodes.join(", ")
+        );
+        Ok(found)
     }
 
-    /// Returns the names of the requested nodes. The name of a group, such as an organization, expands to all of its nodes.
-    fn names(&self, heads: &[(String, Head)]) -> Vec<String> {
+    /// Returns the names of the requested nodes, and the names that select several versions. The name of a group, such as an
+    /// organization, expands to all of its nodes.
+    fn names(&self, heads: &[(String, Head)]) -> (Vec<String>, Vec<Versions>) {
         let chain = |head: &&Head| self.chain.as_ref().is_none_or(|name| head.chain == *name);
-        let mut names = Vec::new();
+        let (mut names, mut versions) = (Vec::new(), Vec::new());
         for name in &self.nodes {
             let heads = heads.iter().map(|(_, head)| head).filter(chain);
-            let below: Vec<&str> = heads.flat_map(|head| head.pods_below(name)).collect();
-            if below.is_empty() {
-                names.push(name.clone());
-            } else {
+            let below: Vec<&str> = heads
+                .clone()
+                .flat_map(|head| head.pods_below(name))
+                .collect();
+            let mut found: Vec<Versions> =
+                heads.filter_map(|head| Versions::of(head, name)).collect();
+            if !below.is_empty() {
                 names.extend(below.into_iter().map(ToOwned::to_owned));
+            } else if found.len() == 1 {
+                versions.append(&mut found);
+            } else {
+                names.push(name.clone());
             }
         }
-        names
+        (names, versions)
     }
 
     fn options(&self) -> LogOptions {
