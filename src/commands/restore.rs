@@ -112,9 +112,9 @@ impl Restore {
             "keys that were replaced or revoked after the backup are valid again; repeat those rotations and revocations"
         });
         for copy in outcome.other_copies {
-            let delete = copy.target(suggest!("delete", chain, "--purge"));
+            let delete = copy.target(suggest!("delete", chain));
             printer.note(format!(
-                "the other copy must not start again; to delete it and its data, run: {delete}"
+                "the other copy must not start again; once this chain has replaced it for good, delete it: {delete}"
             ));
         }
         let warnings = outcome

@@ -98,6 +98,7 @@ pub async fn run(
         let ids: Vec<String> = nodes.iter().map(|node| node.id.clone()).collect();
         let pausing = Options {
             wait: false,
+            stops_at_once: true,
             ..options.clone()
         };
         let (quiet, stopping) = (

@@ -227,11 +227,10 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
         }
         // Remove the references to PVCs that the user provided (`nodeClaims`), so that the nodes get new PVCs.
         file.spec.node_claims.clear();
-        // Treat the first node port as a value that the host has chosen, so that it replaces taken ports.
-        if let Some(port) = file.spec.expose.port.take() {
-            head.chosen
-                .insert(chain_render::exclusive::FIRST_PORT.to_owned(), port.into());
-        }
+        let public = records.public.get(&revision.public);
+        let is_fixed =
+            public.is_some_and(|public| crate::backup::places::has_host(public, &revision.spec));
+        moving::choose_ports(&mut head, &mut file.spec, is_fixed);
         if let Some(class) = &request.storage_class {
             moving::set_storage_class(&mut file.spec, class);
         }

@@ -31,6 +31,26 @@ pub(crate) fn fixed_address(public: &PublicData, namespace: &str) -> Option<Stri
     None
 }
 
+/// Returns whether immutable data, such as a genesis block, contains a `host` of the spec.
+pub(crate) fn has_host(public: &PublicData, spec: &serde_json::Value) -> bool {
+    let entries = chain_model::object::objects_with(spec, "host");
+    let hosts: Vec<&str> = entries
+        .iter()
+        .filter_map(|entry| entry.get("host")?.as_str()?.split(':').next())
+        .collect();
+    let files = public
+        .configured
+        .values()
+        .flat_map(|services| services.values())
+        .flat_map(|result| result.files.values());
+    files
+        .filter_map(|text| BASE64.decode(text).ok())
+        .any(|bytes| {
+            let text = String::from_utf8_lossy(&bytes);
+            hosts.iter().any(|host| text.contains(host))
+        })
+}
+
 /// Returns whether `bytes` contains a host name of the form `SERVICE.NAMESPACE`. Also searches the decoded content of PEM blocks.
 fn has_address(bytes: &[u8], namespace: &str) -> bool {
     let wanted = format!(".{namespace}").into_bytes();

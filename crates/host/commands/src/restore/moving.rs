@@ -3,6 +3,7 @@
 use chain_model::spec::{ChainSpec, Nodes};
 use chain_model::state::journal::Restore;
 use chain_model::state::{Head, Phase};
+use chain_render::exclusive::FIRST_PORT;
 use chain_render::exclusive::is_node_port;
 
 use super::RestoreError;
@@ -68,6 +69,16 @@ pub(super) fn check_address(
             new: home.to_owned(),
             item,
         }),
+    }
+}
+
+/// Lets the host replace taken node ports, even if the user has set them, unless the ledger has recorded them (`is_fixed`). Nodes would
+/// then keep dialing the old ports, which can belong to the original.
+pub(super) fn choose_ports(head: &mut Head, spec: &mut ChainSpec, is_fixed: bool) {
+    if is_fixed {
+        head.chosen.remove(FIRST_PORT);
+    } else if let Some(port) = spec.expose.port.take() {
+        head.chosen.insert(FIRST_PORT.to_owned(), port.into());
     }
 }
 

@@ -195,6 +195,9 @@ pub(super) async fn conflict_hint(plan: &Plan, claim: &str) -> Result<String, Cl
             )
         });
     }
+    if plan.request.command.name == "restore" && source.given {
+        return Ok("the ledger has recorded this port; free it and run the same command again, or try the backup with `backup verify --rehearse`".to_owned());
+    }
     Ok(match free_port(plan).await? {
         None => format!(
             "no free block of ports is large enough: use fewer nodes, or --expose-type ClusterIP, or set the first port with {flag}"

@@ -163,7 +163,13 @@ impl Plan {
             name_taken: name_taken(&request.resolved.stack.plugin),
             timeout: options.timeout,
             fresh: prepared.stored.is_none(),
-            stop_order: StopOrder::new(stack.rollout.iter().map(|group| group.kinds.as_slice())),
+            stop_order: StopOrder::new(
+                stack
+                    .rollout
+                    .iter()
+                    .filter(|_| !options.stops_at_once)
+                    .map(|group| group.kinds.as_slice()),
+            ),
             ..ApplyOptions::default()
         };
         let mut plan = Self {

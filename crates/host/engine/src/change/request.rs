@@ -77,6 +77,8 @@ pub struct Options {
     pub only_missing: bool,
     /// True if the change only stops pods. Such a change is allowed even if some of the chain's key Secrets are missing.
     pub only_stops: bool,
+    /// Stop all pods at once, instead of in the order that lets them shut down cleanly.
+    pub stops_at_once: bool,
     /// Fail if the change would also roll out unrelated changes. These can come from a failed revision, from an unfinished revision,
     /// or from a new version of this program.
     pub refuse_pending: bool,
@@ -114,6 +116,7 @@ impl Default for Options {
             no_prune: false,
             only_missing: false,
             only_stops: false,
+            stops_at_once: false,
             refuse_pending: false,
             old_defaults: OldDefaults::Ignore,
             grants: Vec::new(),

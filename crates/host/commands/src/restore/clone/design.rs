@@ -126,6 +126,10 @@ impl Design {
         let mut copy = earlier
             .clone()
             .unwrap_or_else(|| places_of(&topology.subjects, origin));
+        let declared = services
+            .iter()
+            .flat_map(|service| &service.plugin.descriptor.ports);
+        copy.ports.extend(declared.map(|port| port.number));
         (copy.prefix, copy.is_complete) = (format!("{home}-"), false);
         for answer in answers {
             copy.routed_kinds.extend(answer.table.routed_kinds);
