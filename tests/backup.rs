@@ -6,6 +6,7 @@
 )]
 
 mod checkpoints;
+mod clone;
 mod consistency;
 mod encryption;
 mod formats;
@@ -152,7 +153,7 @@ async fn the_page_moves_a_chain_to_another_cluster() {
     assert!(saved.len() >= 3 && had.len() >= 3, "{saved:?} {had:?}");
 
     let all = commands(&home, &west);
-    let [backup, verify, stop, restore, delete] = all.as_slice() else {
+    let [backup, verify, _rehearsal, stop, restore, delete] = all.as_slice() else {
         panic!("the page has other commands: {all:?}");
     };
     let (code, said) = run(&home, backup);

@@ -21,7 +21,7 @@ use crate::ui::table::Table;
 /// in other namespaces, and every command works on it. The original keeps
 /// committing while it is backed up to a temporary file.
 ///
-/// NetworkPolicies keep all traffic within the copy. The command tests them before
+/// Network policies keep all traffic within the copy. The command tests them before
 /// any node starts. The copy has no schedules and no external addresses.
 ///
 /// A Besu copy gets new keys, new funded accounts and a new chain ID. Copies of
@@ -33,9 +33,10 @@ use crate::ui::table::Table;
 
   # Copy a backup into another cluster
   kubectl chain clone --from-backup test-chain.age -i key.txt --to staging --to-context lab")]
+#[command(group = clap::ArgGroup::new("key").args(["identity", "passphrase_file"]).requires("from_backup"))]
 pub struct CloneChain {
     /// Name of the chain, if the namespace has more than one
-    #[arg(value_name = "CHAIN", conflicts_with_all = ["from_backup", "identity", "passphrase_file"])]
+    #[arg(value_name = "CHAIN", conflicts_with = "from_backup")]
     pub chain: Option<String>,
     /// Copy this backup file or `s3://BUCKET/KEY` instead of a running chain
     #[arg(long, value_name = "FILE")]
@@ -63,7 +64,7 @@ pub struct CloneChain {
 /// The flags that `clone` and the rehearsal of a restore share.
 #[derive(Debug, Clone, Args)]
 pub struct CopyArgs {
-    /// StorageClass for all volumes of the copy (default: their original classes)
+    /// Storage class for all volumes of the copy (default: their original classes)
     #[arg(long, value_name = "NAME")]
     storage_class: Option<String>,
     /// Image with sh and tar for copying data to volumes (default: each node's image)

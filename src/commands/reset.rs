@@ -14,7 +14,7 @@ use crate::cli::plugin_files::PluginFiles;
 /// addresses, channels and chaincodes. Applications need no new settings. The
 /// command waits until the chain commits.
 ///
-/// It refuses a chain that has other parties or the production profile.
+/// It refuses a copy, and a chain that has other parties or the production profile.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Start over without a prompt, for example before each test run
@@ -41,10 +41,16 @@ impl Reset {
         context.engine.consent = context.consent(self.yes);
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = context.read_chain(&connection, Some(&self.name)).await?;
+        let interrupt = crate::cli::signal::listen(
+            &context.printer,
+            "cleaning up before exiting",
+            "run the same command again to finish",
+        );
         Box::pin(chain_commands::reset::run(
             &context.engine,
             &chain,
             self.timeout,
+            &interrupt,
             &context.progress,
         ))
         .await?;

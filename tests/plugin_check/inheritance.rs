@@ -157,10 +157,10 @@ fn no_string_of_a_descriptor_with_a_base_forges_a_line() {
     while let Some(pointer) = pending.pop() {
         match manifest.pointer(&pointer).unwrap() {
             Value::Object(fields) => {
-                pending.extend(fields.keys().map(|key| format!("{pointer}/{key}")))
+                pending.extend(fields.keys().map(|key| format!("{pointer}/{key}")));
             }
             Value::Array(items) => {
-                pending.extend((0..items.len()).map(|index| format!("{pointer}/{index}")))
+                pending.extend((0..items.len()).map(|index| format!("{pointer}/{index}")));
             }
             Value::String(_) => strings.push(pointer),
             _ => {}

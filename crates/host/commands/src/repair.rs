@@ -354,7 +354,7 @@ impl NodeRepair<'_> {
         let (head, id) = (&self.chain.head, &self.node.id);
         let lacks_data =
             !head.lost_volumes(id).is_empty() || head.journal().repairing.contains_key(id);
-        lacks_data && head.copy().is_some_and(|copy| copy.has_new_keys)
+        lacks_data && head.cannot_sync()
     }
 
     /// Returns the plugin operations that implement the given hook for this kind of node.

@@ -1,12 +1,12 @@
 //! Gives a development chain an empty ledger, and keeps its keys, addresses and spec.
 //!
 //! One write to the state record decides the reset. The next render then computes a new genesis block, and each pod empties its
-//! volumes when it starts. So `apply` finishes an interrupted reset.
+//! volumes when it starts. From that write on, `apply` also finishes an interrupted reset.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use chain_cluster::labels::meta;
 use chain_cluster::request::Preconditions;
 use chain_cluster::volume_pod::{node_pod, wait_stopped};
@@ -17,14 +17,14 @@ use chain_engine::event::backup::BackupEvent;
 use chain_engine::operate::network_hooks::NetworkHooks;
 use chain_engine::stored::ChainContext;
 use chain_engine::transaction::{self, edit_head, exclusive};
-use chain_engine::{Engine, Progress};
+use chain_engine::{Engine, Interrupt, Progress};
 use chain_model::reasons::list;
 use chain_model::spec::Stopped;
 use chain_model::state::marks::RESETS;
 use chain_model::state::{Head, Phase};
 use chain_operate::operate::{hooks, serves};
 use chain_runtime::contract::Subject;
-use futures::future::try_join_all;
+use futures::future::{try_join, try_join_all};
 use serde_json::{Value, json};
 
 use crate::backup::volumes;
@@ -60,6 +60,7 @@ pub async fn run(
     engine: &Engine,
     chain: &ChainContext,
     timeout: Duration,
+    interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<()> {
     exclusive(async {
@@ -86,8 +87,14 @@ pub async fn run(
         empty(&mut stored.head, &chain, &outside);
         let trial = engine.resolve(request(), &Progress::default()).await?;
         let rendering = trial.prepare_options(&chain.head.clusters);
-        Box::pin(trial.prepare_from(Some(stored), &chain.store, options.verb, &rendering))
-            .await?
+        let prepared =
+            Box::pin(trial.prepare_from(Some(stored), &chain.store, options.verb, &rendering))
+                .await;
+        let apply = suggest!("apply", chain.head.chain);
+        prepared
+            .with_context(|| {
+                format!("a new chain cannot have this spec, so first change it with `{apply}`")
+            })?
             .check_not_from_git()?;
         engine
             .consent
@@ -105,12 +112,26 @@ pub async fn run(
             Progress::default(),
             try_join_all(nodes.iter().map(|node| stop_quickly(&chain, node, timeout))),
         );
-        tokio::try_join!(
-            Box::pin(engine.pause(&chain, &ids, None, pausing, &quiet)),
-            stopping
-        )?;
+        let pausing = Box::pin(engine.pause(&chain, &ids, None, pausing, &quiet));
+        if let Err(error) = interrupt.during(try_join(pausing, stopping)).await {
+            let resuming = async {
+                engine
+                    .clean_up(&chain.reload(engine).await?, &BTreeSet::new(), progress)
+                    .await
+            };
+            transaction::report_cleanup(Box::pin(resuming).await, progress);
+            return Err(error.context("the reset was canceled, and nothing was deleted"));
+        }
         edit_head(&chain.store, |head| empty(head, &chain, &outside)).await?;
-        Box::pin(engine.change(request(), progress)).await.map(drop)
+        let starting = interrupt
+            .during(Box::pin(engine.change(request(), progress)))
+            .await;
+        starting.map(drop).with_context(|| {
+            format!(
+                "the reset is unfinished; to finish it, run `{}`",
+                apply.with(["--wait"])
+            )
+        })
     })
     .await
 }

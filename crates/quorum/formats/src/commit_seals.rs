@@ -35,6 +35,13 @@ const FIELDS: [(&str, bool); 21] = [
     ("requestsHash", false),
 ];
 
+/// Returns the validators that a result of `eth_getBlockByNumber` lists in its header.
+#[must_use]
+pub fn validators(block: &Value) -> Option<Vec<Address>> {
+    let extra_data = hex::decode(block.get("extraData")?.as_str()?.strip_prefix("0x")?).ok()?;
+    Some(Bft::decode(&extra_data).ok()?.validators)
+}
+
 /// Recovers the signers from a result of `eth_getBlockByNumber`. Returns `None` for a block of another consensus.
 #[must_use]
 pub fn signers(block: &Value) -> Option<Vec<Address>> {

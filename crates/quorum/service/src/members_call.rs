@@ -43,6 +43,33 @@ fn newest_block(method: &str) -> Value {
 }
 
 impl MembersCall {
+    /// Like [`Self::of`], but a Besu copy reads the newest block. Besu's own list ignores the transition to the copy's validators until
+    /// the next epoch. Pass the result of the call to [`Self::members`].
+    pub fn of_chain(nodes: &Nodes, host: &dyn Host) -> Option<Self> {
+        let call = Self::of(host)?;
+        if nodes.extra.is_copy && call.miner_is_author {
+            return Some(Self {
+                method: "eth_getBlockByNumber".to_owned(),
+                params: json!(["latest", false]),
+                ..call
+            });
+        }
+        Some(call)
+    }
+
+    /// Returns the list of members in the result of the call.
+    pub fn members(result: &Value) -> Value {
+        let validators = quorum_formats::commit_seals::validators(result);
+        validators.map_or_else(
+            || result.clone(),
+            |all| {
+                all.iter()
+                    .map(|address| address.to_string().to_ascii_lowercase())
+                    .collect()
+            },
+        )
+    }
+
     /// Returns the JSON-RPC call that lists the consensus members. Returns `None` if the client plugin declares no method for that.
     pub fn of(host: &dyn Host) -> Option<Self> {
         // Choose the method that lists the members. Prefer the method from the client's voting API, which always takes a block parameter.

@@ -128,7 +128,7 @@ impl ChainProbe {
             timing: BlockTiming::of(&consensus, pace.unwrap_or_default()),
             joins_network: joins_network(&nodes, host),
             identities: identities(&nodes, host),
-            members: MembersCall::of(host).or_else(|| {
+            members: MembersCall::of_chain(&nodes, host).or_else(|| {
                 Some(MembersCall {
                     method: votes.as_ref()?.list.clone(),
                     params: json!(["latest"]),
@@ -231,7 +231,10 @@ impl ChainProbe {
         let outcome = runner.act(step(id, "", REQUEST_TIMEOUT_MS, request)).await;
         let results = rpc::results(&outcome).ok()?;
         let number = |method: &str, path: &str| rpc::quantity(results.get(method)?.pointer(path)?);
-        let members = members.and_then(|call| results.get(&call.method));
+        let members = members
+            .and_then(|call| results.get(&call.method))
+            .map(MembersCall::members);
+        let members = members.as_ref();
         let addresses = members.and_then(Value::as_array).into_iter().flatten();
         let proposals = proposals.and_then(|method| results.get(method)?.as_object());
         let seconds = number("eth_getBlockByNumber", "/timestamp").unwrap_or_default();

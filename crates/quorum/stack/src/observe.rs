@@ -46,7 +46,7 @@ pub fn start(
     let query = Query {
         port,
         names: identities(&nodes, host),
-        members: MembersCall::of(host),
+        members: MembersCall::of_chain(&nodes, host),
         in_nanoseconds: consensus.is_some_and(|facts| facts.kind == RAFT),
         asked: nodes
             .own()
@@ -154,7 +154,10 @@ impl Query {
             };
         };
         let call = self.members.as_ref();
-        let members = call.and_then(|call| results.get(&call.method)?.as_array());
+        let members = call
+            .and_then(|call| results.get(&call.method))
+            .map(MembersCall::members);
+        let members = members.as_ref().and_then(Value::as_array);
         let part = members.and_then(|members| self.part(id, members));
         let leader = match results.get(SIGNERS) {
             Some(signers) => signers.get("author").and_then(Value::as_str),

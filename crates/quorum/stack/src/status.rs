@@ -38,12 +38,13 @@ pub fn start(all: Topology, what: Request, host: &dyn Host) -> AsyncOperation {
         .map(|name| name.to_ascii_lowercase())
     });
     let pace: ClientPace = known(host, &what.subject, CLIENT).unwrap_or_default();
+    let (port, nodes) = (rpc::port(&all), Nodes::new(all));
     let query = StatusQuery {
-        port: rpc::port(&all),
-        nodes: Nodes::new(all),
+        port,
         public_key,
         subject: what.subject,
-        members: MembersCall::of(host),
+        members: MembersCall::of_chain(&nodes, host),
+        nodes,
         names: names.collect(),
         block_rate: consensus
             .as_ref()
@@ -96,7 +97,11 @@ impl StatusQuery {
         let none = json!([]);
         let members = async {
             let call = self.members.as_ref()?;
-            Some(self.ask(&runner, &call.method, &call.params).await)
+            Some(
+                self.ask(&runner, &call.method, &call.params)
+                    .await
+                    .map(|result| MembersCall::members(&result)),
+            )
         };
         let ((last, peers), ((syncing, info), members)) = join(
             join(

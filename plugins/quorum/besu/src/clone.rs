@@ -22,8 +22,8 @@ use serde_json::{Map, Value, json};
 /// The name of the operation.
 pub const NAME: &str = "clone-keys";
 
-/// The balance of each funded account in wei: one million ether.
-const BALANCE: u128 = 10_u128.pow(24);
+/// The balance of each funded account in wei, as in a generated genesis block.
+const BALANCE: u128 = 10_u128.pow(27);
 
 const REWARD: &str = "blockreward";
 const BENEFICIARY: &str = "miningbeneficiary";
@@ -47,11 +47,12 @@ pub fn start(
     });
     match serde_json::from_str(&request.args).map_err(fault_at("args", ""))? {
         Arguments::Plan => {
-            let random = host
-                .entropy(4)
-                .into_iter()
-                .fold(0, |number, byte| (number << 8) | u64::from(byte));
-            // Wallets accept ten digits, and the range is far from the IDs that `create` chooses.
+            let random = request
+                .seed
+                .iter()
+                .take(7)
+                .fold(0, |number, byte| (number << 8) | u64::from(*byte));
+            // The ID fits into 31 bits, which all wallets accept.
             let id = json!(1_000_000_000 + random % 1_000_000_000);
             let facts = Map::from_iter([
                 ("chainId".to_owned(), id.clone()),
@@ -173,10 +174,7 @@ async fn last_block(
                 ..Handover::default()
             });
         }
-        if !retry
-            .wait(node, "waiting for it to open the copied data")
-            .await
-        {
+        if !retry.wait(node, "").await {
             let name = probe.nodes.name(node);
             let logs = probe.nodes.command(&format!("logs {name}"));
             return Err(refuse_with(
@@ -222,7 +220,7 @@ async fn fund(
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, timeout_ms);
     let mut wait_for = async |method: &str, least: u128| {
         while latest(method, payer).await? < least {
-            if !retry.wait(CHAIN, "funding the accounts").await {
+            if !retry.wait(CHAIN, "").await {
                 return Err(refuse(
                     NAME,
                     "",
@@ -360,7 +358,7 @@ mod tests {
         let entries = json!([
             {"block": 9, "validators": ["0xold"]},
             {"block": 90, "blockperiodseconds": 2},
-            {"block": 51, "validators": ["0xnew"], "blockreward": "11000000000000000000000000", "miningbeneficiary": "0xpayer"},
+            {"block": 51, "validators": ["0xnew"], "blockreward": "11000000000000000000000000000", "miningbeneficiary": "0xpayer"},
             {"block": 52, "blockreward": "5", "miningbeneficiary": ""},
         ]);
         assert_eq!(

@@ -26,7 +26,7 @@ pub async fn apply(engine: &Engine, mut plan: Plan, progress: &Progress) -> Resu
     let (head, added) = (&plan.prepared().head, &plan.prepared().changes.added);
     let mut nodes: BTreeSet<String> = head.journal().repairing.into_keys().collect();
     nodes.retain(|id| added.contains(id));
-    if nodes.is_empty() || !head.copy().is_some_and(|copy| copy.has_new_keys) {
+    if nodes.is_empty() || !head.cannot_sync() {
         return engine.apply(plan, progress).await;
     }
     let home = Connection::open(&engine.connect)

@@ -8,6 +8,7 @@ mod rehearsal;
 mod target;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -136,11 +137,9 @@ pub async fn from_chain(
     ))
     .await?;
     Box::pin(check(engine, &connection, &mut design, request)).await?;
+    guard_keys(engine, &design, request, progress).await?;
 
-    let folder = tempfile::Builder::new()
-        .prefix("kubectl-chain-clone")
-        .tempdir()
-        .context("cannot create a temporary folder")?;
+    let (folder, _lock) = temporary_folder().context("cannot create a temporary folder")?;
     let (recipient, identity) = temporary_key();
     let saving = backup::Request {
         output: folder.path().join("backup.age"),
@@ -162,21 +161,63 @@ pub async fn from_chain(
         engine, chain, &saving, None, interrupt, progress,
     ))
     .await?;
-    Box::pin(from_backup(
-        engine,
-        (saving.output, Unlock::keys(vec![identity])),
-        request,
-        interrupt,
-        progress,
-    ))
-    .await
+    let backup = (saving.output, Unlock::keys(vec![identity]));
+    Box::pin(copy(engine, backup, request, true, interrupt, progress)).await
+}
+
+/// Creates a folder that stays locked while this command runs. Deletes the unlocked folders that killed commands have left.
+fn temporary_folder() -> std::io::Result<(tempfile::TempDir, File)> {
+    const PREFIX: &str = "kubectl-chain-clone-";
+    for entry in std::fs::read_dir(std::env::temp_dir())?.flatten() {
+        let is_left =
+            || File::open(entry.path().join("lock")).is_ok_and(|lock| lock.try_lock().is_ok());
+        if entry.file_name().to_string_lossy().starts_with(PREFIX) && is_left() {
+            let _ = std::fs::remove_dir_all(entry.path());
+        }
+    }
+    let folder = tempfile::Builder::new().prefix(PREFIX).tempdir()?;
+    let lock = File::create(folder.path().join("lock"))?;
+    lock.lock()?;
+    Ok((folder, lock))
+}
+
+/// Reports that the copy holds keys of the original, if it does.
+async fn guard_keys(
+    engine: &Engine,
+    design: &Design,
+    request: &Request,
+    progress: &Progress,
+) -> Result<()> {
+    let keys = match (design.copy.has_new_keys, request.keep_accounts) {
+        (true, false) => return Ok(()),
+        (true, true) => "the keys of the original's accounts",
+        (false, _) => "the original's private keys",
+    };
+    let effect =
+        format!("the copy holds {keys}, so whoever can read its Secrets can sign for the original");
+    let step = Step::one_way(
+        format!("sharing the keys of chain {}", design.head.chain),
+        vec![effect],
+    );
+    engine.consent.guard(step, progress).await
 }
 
 /// Copies the chain in a backup. The engine then uses the copy's cluster and namespace.
 pub async fn from_backup(
     engine: &mut Engine,
+    backup: (PathBuf, Unlock),
+    request: &Request,
+    interrupt: &Interrupt,
+    progress: &Progress,
+) -> Result<Outcome> {
+    Box::pin(copy(engine, backup, request, false, interrupt, progress)).await
+}
+
+async fn copy(
+    engine: &mut Engine,
     (file, unlock): (PathBuf, Unlock),
     request: &Request,
+    is_guarded: bool,
     interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<Outcome> {
@@ -190,6 +231,9 @@ pub async fn from_backup(
         progress,
     ))
     .await?;
+    if !is_guarded {
+        guard_keys(engine, &design, request, progress).await?;
+    }
     let result = exclusive(async {
         let outcome = Box::pin(make(engine, &mut plan, &design, interrupt, progress)).await?;
         let chain = ChainContext::current(engine, &connection, &outcome.chain).await?;
@@ -257,23 +301,7 @@ async fn plan(
         progress.emit(BackupEvent::Step("removing an unfinished copy"));
         Box::pin(target::purge(engine, name, request.timeout)).await?;
     }
-    if !design.copy.has_new_keys || request.keep_accounts {
-        let keys = if design.copy.has_new_keys {
-            "the keys of the original's accounts"
-        } else {
-            "the original's private keys"
-        };
-        let effect = format!(
-            "the copy holds {keys}, so whoever can read its Secrets can sign for the original"
-        );
-        engine
-            .consent
-            .guard(
-                Step::one_way(format!("sharing the keys of chain {name}"), vec![effect]),
-                progress,
-            )
-            .await?;
-    }
+
     let mut origin = saved.contents.origin.clone();
     origin.namespace.clone_from(home);
     let head = moving::head(&design.head, &origin, home, &saved.contents.id);

@@ -67,7 +67,7 @@ impl Engine {
             .nodes()
             .filter_map(|node| Some((node, lost.get(&node.id)?)))
         {
-            if needs_repair(&chain.services, &node.kind) {
+            if needs_repair(&chain.services, &node.kind) || chain.head.cannot_sync() {
                 edit_head(&chain.store, |head| {
                     head.mark_lost_volumes(&node.id, volumes.clone());
                 })
@@ -117,7 +117,8 @@ pub fn configuration_digest(plan: &Plan) -> String {
 pub(super) async fn record_lost_volumes(plan: &mut Plan, progress: &Progress) -> Result<()> {
     let prepared = &plan.prepared;
     let (head, outcome) = (&prepared.head, &prepared.outcome);
-    let is_checked = |node: &Subject| needs_repair(&outcome.services, &node.kind);
+    let cannot_sync = head.cannot_sync();
+    let is_checked = |node: &Subject| needs_repair(&outcome.services, &node.kind) || cannot_sync;
     if head.applied == 0 || !outcome.subjects.iter().any(is_checked) {
         return Ok(());
     }

@@ -105,6 +105,11 @@ impl Head {
         self.copy().is_some_and(|copy| !copy.is_complete)
     }
 
+    /// Returns whether a node without data must get it from a peer's volume. See [`CopyRecord::has_new_keys`].
+    pub fn cannot_sync(&self) -> bool {
+        self.copy().is_some_and(|copy| copy.has_new_keys)
+    }
+
     /// Marks the chain as a copy. Older versions would remove its isolation, and are locked out.
     pub fn mark_copy(&mut self, copy: &CopyRecord) {
         self.set_mark(CHAIN, MARK, Some(json!(copy)));

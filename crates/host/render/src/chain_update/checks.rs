@@ -39,6 +39,12 @@ pub(super) fn check_verb(
         && head.journal().partial.is_none()
         && resolved.spec.stopped != Some(Stopped::All(true))
     {
+        if head.is_unfinished_copy() {
+            let hint = chain_model::state::copy::unfinished_hint(&head.chain, &resolved.namespace);
+            return Err(ChainUpdateError::Fixed(
+                diagnostic!("the copy of chain `{}` is unfinished", head.chain).hint(hint),
+            ));
+        }
         return Err(ChainUpdateError::HalfRestored {
             chain: head.chain.clone(),
         });

@@ -49,7 +49,7 @@ pub(super) fn hold_new_nodes(
     resolved: &Resolved,
     subjects: &[Subject],
 ) {
-    if head.copy().is_some_and(|copy| copy.has_new_keys) {
+    if head.cannot_sync() {
         let services: Vec<ResolvedService> = resolved.all().cloned().collect();
         let is_new = |id: &String| before.subjects.get(id).is_none_or(|record| record.retired);
         let nodes = subjects

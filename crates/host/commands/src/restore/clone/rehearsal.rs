@@ -49,6 +49,7 @@ pub async fn rehearse(
         progress,
     ))
     .await?;
+    super::guard_keys(engine, &design, &request, progress).await?;
     let result = exclusive(async {
         for name in target::namespaces(&plan.head) {
             ensure_namespace(&connection, name, &mark).await?;
