@@ -166,13 +166,21 @@ impl<'a> Container<'a> {
         Some((mount, inner))
     }
 
-    /// Returns the mount paths of the container's volumes. Skips each mount that contains one of `paths`.
-    pub fn mounts_without(&self, paths: &[&str]) -> Vec<&'a str> {
+    /// Returns the mount paths of the container's volumes, each with whether the volume starts empty in every pod. Skips each mount that
+    /// contains one of `paths`.
+    pub fn mounts_without(&self, paths: &[&str]) -> Vec<(&'a str, bool)> {
         let used = paths.iter().filter_map(|path| self.locate(path));
         let used: Vec<&Node> = used.map(|(mount, _)| mount).collect();
         let others = self.mounts().filter(|mount| !used.contains(mount));
+        let is_scratch =
+            |volume: &Node| volume.get("emptyDir").or(volume.get("ephemeral")).is_some();
         others
-            .filter_map(|mount| text(mount, &["mountPath"]))
+            .filter_map(|mount| {
+                Some((
+                    text(mount, &["mountPath"])?,
+                    self.volume(mount).is_some_and(is_scratch),
+                ))
+            })
             .collect()
     }
 
@@ -198,6 +206,16 @@ impl<'a> Container<'a> {
     /// Returns one value of a `ConfigMap`.
     pub fn config_value(&self, name: &str, key: &str) -> Option<&'a str> {
         text(self.live.find("ConfigMap", name)?, &["data", key])
+    }
+
+    /// Returns the file with this name from any `ConfigMap` volume of the pod, even if the container does not mount that volume.
+    pub fn unmounted_file(&self, name: &str) -> Option<String> {
+        let mut maps = self
+            .volumes
+            .iter()
+            .filter_map(|volume| text(volume, &["configMap", "name"]));
+        maps.find_map(|map| self.config_value(map, name))
+            .map(str::to_owned)
     }
 
     /// Returns the content of the file at a path, if it is mounted from a `ConfigMap` or Secret.

@@ -2,6 +2,7 @@
 
 mod chart;
 mod config_file;
+mod permissions;
 #[cfg(test)]
 mod tests;
 mod translation;
@@ -11,11 +12,13 @@ use std::net::IpAddr;
 use chain_plugin_sdk::descriptor::Format;
 use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology};
 use quorum_formats::besu_releases;
+use quorum_formats::live_objects::LiveObjects;
 use quorum_service::fault::{info, refuse, refuse_with};
 use quorum_service::rpc_policy::{self, APPLICATION_APIS};
 use quorum_service::{CLIENT, EVM};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
+use self::permissions::{Enforced, Lists};
 use self::translation::Translation;
 use crate::Besu;
 use crate::settings::{Setting, Settings};
@@ -49,10 +52,18 @@ impl Convert for Besu {
             let text = str::from_utf8(&file.bytes);
             text.map_err(|_| refuse(CODE, "", format!("{} is not UTF-8 text", file.name)))
         });
-        let texts = texts.collect::<Result<Vec<_>, _>>()?;
+        let mut texts = texts.collect::<Result<Vec<_>, _>>()?;
+        let lists = texts.iter().filter_map(|text| Lists::parse(text));
+        let lists = lists.reduce(Lists::join);
+        texts.retain(|text| Lists::parse(text).is_none());
+        // The host names the format of the first file, which can be the permissions file.
+        let has_objects = texts.iter().any(|text| LiveObjects::default().take(text));
+        let format = if has_objects { CHART } else { format };
         let (chain, notes) = match (format, texts.as_slice()) {
-            (CHART, _) => chart::read(&texts)?,
-            (CONFIG_FILE, [text]) => settings_of(text)?,
+            (CHART, _) => chart::read(&texts, lists.as_ref())?,
+            (CONFIG_FILE, [] | [_]) => {
+                settings_of(texts.first().copied(), &lists.unwrap_or_default())?
+            }
             (CONFIG_FILE, _) => {
                 return Err(refuse_with(
                     CODE,
@@ -72,14 +83,31 @@ impl Convert for Besu {
     }
 }
 
-/// Converts a configuration file. The result is partial, so the host adds it to a chain file if the user passes one.
-fn settings_of(text: &str) -> Result<(Value, Diagnostics), Diagnostics> {
-    let settings = config_file::read(text).map_err(|reason| refuse(CODE, "", reason))?;
-    let translation = Translation::of(&settings);
+/// Converts a configuration file, a permissions file, or both. The result is partial, so the host adds it to a chain file if the user
+/// passes one.
+fn settings_of(text: Option<&str>, lists: &Lists) -> Result<(Value, Diagnostics), Diagnostics> {
+    let settings = config_file::read(text.unwrap_or_default());
+    let settings = Settings(settings.map_err(|reason| refuse(CODE, "", reason))?);
+    let enforced = match text {
+        Some(_) => Enforced::of(&settings),
+        None => Enforced {
+            accounts: !lists.accounts.is_empty(),
+            nodes: !lists.nodes.is_empty(),
+        },
+    };
+    if text.is_none() && !enforced.accounts && !enforced.nodes {
+        let message = "the permissions file lists no accounts and no nodes";
+        return Err(refuse(CODE, "", message));
+    }
+    let (mut translation, mut options) = (Translation::of(&settings.0), Map::new());
+    let mut notes = enforced.convert(lists, &mut options);
+    translation.remove_replaced(&options);
+    translation.options.extend(options);
+    notes.extend(translation.notes());
     let client = json!({"plugin": "besu", "options": translation.options});
     let mut spec = json!({"stack": EVM, "services": {CLIENT: client}});
     let mut apis = APPLICATION_APIS.map(str::to_owned).to_vec();
-    let listed = served_apis(&Settings(settings), "http").into_iter();
+    let listed = served_apis(&settings, "http").into_iter();
     apis.extend(
         listed.filter(|api| !is_administrative(api) && !APPLICATION_APIS.contains(&api.as_str())),
     );
@@ -89,7 +117,7 @@ fn settings_of(text: &str) -> Result<(Value, Diagnostics), Diagnostics> {
     {
         fields.insert("options".to_owned(), json!({rpc_policy::APIS: apis}));
     }
-    Ok((json!({"partial": true, "spec": spec}), translation.notes()))
+    Ok((json!({"partial": true, "spec": spec}), notes))
 }
 
 /// Returns the namespaces that a node serves to other hosts over a `protocol`, which is `http` or `ws`.

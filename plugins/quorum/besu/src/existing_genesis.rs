@@ -80,7 +80,8 @@ pub fn read(
     }
     if let Some(validators) = first_validators(config, &block.extra_data)? {
         let has_others = nodes.all().any(|node| node.foreign) || joins_network(nodes, at.host);
-        if !has_others {
+        // Votes may have replaced the first validators of a network that is taken over.
+        if !has_others && !options.data_at_root {
             warnings.extend(check_members(&validators, consensus)?);
         }
     }

@@ -14,6 +14,10 @@ use std::collections::BTreeSet;
 use chain_plugin_sdk::container::Variable;
 use serde_json::Value;
 
+/// The flags that name the files of Besu's local permissioning.
+pub const ACCOUNTS_FILE: &str = "permissions-accounts-config-file";
+pub const NODES_FILE: &str = "permissions-nodes-config-file";
+
 /// The Besu flags that have two names. Each entry holds both names.
 const ALIASES: [(&str, &str); 7] = [
     ("banned-node-id", "banned-node-ids"),
@@ -155,6 +159,11 @@ impl Settings {
     /// Returns the value of a flag that is true or false.
     pub fn switch(&self, flag: &str) -> Option<bool> {
         self.get(flag).map(|setting| !setting.is("false"))
+    }
+
+    /// Returns whether the flag `FEATURE-enabled` is true.
+    pub fn enables(&self, feature: &str) -> bool {
+        self.switch(&format!("{feature}-enabled")) == Some(true)
     }
 
     /// Returns whether the user has specified a configuration file. A flag from the plugin would override the settings in that file.

@@ -3,6 +3,7 @@
 //! The chain starts stopped. Each new workload refers to the old StatefulSet that it replaces, and uses the same PVC. It also has the
 //! labels that the old Service selects. The command `take-over` then moves the nodes.
 
+mod command;
 mod node;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +19,7 @@ use quorum_service::{CLIENT, CONSENSUS, EVM, rpc_policy};
 use serde_json::{Map, Value, json};
 
 use self::node::OldNode;
+use super::permissions::{Enforced, Lists};
 use super::translation::{Omission, Translation, join};
 use super::{CODE, info};
 use crate::schedule::config_of;
@@ -31,8 +33,8 @@ pub const KEYS: [&str; 2] = [
 pub const EXPORT_HINT: &str =
     "to export all required objects, run: kubectl get statefulsets,configmaps,secrets,pvc -o yaml";
 
-/// Returns the chain file, or all reasons why nodes cannot be taken over.
-pub fn read(texts: &[&str]) -> Result<(Value, Diagnostics), Diagnostics> {
+/// Returns the chain file, or all reasons why nodes cannot be taken over. `given` is a permissions file that the user has passed.
+pub fn read(texts: &[&str], given: Option<&Lists>) -> Result<(Value, Diagnostics), Diagnostics> {
     let mut live = LiveObjects::default();
     if !texts.iter().all(|text| live.take(text)) {
         let message = "expected only Kubernetes objects";
@@ -48,6 +50,7 @@ pub fn read(texts: &[&str]) -> Result<(Value, Diagnostics), Diagnostics> {
             Err(reasons) => faults.extend(reasons),
         }
     }
+    let (options, permission_notes) = permissions(&mut nodes, given);
     if !faults.is_empty() {
         return Err(faults);
     }
@@ -70,8 +73,68 @@ pub fn read(texts: &[&str]) -> Result<(Value, Diagnostics), Diagnostics> {
         ));
     }
     let partners = partners(&nodes);
-    let chain = json!({"metadata": {"namespace": first.namespace}, "spec": spec(first, &nodes, &partners)?});
-    Ok((chain, notes(&nodes, &partners)))
+    let chain = json!({"metadata": {"namespace": first.namespace}, "spec": spec(first, &nodes, &partners, options)?});
+    Ok((chain, [permission_notes, notes(&nodes, &partners)].concat()))
+}
+
+/// Returns the chain-wide options for the nodes' permissions files, and notes. Adds the nodes of a node list to the peers.
+fn permissions(nodes: &mut [OldNode], given: Option<&Lists>) -> (Map<String, Value>, Diagnostics) {
+    let (mut options, mut notes) = (Map::new(), Diagnostics::new());
+    let mut warn = |message: &str, hint: &str| notes.push(warning(CODE, "", message).hint(hint));
+    let enforced = Enforced {
+        accounts: nodes.iter().any(|node| node.enforced.accounts),
+        nodes: nodes.iter().any(|node| node.enforced.nodes),
+    };
+    let restricted = nodes.iter().filter(|node| node.enforced.accounts);
+    let mut accounts: BTreeSet<_> = restricted.map(|node| &node.lists.accounts).collect();
+    let exported = Lists {
+        accounts: accounts
+            .pop_first()
+            .filter(|_| accounts.is_empty())
+            .cloned()
+            .unwrap_or_default(),
+        nodes: nodes
+            .iter()
+            .flat_map(|node| node.lists.nodes.clone())
+            .collect(),
+    };
+    let file_hint = "to use a node's current file instead, pass it with another -f";
+    if given.is_none() && !accounts.is_empty() {
+        warn(
+            "the nodes have different account lists, but a chain has one list",
+            file_hint,
+        );
+    } else if given.is_none() && !exported.accounts.is_empty() {
+        warn(
+            "the account list comes from the exported objects, which lack changes made on a volume or through the PERM API",
+            file_hint,
+        );
+    }
+    let open = nodes
+        .iter()
+        .filter(|node| enforced.accounts && !node.enforced.accounts);
+    let open = join(open.map(|node| &node.name));
+    if !open.is_empty() {
+        warn(
+            &format!("{open} had no account list, but `allowedAccounts` applies to all nodes"),
+            "check that the list has the senders that use these nodes",
+        );
+    }
+    if enforced.nodes {
+        warn(
+            "Besu's node list compares IP addresses, so the old nodes can reject a moved node",
+            "after a node moves, pass its enode URL with the new pod's IP address to perm_addNodesToAllowlist on each old node",
+        );
+    }
+    let lists = given.unwrap_or(&exported);
+    notes.extend(enforced.convert(lists, &mut options));
+    for node in nodes {
+        if enforced.nodes {
+            node.peers.extend(lists.nodes.clone());
+        }
+        node.translation.remove_replaced(&options);
+    }
+    (options, notes)
 }
 
 /// Returns the enode URLs of external peers. These are the peers that the old nodes connect to, excluding the old nodes themselves.
@@ -118,7 +181,12 @@ fn share(maps: &[&Map<String, Value>]) -> (Map<String, Value>, Vec<Map<String, V
     (shared, own)
 }
 
-fn spec(first: &OldNode, nodes: &[OldNode], partners: &[String]) -> Result<Value, Diagnostics> {
+fn spec(
+    first: &OldNode,
+    nodes: &[OldNode],
+    partners: &[String],
+    permissions: Map<String, Value>,
+) -> Result<Value, Diagnostics> {
     let config = config_of(&first.genesis);
     let mut kinds = [("qbft", Dialect::Qbft), ("ibft2", Dialect::Ibft2)].into_iter();
     let kinds = kinds
@@ -179,6 +247,7 @@ fn spec(first: &OldNode, nodes: &[OldNode], partners: &[String]) -> Result<Value
         "genesis".into(),
         format!("{}\n", first.genesis.trim_end()).into(),
     );
+    options.extend(permissions);
     options.insert("dataAtRoot".into(), true.into());
     options.insert("formerHosts".into(), by_name(OldNode::host));
     if !partners.is_empty() {

@@ -4,11 +4,13 @@ use toml::{Table, Value};
 
 use crate::settings::Setting;
 
-/// The TOML keys that identify a Besu configuration file. The file name `config.toml` is too common to identify it. A final `*` matches any
+/// The TOML keys that identify a Besu configuration or permissions file. The file name `config.toml` is too common to identify it. A final `*` matches any
 /// suffix.
-pub const KEYS: [&str; 24] = [
+pub const KEYS: [&str; 28] = [
     "Xbft-*",
     "Xdns-*",
+    "accounts-allowlist",
+    "accounts-whitelist",
     "api-gas-*",
     "bonsai-*",
     "bootnodes",
@@ -23,6 +25,8 @@ pub const KEYS: [&str; 24] = [
     "min-gas-price",
     "miner-*",
     "node-private-key-file",
+    "nodes-allowlist",
+    "nodes-whitelist",
     "p2p-*",
     "permissions-*",
     "poa-*",

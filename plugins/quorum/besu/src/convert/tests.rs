@@ -13,6 +13,19 @@ fn release(number: u8) -> String {
     text.replace("NODE_KEY", &key)
 }
 
+fn read(texts: &[&str]) -> Result<(Value, Diagnostics), Diagnostics> {
+    let blob = |text: &&str| Blob {
+        name: "file".to_owned(),
+        bytes: text.as_bytes().to_vec(),
+    };
+    let (chain, notes) = <Besu as Convert>::read(CONFIG_FILE, texts.iter().map(blob).collect())?;
+    Ok((serde_json::from_str(&chain).unwrap(), notes))
+}
+
+fn convert_file(text: &str) -> Result<(Value, Diagnostics), Diagnostics> {
+    read(&[text])
+}
+
 fn messages(notes: &Diagnostics) -> String {
     let lines: Vec<&str> = notes.iter().map(|note| note.message.as_str()).collect();
     lines.join("\n")
@@ -21,7 +34,7 @@ fn messages(notes: &Diagnostics) -> String {
 #[test]
 fn each_node_keeps_its_key_volume_image_and_storage_format() {
     let forest = release(5).replace("p2p-port=30303", "data-storage-format=\"FOREST\"");
-    let (chain, notes) = chart::read(&[GENESIS, &release(1), &release(2), &forest]).unwrap();
+    let (chain, notes) = read(&[GENESIS, &release(1), &release(2), &forest]).unwrap();
     let spec = &chain["spec"];
     let client = &spec["services"]["client"];
     assert_eq!(client["image"], "hyperledger/besu:24.12.1");
@@ -74,7 +87,7 @@ fn a_node_with_a_secret_store_keeps_its_class_and_service_account() {
             "          serviceAccountName: quorum-sa\n          volumes:",
         )
     };
-    let (chain, notes) = chart::read(&[GENESIS, &with_store(1)]).unwrap();
+    let (chain, notes) = read(&[GENESIS, &with_store(1)]).unwrap();
     let options = &chain["spec"]["nodes"][0]["services"]["client"]["options"];
     assert_eq!(
         [&options["secretProviderClass"], &options["keyFileName"]],
@@ -92,13 +105,13 @@ fn a_node_with_a_secret_store_keeps_its_class_and_service_account() {
         "quorum-sa"
     );
     assert!(!messages(&notes).contains("private keys"));
-    let refusal = chart::read(&[GENESIS, &with_store(2)]).unwrap_err();
+    let refusal = read(&[GENESIS, &with_store(2)]).unwrap_err();
     assert!(messages(&refusal).contains("its public key is not in its node list"));
 }
 
 #[test]
 fn a_listed_peer_of_another_operator_becomes_a_bootnode() {
-    let (chain, _) = chart::read(&[GENESIS, &release(2)]).unwrap();
+    let (chain, _) = read(&[GENESIS, &release(2)]).unwrap();
     let bootnodes = &chain["spec"]["services"]["client"]["options"]["bootnodes"];
     assert!(
         bootnodes[0]
@@ -111,7 +124,7 @@ fn a_listed_peer_of_another_operator_becomes_a_bootnode() {
 #[test]
 fn one_run_names_every_node_that_cannot_move() {
     let sidecar = "containers:\n            - {name: tessera, image: tessera}";
-    let faults = chart::read(&[
+    let faults = read(&[
         GENESIS,
         &release(1).replace("containers:", sidecar),
         &release(2).replace("p2p-port=30303", "p2p-port=30304"),
@@ -131,7 +144,7 @@ fn one_run_names_every_node_that_cannot_move() {
 
 #[test]
 fn a_configuration_file_becomes_options_and_arguments() {
-    let (chain, notes) = settings_of(
+    let (chain, notes) = convert_file(
         "data-path='/d'\nminer-enabled=false\nlogging='DEBUG'\n[TxPool]\ntx-pool-price-bump=0\n\
          [Rpc]\nrpc-ws-enabled=false\nrpc-http-port=9000\nXplugins-external-enabled=true",
     )
@@ -148,7 +161,7 @@ fn a_configuration_file_becomes_options_and_arguments() {
 
 #[test]
 fn an_error_does_not_quote_the_file() {
-    let faults = settings_of("logging='INFO'\npassword=hunter2\n").unwrap_err();
+    let faults = convert_file("logging='INFO'\npassword=hunter2\n").unwrap_err();
     let text = messages(&faults);
     assert!(
         text.starts_with("invalid TOML in line 2") && !text.contains("hunter2"),
@@ -160,7 +173,7 @@ fn an_error_does_not_quote_the_file() {
 fn a_node_gains_no_administrative_api() {
     let with = |index, apis| release(index).replace(r#""ADMIN", "DEBUG", "QBFT", "#, apis);
     let lists = [release(1), with(2, ""), with(3, r#""QBFT", "#)];
-    let (chain, _) = chart::read(&[GENESIS, &lists[0], &lists[1], &lists[2]]).unwrap();
+    let (chain, _) = read(&[GENESIS, &lists[0], &lists[1], &lists[2]]).unwrap();
     let spec = &chain["spec"];
     assert_eq!(spec["options"]["rpcAdmin"], true);
     assert_eq!(
@@ -177,7 +190,7 @@ fn a_node_gains_no_administrative_api() {
 fn the_proxy_serves_the_harmless_apis_of_a_configuration_file() {
     let file =
         "rpc-http-enabled=true\nrpc-http-host='0.0.0.0'\nrpc-http-api=['ETH', 'TRACE', 'ADMIN']";
-    let apis = |file: &str| settings_of(file).unwrap().0["spec"]["options"]["rpcApis"].take();
+    let apis = |file: &str| convert_file(file).unwrap().0["spec"]["options"]["rpcApis"].take();
     assert_eq!(apis(file), json!(["eth", "net", "web3", "txpool", "trace"]));
     assert_eq!(apis(&file.replace("0.0.0.0", "127.0.0.1")), Value::Null);
 }

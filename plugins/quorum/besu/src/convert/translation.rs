@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 
 use super::{CODE, info};
 use crate::arguments::reserved;
-use crate::settings::{Setting, Settings, canonical};
+use crate::settings::{ACCOUNTS_FILE, NODES_FILE, Setting, Settings, canonical};
 
 /// The Besu settings for network addresses and file paths. They are not converted, because a pod needs different values.
 const OF_THE_POD: [&str; 15] = [
@@ -31,6 +31,17 @@ const OF_THE_POD: [&str; 15] = [
     "rpc-ws-host",
     "xdns-enabled",
     "xdns-update-enabled",
+];
+
+/// The features whose settings Besu reads only with the flag `FEATURE-enabled`.
+const OPTIONAL: [&str; 7] = [
+    ACCOUNTS_FILE,
+    NODES_FILE,
+    "graphql-tls",
+    "rpc-http-authentication",
+    "rpc-http-tls",
+    "rpc-ws-authentication",
+    "rpc-ws-ssl",
 ];
 
 /// Why a setting is left out.
@@ -67,6 +78,12 @@ impl Translation {
         let mut seen = BTreeSet::new();
         for setting in settings.iter().filter(|setting| seen.insert(&setting.flag)) {
             let name = setting.name.trim_start_matches('-').to_owned();
+            // The module `permissions` converts these settings, and reports the result.
+            if setting.flag.starts_with(NODES_FILE) && all.enables(NODES_FILE)
+                || setting.flag == ACCOUNTS_FILE && all.enables(ACCOUNTS_FILE)
+            {
+                continue;
+            }
             if let Some(omission) = omission(setting, &all, &reserved) {
                 result.omitted.entry(omission).or_default().insert(name);
                 continue;
@@ -98,6 +115,36 @@ impl Translation {
             result.options.insert("extraArgs".into(), arguments.into());
         }
         result
+    }
+
+    /// Removes the arguments that the chain-wide `options` replace.
+    pub fn remove_replaced(&mut self, options: &Map<String, Value>) {
+        let accounts = format!("{ACCOUNTS_FILE}-enabled");
+        for (option, flag) in [
+            ("allowedAccounts", accounts.as_str()),
+            ("permissioned", "max-peers"),
+        ] {
+            if options.contains_key(option) && self.remove(flag) && flag != accounts {
+                let names = self.omitted.entry(Omission::NoEffect).or_default();
+                names.insert(flag.to_owned());
+            }
+        }
+    }
+
+    /// Removes a flag from `extraArgs`, and returns whether it was there.
+    fn remove(&mut self, flag: &str) -> bool {
+        let Some(Value::Array(mut arguments)) = self.options.remove("extraArgs") else {
+            return false;
+        };
+        let is_flag = |text: &str| canonical(text.split('=').next().unwrap_or_default()) == flag;
+        let count = arguments.len();
+        arguments.retain(|argument| !argument.as_str().is_some_and(is_flag));
+        self.passed.retain(|name| !is_flag(name));
+        let was_there = arguments.len() < count;
+        if !arguments.is_empty() {
+            self.options.insert("extraArgs".into(), arguments.into());
+        }
+        was_there
     }
 
     /// Returns notes that list each setting that was not converted to an option.
@@ -145,8 +192,7 @@ impl Translation {
 }
 
 /// The hint that is shown when a setting refers to a file.
-pub const MOUNT_HINT: &str = "mount each file with a patch, or remove its setting; the options `allowedAccounts` and \
-    `permissioned` replace the permission files";
+pub const MOUNT_HINT: &str = "mount each file with a patch";
 
 pub fn join<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
     let names = names.into_iter().map(String::as_str);
@@ -165,6 +211,11 @@ fn flag_name(setting: &Setting) -> String {
     }
 }
 
+/// Returns whether a flag is left out whatever its value, because it describes the old pod or its Service.
+pub fn is_of_the_pod(flag: &str) -> bool {
+    OF_THE_POD.contains(&flag) || flag == "xnat-kube-service-name"
+}
+
 fn is_path(flag: &str) -> bool {
     let mut endings = ["-file", "-path", "-dir", "-directory"].into_iter();
     endings.any(|ending| flag.ends_with(ending))
@@ -181,10 +232,10 @@ fn omission(setting: &Setting, all: &Settings, reserved: &Value) -> Option<Omiss
                 && all.switch(&other.flag) == Some(true)
         })
     };
-    // Omit all settings of a disabled permission feature, including its `-enabled` flag. If that flag were passed to Besu, it would turn
-    // off the option `allowedAccounts`.
-    let switch = format!("{}-enabled", flag.trim_end_matches("-enabled"));
-    let is_unused_file = flag.starts_with("permissions-") && all.switch(&switch) != Some(true);
+    // Omit all settings of a disabled feature, including its `-enabled` flag. That flag would override the option `allowedAccounts`.
+    let mut features = OPTIONAL.into_iter();
+    let is_unused = features.any(|feature| flag.starts_with(feature) && !all.enables(feature))
+        || (flag.starts_with("rpc-ws-") && is_path(flag) && !all.enables("rpc-ws"));
     match (flag, besu_releases::removal(flag, None)) {
         ("genesis-file", _) => Some(Omission::Genesis),
         ("node-private-key-file", _) => Some(Omission::NodeKey),
@@ -202,7 +253,7 @@ fn omission(setting: &Setting, all: &Settings, reserved: &Value) -> Option<Omiss
         (_, Some((_, feature @ Removal::Unsupported(_)))) => {
             (!is_on(feature)).then_some(Omission::NoEffect)
         }
-        _ => (is_unused_file || setting.text().is_empty()).then_some(Omission::NoEffect),
+        _ => (is_unused || setting.text().is_empty()).then_some(Omission::NoEffect),
     }
 }
 

@@ -5,7 +5,7 @@ use chain_plugin_sdk::{Diagnostic, Diagnostics, warning};
 use quorum_formats::besu_releases::{self, CONTRACT_PERMISSIONING, Removal};
 use quorum_formats::version::Version;
 
-use super::{LISTS, Setting, Settings, heap};
+use super::{ACCOUNTS_FILE, LISTS, NODES_FILE, Setting, Settings, heap};
 use crate::options::Options;
 use crate::pool;
 
@@ -18,6 +18,10 @@ const INCOMPLETE: [(&str, &str, &str); 2] = [
     ("metrics-enabled", "metrics-host", "metrics"),
 ];
 
+/// Tells the user how to provide the account list.
+pub const ACCOUNTS_HINT: &str = "set `allowedAccounts`: add `--client-allowed-accounts ADDRESS,...`, or pass Besu's permissions file \
+    with another -f; to copy that file from a node, run: kubectl exec POD -- cat /data/permissions_config.toml > permissions_config.toml";
+
 /// Returns a note for each of a node's settings that is invalid or has no effect. `arguments` is the node's whole command line.
 pub fn notes(options: &Options, version: Option<&Version>, arguments: &[String]) -> Diagnostics {
     let settings = options.settings();
@@ -28,9 +32,22 @@ pub fn notes(options: &Options, version: Option<&Version>, arguments: &[String])
         notes.extend(without_effect(setting, &settings, &effective));
         notes.extend(password(setting));
     }
+    notes.extend(missing_permissions(&effective));
     notes.extend(pool::conflict(&settings));
     notes.extend(heap::notes(&options.container));
     notes
+}
+
+/// Returns a note for each list that is enabled without a file. Besu exits if the default file is missing.
+fn missing_permissions(effective: &Settings) -> impl Iterator<Item = Diagnostic> {
+    let nodes_hint = "replace the setting with `--client-permissioned`, which accepts only the chain's nodes and `bootnodes`";
+    let lists = [(ACCOUNTS_FILE, ACCOUNTS_HINT), (NODES_FILE, nodes_hint)].into_iter();
+    let lists = lists.filter(|(file, _)| effective.enables(file) && !effective.has(file));
+    let lists = lists.filter(|_| !effective.has("config-file"));
+    lists.map(|(file, hint)| {
+        let message = format!("{file}-enabled is set, but the nodes have no such list");
+        warning(INVALID_SETTING, "", message).hint(hint)
+    })
 }
 
 /// Warns about the password in `--ethstats=NAME:PASSWORD@HOST`.

@@ -13,10 +13,11 @@ use quorum_service::external_key::DRIVER;
 use quorum_service::take_over::REPLACES;
 use serde_json::{Map, Value, json};
 
-use super::EXPORT_HINT;
-use crate::convert::translation::{Omission, Translation, join};
+use super::{EXPORT_HINT, command};
+use crate::convert::permissions::{DEFAULT_FILE, Enforced, Lists};
+use crate::convert::translation::{Omission, Translation, is_of_the_pod, join};
 use crate::convert::{CODE, config_file, is_administrative, served_apis};
-use crate::settings::{Setting, Settings};
+use crate::settings::{ACCOUNTS_FILE, NODES_FILE, Setting, Settings};
 
 /// The pod labels that the host sets to its own values.
 const OWN_LABELS: [&str; 4] = ["component", "instance", "managed-by", "name"];
@@ -27,7 +28,7 @@ const PERMISSION_FIX: &str = "volume-permission-besu";
 /// Besu's minimum gas price without a profile, in wei.
 const DEFAULT_GAS_PRICE: u64 = 1000;
 
-const JOIN_HINT: &str = "remove it from the release first, or replace the node instead: see \
+const JOIN_HINT: &str = "change the release first, or replace the node instead: see \
     docs/guides/migrate-besu.md#move-a-running-network";
 
 /// A running node.
@@ -48,6 +49,9 @@ pub struct OldNode {
     pub peers: Vec<String>,
     /// The JSON-RPC namespaces that the node serves to other pods. WebSocket adds no administrative ones.
     pub apis: BTreeSet<String>,
+    pub enforced: Enforced,
+    /// The enforced lists, as far as the objects include them.
+    pub lists: Lists,
     pub pull_secrets: Vec<String>,
     pub translation: Translation,
     /// The `image`, `resources` and `env` fields for the Besu container.
@@ -63,18 +67,40 @@ fn json_of(node: &Node, path: &[&str]) -> Option<Value> {
     (value != json!({}) && !value.is_null()).then_some(value)
 }
 
-/// Returns the arguments of Besu, if the container runs nothing else. The chart starts Besu from a shell script.
-fn arguments(container: &Container<'_>) -> Option<Vec<String>> {
-    let words = container.command_line().flat_map(str::split_whitespace);
-    let words = words.filter(|word| *word != "\\");
-    let mut words = words
-        .skip_while(|word| ["sh", "bash", "-c", "exec"].contains(&word.trim_start_matches("/bin/")))
-        .peekable();
-    words.next_if(|word| word.ends_with("besu") || word.ends_with("besu-entry.sh"));
-    let words: Vec<String> = words.map(|word| word.replace(['"', '\''], "")).collect();
-    let is_plain = |word: &String| !word.contains([';', '|', '`', '>']) && word != "&&";
-    let starts_with_flag = words.first().is_none_or(|word| word.starts_with('-'));
-    (starts_with_flag && words.iter().all(is_plain)).then_some(words)
+/// Returns the settings in the container's command, if it only starts Besu. Joins the values of a repeated flag, as Besu does.
+fn command_settings(container: &Container<'_>) -> Option<Vec<Setting>> {
+    let words = command::arguments(&container.command_line().collect::<Vec<_>>())?;
+    let mut settings: Vec<Setting> = Vec::new();
+    for setting in Settings::new(&words, &[]).0 {
+        if !setting.name.starts_with('-') || setting.name.contains(['$', ' ']) {
+            return None;
+        }
+        match settings.iter_mut().find(|first| first.flag == setting.flag) {
+            Some(first) => {
+                *first =
+                    Setting::argument(&first.name, &format!("{},{}", first.text(), setting.text()));
+            }
+            None => settings.push(setting),
+        }
+    }
+    Some(settings)
+}
+
+/// Reads the enforced lists from the mounted files, or else from a volume with Besu's default file. The chart has such a volume.
+fn exported_lists(container: &Container<'_>, settings: &Settings) -> Lists {
+    let read = |flag| {
+        let path = settings.get(flag).map_or(DEFAULT_FILE, Setting::text);
+        let name = path.rsplit('/').next().unwrap_or(path);
+        let text = container
+            .file(path)
+            .or_else(|| container.unmounted_file(name));
+        let lists = Lists::parse(&text?);
+        lists.filter(|_| settings.enables(flag))
+    };
+    Lists {
+        accounts: read(ACCOUNTS_FILE).unwrap_or_default().accounts,
+        nodes: read(NODES_FILE).unwrap_or_default().nodes,
+    }
 }
 
 impl OldNode {
@@ -115,7 +141,7 @@ impl OldNode {
                 "scale it to one replica",
             ));
         }
-        let Some(arguments) = arguments(&container) else {
+        let Some(arguments) = command_settings(&container) else {
             faults.push(fault(
                 "runs a script that does more than start Besu".to_owned(),
                 JOIN_HINT,
@@ -123,7 +149,23 @@ impl OldNode {
             return Err(faults);
         };
         let (variables, env) = environment(&container);
-        let mut settings = Settings::new(&arguments, &variables);
+        let mut settings = Settings([arguments, Settings::new(&[], &variables).0].concat());
+        let computed = settings
+            .0
+            .iter()
+            .filter(|setting| setting.text().contains('$') && !is_of_the_pod(&setting.flag));
+        faults.extend(computed.map(|setting| {
+            fault(
+                format!("computes {} when it starts", setting.name),
+                JOIN_HINT,
+            )
+        }));
+        if !items(container.node(), &["envFrom"]).is_empty() {
+            faults.push(fault(
+                "has `envFrom`, which the new pod would lack".to_owned(),
+                JOIN_HINT,
+            ));
+        }
         // Besu's image has variables for these hosts, which override a configuration file.
         let mut with_image = settings.clone();
         with_image.0.extend(
@@ -146,16 +188,33 @@ impl OldNode {
             "genesis-file",
             "node-private-key-file",
             "static-nodes-file",
+            ACCOUNTS_FILE,
+            NODES_FILE,
         ];
-        for mount in container.mounts_without(&used.map(path)) {
+        // The files of omitted settings, such as the key of authentication that is turned off, are not needed either.
+        let mut translation = translate(&settings);
+        let unused = translation
+            .omitted
+            .get(&Omission::NoEffect)
+            .into_iter()
+            .flatten();
+        let paths: Vec<&str> = used
+            .into_iter()
+            .chain(unused.map(String::as_str))
+            .map(path)
+            .collect();
+        for (mount, is_scratch) in container.mounts_without(&paths) {
+            // The new pod has its own /tmp.
+            let is_needed = mount.trim_end_matches('/') != "/tmp"
+                && env.iter().any(|variable| variable.value.contains(mount));
+            if is_scratch && !is_needed {
+                continue;
+            }
             faults.push(fault(
                 format!("mounts {mount}, which the new pod would lack"),
                 JOIN_HINT,
             ));
         }
-        let mut own = settings.0.clone();
-        own.retain(|setting| !["config-file", "bootnodes"].contains(&setting.flag.as_str()));
-        let mut translation = Translation::of(&own);
         faults.extend(unsupported(&translation).map(|problem| fault(problem, JOIN_HINT)));
         let store = container.csi_file(path("node-private-key-file"));
         if store.as_ref().is_some_and(|(csi, _)| {
@@ -253,6 +312,8 @@ impl OldNode {
                 .unwrap_or_default()
                 .to_owned(),
             apis: apis(&with_image, &mut translation.options),
+            enforced: Enforced::of(&settings),
+            lists: exported_lists(&container, &settings),
             pull_secrets: names("imagePullSecrets").map(str::to_owned).collect(),
             container: present(client),
             storage: present([("size", size.map(Value::from))]),
@@ -351,22 +412,14 @@ fn unsupported(translation: &Translation) -> impl Iterator<Item = String> {
         ports.map(|names| format!("sets {} to other than Besu's default ports", join(names)));
     let paths = &translation.paths;
     let paths = (!paths.is_empty()).then(|| format!("needs the files of {}", join(paths)));
-    let arguments = translation
-        .options
-        .get("extraArgs")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
-    let computed = arguments
-        .filter_map(Value::as_str)
-        .filter(|argument| argument.contains('$'));
-    let computed = computed.map(|argument| {
-        format!(
-            "computes {} in its script",
-            argument.split('=').next().unwrap_or_default()
-        )
-    });
-    ports.into_iter().chain(paths).chain(computed)
+    ports.into_iter().chain(paths)
+}
+
+/// Translates the settings that the converter does not read itself.
+fn translate(settings: &Settings) -> Translation {
+    let mut own = settings.0.clone();
+    own.retain(|setting| !["config-file", "bootnodes"].contains(&setting.flag.as_str()));
+    Translation::of(&own)
 }
 
 /// Sets options explicitly where this plugin's default differs from Besu's default, so that the node behaves as before.
