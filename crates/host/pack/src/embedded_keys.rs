@@ -10,7 +10,8 @@ use chain_runtime::contract::Severity;
 use flate2::read::GzDecoder;
 
 use crate::ignore::IGNORE_FILE;
-use crate::{PackError, PackedFolder, open_root};
+use crate::project::Project;
+use crate::{PackError, PackedFolder, java, open_root};
 
 /// The maximum number of files that a message names.
 const MAX_NAMED: usize = 10;
@@ -19,12 +20,14 @@ const WINDOW: usize = 256;
 
 /// Returns the error or warning about the keys in a folder, if it has any.
 pub fn inspect(folder: &PackedFolder, is_stored: bool) -> Result<Option<Note>, PackError> {
-    let (mut names, mut is_go) = (Vec::new(), false);
+    let (mut names, mut is_project) = (Vec::new(), false);
     let mut archive = tar::Archive::new(GzDecoder::new(&*folder.archive));
     for entry in archive.entries()? {
         let (mut entry, mut bytes) = (entry?, Vec::new());
         entry.read_to_end(&mut bytes)?;
-        is_go |= entry.path_bytes() == GO_LAYOUT.as_bytes();
+        is_project |= [GO_LAYOUT, java::LAYOUT]
+            .iter()
+            .any(|name| entry.path_bytes() == name.as_bytes());
         if has_key(&bytes) {
             names.push(String::from_utf8_lossy(&entry.path_bytes()).into_owned());
         }
@@ -32,8 +35,8 @@ pub fn inspect(folder: &PackedFolder, is_stored: bool) -> Result<Option<Note>, P
     if names.is_empty() {
         return Ok(None);
     }
-    let (_, rules, project) = open_root(&folder.path, &[], is_go)?;
-    let root = project.as_ref().map_or(&folder.path, |found| &found.root);
+    let (_, rules, project) = open_root(&folder.path, &[], is_project)?;
+    let root = project.as_ref().map_or(&*folder.path, Project::root);
     let is_refused = |name: &String| !is_stored && !rules.includes_by_path(name);
     let (severity, verb, advice) = if names.iter().any(is_refused) {
         names.retain(is_refused);

@@ -6,15 +6,16 @@
 mod syntax;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
 
 use self::syntax::{directives, replacement, values};
+use super::PackError;
 use super::ignore::IgnoreRules;
+use super::project::{manifest, prefix, steps, text_of};
 use super::walk::{Entry, walk};
-use super::{MAX_READ_BYTES, PackError, read};
 
 const GO_MOD: &str = "go.mod";
 const GO_WORK: &str = "go.work";
@@ -30,7 +31,7 @@ pub(super) struct Project {
     pub(super) module: PathBuf,
     workspace: Option<PathBuf>,
     /// The files and folders to pack.
-    parts: BTreeSet<PathBuf>,
+    pub(super) parts: BTreeSet<PathBuf>,
 }
 
 impl Project {
@@ -65,8 +66,7 @@ impl Project {
 
     /// Returns a path relative to the root, with `/` after each name.
     pub(super) fn prefix(&self, path: &Path) -> String {
-        let names = path.iter().skip(self.root.iter().count());
-        names.map(|name| format!("{}/", name.display())).collect()
+        prefix(&self.root, path)
     }
 
     /// Returns the contents of the file [`chain_plugin_sdk::folder::GO_LAYOUT`]. Its three lines are the package's path, the path of
@@ -81,12 +81,6 @@ impl Project {
             self.prefix(&self.package),
             self.prefix(top)
         )
-    }
-
-    /// Returns the rules that select the project's files in `root`.
-    pub(super) fn rules(&self, root: &Dir, of_plugin: &[String]) -> Result<IgnoreRules, PackError> {
-        let parts = self.parts.iter().map(|part| self.prefix(part));
-        IgnoreRules::load_parts(root, of_plugin, parts.collect())
     }
 
     /// Adds the Go workspace to the project, if the module cannot build without the workspace. Returns the folder and the text of `go.work`
@@ -293,34 +287,4 @@ fn enclosing(folder: &Path, file: &str) -> Option<PathBuf> {
         .ancestors()
         .find(|parent| parent.join(file).is_file())
         .map(Path::to_path_buf)
-}
-
-/// Returns each folder on the way from `base` to `target`. Like Go, resolves `..` without following links.
-fn steps(base: &Path, target: &str) -> Vec<PathBuf> {
-    let mut folder = base.to_owned();
-    let mut visited = vec![folder.clone()];
-    for component in Path::new(target).components() {
-        if component == Component::ParentDir {
-            folder.pop();
-        } else if component != Component::CurDir {
-            folder.push(component);
-        }
-        visited.push(folder.clone());
-    }
-    visited
-}
-
-fn manifest(folder: &Path, name: &str) -> String {
-    let root = Dir::open_ambient_dir(folder, ambient_authority());
-    root.map(|root| text_of(&root, name)).unwrap_or_default()
-}
-
-/// Returns the text of a file, or an empty string if the file cannot be read. If the file is needed, the packing step reports the read
-/// error later.
-fn text_of(root: &Dir, name: &str) -> String {
-    if !root.is_file(name) {
-        return String::new();
-    }
-    let bytes = read(root, name, MAX_READ_BYTES as u64).unwrap_or_default();
-    String::from_utf8_lossy(&bytes).into_owned()
 }

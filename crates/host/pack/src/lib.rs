@@ -4,7 +4,9 @@ mod aliases;
 pub mod embedded_keys;
 mod go;
 mod ignore;
+mod java;
 mod keys;
+mod project;
 #[cfg(test)]
 mod tests;
 mod walk;
@@ -27,6 +29,7 @@ use tar::{EntryType, Header};
 
 use self::ignore::{IGNORE_FILE, IgnoreRules, matches, pattern};
 pub use self::keys::read_keys;
+use self::project::Project;
 use self::walk::{Entry, EntryKind, MAX_DEPTH, MAX_ENTRIES, MAX_UNPACKED_BYTES, walk};
 
 /// The maximum size of a packed folder, and of a rendered file.
@@ -76,6 +79,8 @@ pub enum PackError {
         base.display()
     )]
     GoModule { base: PathBuf, target: String },
+    #[error("the project has a chaincode in each of the modules `{0}`")]
+    JavaModules(String),
     #[error("the folder has no files, or all of them are ignored")]
     Empty,
     #[error("the folder exceeds the limit of {MAX_ENTRIES} entries or {MAX_DEPTH} levels")]
@@ -100,6 +105,9 @@ impl PackError {
                     .to_owned(),
             );
         }
+        if matches!(self, Self::JavaModules(_)) {
+            return Some("name the folder of one module".to_owned());
+        }
         let helps = !matches!(self, Self::Io(_) | Self::Pattern { .. } | Self::Empty);
         helps.then(|| format!("to leave files out, list them in the folder's {IGNORE_FILE}"))
     }
@@ -122,8 +130,8 @@ pub fn pack(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFolder), P
     pack_as(path, declared, false)
 }
 
-/// Like [`pack`], but packs a Go package with the local modules that it needs.
-pub fn pack_go(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFolder), PackError> {
+/// Like [`pack`], but packs a Go package or a Java module with the local modules that it needs.
+pub fn pack_project(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFolder), PackError> {
     pack_as(path, declared, true)
 }
 
@@ -132,17 +140,17 @@ pub fn pack_go(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFolder)
 fn open_root(
     path: &Path,
     ignore: &[String],
-    is_go: bool,
-) -> Result<(Dir, IgnoreRules, Option<go::Project>), PackError> {
-    let project = if is_go {
-        go::Project::locate(path)?
+    is_project: bool,
+) -> Result<(Dir, IgnoreRules, Option<Project>), PackError> {
+    let project = if is_project {
+        Project::locate(path)?
     } else {
         None
     };
-    let path = project.as_ref().map_or(path, |found| found.root.as_path());
+    let path = project.as_ref().map_or(path, Project::root);
     let root = Dir::open_ambient_dir(path, ambient_authority())?;
     let rules = match &project {
-        Some(project) => project.rules(&root, ignore)?,
+        Some(project) => IgnoreRules::load_parts(&root, ignore, project.parts())?,
         None => IgnoreRules::load(&root, ignore)?,
     };
     Ok((root, rules, project))
@@ -151,19 +159,24 @@ fn open_root(
 fn pack_as(
     path: &Path,
     declared: &PathKey,
-    is_go: bool,
+    is_project: bool,
 ) -> Result<(Folder, PackedFolder), PackError> {
-    let (root, rules, project) = open_root(path, &declared.ignore, is_go)?;
+    let (root, rules, project) = open_root(path, &declared.ignore, is_project)?;
     let entries = walk(&root, &rules)?;
-    let bases = match &project {
-        Some(found) => go::program_folders(
-            &root,
-            &entries,
-            &found.prefix(&found.module),
-            &found.prefix(&found.package),
-        ),
-        None if is_go && root.is_file("go.mod") => go::program_folders(&root, &entries, "", ""),
-        None => BTreeSet::from([String::new()]),
+    let (bases, layout) = match &project {
+        Some(Project::Go(found)) => {
+            let (module, package) = (found.prefix(&found.module), found.prefix(&found.package));
+            let bases = go::program_folders(&root, &entries, &module, &package);
+            (bases, Some((GO_LAYOUT, found.layout())))
+        }
+        Some(Project::Java(found)) => {
+            let (bases, layout) = found.select(&root, &entries)?;
+            (bases, layout.map(|text| (java::LAYOUT, text)))
+        }
+        None if is_project && root.is_file("go.mod") => {
+            (go::program_folders(&root, &entries, "", ""), None)
+        }
+        None => (BTreeSet::from([String::new()]), None),
     };
     let (mut patterns, mut prefixes) = (Vec::new(), Vec::new());
     for base in &bases {
@@ -181,9 +194,8 @@ fn pack_as(
         &aliases::with_aliases(&entries, &prefixes)?,
         &patterns,
     )?;
-    let layout = project.as_ref().map(go::Project::layout);
-    files.extend(layout.clone().map(|text| (GO_LAYOUT.to_owned(), text)));
-    let archive = archive(&root, &entries, layout.as_deref()).map_err(|error| match error {
+    files.extend(layout.clone().map(|(name, text)| (name.to_owned(), text)));
+    let archive = archive(&root, &entries, layout).map_err(|error| match error {
         PackError::Io(error) if error.kind() == io::ErrorKind::FileTooLarge => {
             PackError::ArchiveTooLarge
         }
@@ -232,7 +244,11 @@ fn read_text(
     Ok(files)
 }
 
-fn archive(root: &Dir, entries: &[Entry], go_layout: Option<&str>) -> Result<Vec<u8>, PackError> {
+fn archive(
+    root: &Dir,
+    entries: &[Entry],
+    layout: Option<(&str, String)>,
+) -> Result<Vec<u8>, PackError> {
     let encoder = GzEncoder::new(LimitedBuffer(Vec::new()), Compression::default());
     let mut builder = tar::Builder::new(encoder);
     let mut template = Header::new_gnu();
@@ -261,11 +277,11 @@ fn archive(root: &Dir, entries: &[Entry], go_layout: Option<&str>) -> Result<Vec
             }
         }
     }
-    if let Some(text) = go_layout {
+    if let Some((name, text)) = layout {
         template.set_entry_type(EntryType::Regular);
         template.set_mode(0o644);
         template.set_size(text.len() as u64);
-        builder.append_data(&mut template, GO_LAYOUT, text.as_bytes())?;
+        builder.append_data(&mut template, name, text.as_bytes())?;
     }
     Ok(builder.into_inner()?.finish()?.0)
 }

@@ -71,12 +71,15 @@ const NODE: Toolchain = Toolchain {
 
 const MAVEN: Toolchain = Toolchain {
     image: "maven",
-    default_image: "maven:3.9.11-eclipse-temurin-21",
+    default_image: "maven:3.9.16-eclipse-temurin-21",
     script: ("java.sh", pod_script::include!("source/java.sh")),
     start: ("StartServer.java", include_str!("source/StartServer.java")),
     command: &[
         "java",
         "-XX:+UseSerialGC",
+        // Avoid CVE-2026-114938 in the Base64 decoder. Java 8 lacks the option.
+        "-XX:+IgnoreUnrecognizedVMOptions",
+        "-XX:-UseBASE64Intrinsics",
         "-cp",
         "/build/launcher:/build/lib/chaincode.jar:/build/lib/*",
         "StartServer",
@@ -86,7 +89,7 @@ const MAVEN: Toolchain = Toolchain {
 
 const GRADLE: Toolchain = Toolchain {
     image: "gradle",
-    default_image: "gradle:9.1.0-jdk21",
+    default_image: "gradle:9.7.1-jdk21",
     ..MAVEN
 };
 
@@ -223,7 +226,7 @@ mod tests {
     use std::fs;
     use std::path::Path;
 
-    use super::{BUILD_SCRIPT, GO, GO_PROJECT};
+    use super::{BUILD_SCRIPT, GO, GO_PROJECT, MAVEN};
 
     /// Runs the wrapper script `build.sh` in the directory `root`, and returns whether it succeeded.
     /// `steps` is the content of the language-specific script that the wrapper calls.
@@ -269,6 +272,69 @@ mod tests {
                 let message = fs::read_to_string(root.path().join("message")).unwrap();
                 assert!(message.contains(expected), "{message}");
             }
+        }
+    }
+
+    /// Runs the Java build of `files`, in which the shell code `tool` replaces Maven and Gradle. Returns the JAR's content or the error.
+    fn build_java(files: &[(&str, &str)], tool: &str) -> Result<String, String> {
+        let root = tempfile::tempdir().unwrap();
+        for (name, text) in files {
+            let path = root.path().join("source").join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+        let stubs = format!(
+            "mvn() {{ {tool}; }}; gradle() {{ mvn; }}; javac() {{ :; }}; java() {{ echo 'openjdk version \"21.0.8\"' >&2; }}
+            jar() {{ [ -f \"$2\" ] && echo org/hyperledger/fabric/shim/Chaincode.class; }}"
+        );
+        let read = |name| fs::read_to_string(root.path().join(name)).unwrap();
+        if build(root.path(), &format!("{stubs}\n{}", MAVEN.script.1)) {
+            Ok(read("lib/chaincode.jar"))
+        } else {
+            Err(read("message"))
+        }
+    }
+
+    #[test]
+    fn the_named_java_module_is_built_whatever_its_size() {
+        let tool =
+            "mkdir a/target b/target; seq 999 >a/target/a.jar; echo \"$1 $2 $3\" >b/target/b.jar";
+        let mut files = vec![("pom.xml", ""), ("a/pom.xml", ""), ("b/pom.xml", "")];
+        let error = build_java(&files, tool).unwrap_err();
+        assert!(error.ends_with("one module:\na\nb\n"), "{error}");
+        files.push((".chain-java", "b/\n\nb/\nmaven\n"));
+        assert_eq!(
+            build_java(&files, tool).unwrap(),
+            "--projects b --also-make\n"
+        );
+    }
+
+    #[test]
+    fn a_failed_gradle_build_names_an_image_that_fits() {
+        for (version, error, expected) in [
+            (
+                "7.4.2",
+                "major version 65",
+                "images.gradle to gradle:7-jdk17",
+            ),
+            ("5.6", "ReflectionCache", "images.gradle to gradle:6-jdk11"),
+            (
+                "8.10",
+                "{languageVersion=11, vendor=any}",
+                "images.gradle to gradle:jdk11",
+            ),
+            ("8.10", "cannot find symbol", "cannot find symbol"),
+        ] {
+            let url = format!("distributionUrl=https\\://example.com/gradle-{version}-bin.zip\r\n");
+            let files = [
+                ("build.gradle", ""),
+                ("gradle/wrapper/gradle-wrapper.properties", &url),
+            ];
+            let message = build_java(&files, &format!("echo '{error}'; false")).unwrap_err();
+            assert!(
+                message.lines().next().unwrap().ends_with(expected),
+                "{message}"
+            );
         }
     }
 

@@ -28,7 +28,7 @@ fn workspace(directives: &str) -> TempDir {
 
 /// Returns the text of the Go layout file, and the names in the archive that are not below `app`.
 fn project(root: &TempDir, path: &str) -> [String; 2] {
-    let (value, packed) = pack_go(&root.path().join(path), &PathKey::default()).unwrap();
+    let (value, packed) = pack_project(&root.path().join(path), &PathKey::default()).unwrap();
     assert_eq!(packed.path, root.path().join(path));
     let mut archive = tar::Archive::new(GzDecoder::new(&*packed.archive));
     let entries = archive.entries().unwrap().map(Result::unwrap);
@@ -53,7 +53,7 @@ fn a_module_that_builds_alone_keeps_its_digest() {
             fs::create_dir(app.join("vendor")).unwrap();
             fs::write(app.join("vendor/modules.txt"), "").unwrap();
         }
-        let (value, _) = pack_go(&app, &declared).unwrap();
+        let (value, _) = pack_project(&app, &declared).unwrap();
         assert_eq!(value.digest, pack(&app, &declared).unwrap().0.digest);
         assert_eq!(value.files.keys().collect::<Vec<_>>(), ["cmd/conf/a"]);
     }
@@ -75,7 +75,7 @@ fn a_package_is_packed_with_its_module_and_replacements() {
         ["app/\napp/\noff\n", "lib/go.mod lib/sub/a.go .chain-go"]
     );
     fs::remove_file(root.path().join("lib/go.mod")).unwrap();
-    let error = pack_go(&root.path().join("app"), &PathKey::default()).unwrap_err();
+    let error = pack_project(&root.path().join("app"), &PathKey::default()).unwrap_err();
     assert!(error.to_string().contains("refers to `../lib/`"));
 }
 

@@ -10,11 +10,11 @@ use chain_plugin_sdk::folder::{Folder, KindPaths, PathKey};
 use serde_json::{Map, Value, json};
 
 use crate::options::{is_folder, is_key_folder, properties, read_base64, read_text};
-use chain_pack::{PackedFolder, pack, pack_go};
+use chain_pack::{PackedFolder, pack, pack_project};
 
 /// The schema keyword that marks spec fields as paths of binary files. Its value lists the field names for each subject kind.
 const BINARY: &str = "x-chain-binary";
-/// The schema keyword that marks spec fields as paths of folders that may contain Go packages. Its value lists the field names for each
+/// The schema keyword that marks spec fields as paths of folders that may contain Go or Java code. Its value lists the field names for each
 /// subject kind.
 const GO: &str = "x-chain-go";
 const PATH_NOT_ALLOWED: &str = "a path is allowed only in a chain file or a flag";
@@ -123,8 +123,8 @@ impl SpecFolders {
         Ok(())
     }
 
-    /// Replaces one local path in the spec with its content. `is_listed` selects a special way to read the path: a folder is packed as Go
-    /// source ([`GO`]), and a file is read as binary data ([`BINARY`]).
+    /// Replaces one local path in the spec with its content. `is_listed` selects a special way to read the path: a folder is packed with
+    /// its project ([`GO`]), and a file is read as binary data ([`BINARY`]).
     fn replace(
         &mut self,
         loaded: &LoadedSpec,
@@ -159,7 +159,7 @@ impl SpecFolders {
             .filter(|_| loaded.is_given(pointer));
         let input = input.ok_or_else(|| refuse(PATH_NOT_ALLOWED.to_owned(), None))?;
         if declared.folder {
-            let read = if is_listed { pack_go } else { pack };
+            let read = if is_listed { pack_project } else { pack };
             let (folder, packed) = read(&input.path(), declared)
                 .map_err(|error| refuse(format!("cannot pack `{path}`: {error}"), error.hint()))?;
             *value = json!(folder);

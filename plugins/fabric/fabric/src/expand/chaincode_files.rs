@@ -25,6 +25,9 @@ const GRADLE_MANIFESTS: [&str; 4] = [
     "settings.gradle",
     "settings.gradle.kts",
 ];
+/// The host adds this file to a Java project with several modules. Its four lines are the folder that the user named, the folder in
+/// which the build tool runs, the module to build, and `maven` or `gradle`.
+const JAVA_LAYOUT: &str = ".chain-java";
 const COLLECTIONS_CONFIG: &str = "collections_config.json";
 
 /// Returns the fields of a chaincode entry that hold local file paths, such as `source`.
@@ -79,16 +82,18 @@ pub fn read(
 }
 
 /// Returns the path of the user's source folder within the packed files.
-/// The path is not always empty, because the host may also pack the Go modules that enclose the source folder.
+/// The path is not always empty, because the host may also pack the Go or Java project that encloses the source folder.
 fn named_prefix(folder: &Folder) -> &str {
-    let layout = folder.files.get(GO_LAYOUT);
-    layout
-        .and_then(|text| text.lines().next())
-        .unwrap_or_default()
+    let named = layout_line(folder, GO_LAYOUT, 0).or_else(|| layout_line(folder, JAVA_LAYOUT, 0));
+    named.unwrap_or_default()
 }
 
-/// Adds the `CouchDB` indexes from the source folder, and from the Go main package inside that folder.
-/// If the main package has no indexes, uses the indexes of its Go module.
+fn layout_line<'a>(folder: &'a Folder, layout: &str, index: usize) -> Option<&'a str> {
+    folder.files.get(layout)?.lines().nth(index)
+}
+
+/// Adds the `CouchDB` indexes from the source folder, and from the Go main package or the Java resources inside that folder.
+/// If the source folder has no indexes, uses the indexes of the enclosing project.
 fn read_source_indexes(
     folder: &Folder,
     chaincode: &mut Chaincode,
@@ -99,10 +104,12 @@ fn read_source_indexes(
     let mut bases: BTreeSet<&str> = files
         .filter_map(|file| Some(file.split_once("META-INF/statedb/")?.0))
         .collect();
-    if bases.contains(named) {
+    let language = chaincode.source.as_ref().map(|source| source.language);
+    let is_java = matches!(language, Some(Language::Maven | Language::Gradle));
+    if bases.contains(named) || (is_java && bases.iter().any(|base| base.starts_with(named))) {
         bases.retain(|base| base.starts_with(named));
     }
-    let mut others = bases.iter().filter(|base| **base != named);
+    let mut others = bases.iter().filter(|base| !is_java && **base != named);
     if let (Some(first), Some(second)) = (others.next(), others.next()) {
         let message = format!(
             "chaincode {}: {first}META-INF and {second}META-INF belong to different main packages",
@@ -147,7 +154,12 @@ fn source(entry: &input::Chaincode, folder: &Folder, path: &str) -> Result<Sourc
         return Err(refuse_with(SOURCE, &path, message, hint));
     }
     // Go chaincode may have a package.json for its tools.
-    let language = if folder.files.contains_key(GO_LAYOUT) {
+    let java_tool = layout_line(folder, JAVA_LAYOUT, 3);
+    let language = if java_tool == Some("maven") {
+        Language::Maven
+    } else if java_tool.is_some() {
+        Language::Gradle
+    } else if folder.files.contains_key(GO_LAYOUT) {
         Language::GoProject
     } else if folder.files.contains_key(GO_MANIFEST) {
         Language::Go
@@ -181,9 +193,8 @@ fn read_collections(
     let name = &entry.name;
     let source = entry.source.as_ref();
     let in_source = source.and_then(|folder| {
-        folder
-            .files
-            .get(&format!("{}{COLLECTIONS_CONFIG}", named_prefix(folder)))
+        let beside = |base: &str| folder.files.get(&format!("{base}{COLLECTIONS_CONFIG}"));
+        beside(named_prefix(folder)).or_else(|| beside(layout_line(folder, JAVA_LAYOUT, 2)?))
     });
     let (key, file, text) = match (&entry.collections, &entry.collections_file, in_source) {
         (Some(_), Some(_), _) => {

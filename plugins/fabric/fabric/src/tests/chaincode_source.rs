@@ -173,3 +173,19 @@ fn indexes_beside_the_main_package_are_used() {
     assert_eq!(package.collections.len(), 1);
     assert_eq!(package.source.unwrap().language, Language::GoProject);
 }
+
+#[test]
+fn a_java_module_has_its_own_indexes_and_collections() {
+    let files = json!({
+        ".chain-java": "b/\n\nb/\nmaven\n",
+        "package.json": "{}",
+        "META-INF/statedb/couchdb/indexes/project.json": INDEX,
+        "b/src/main/resources/META-INF/statedb/couchdb/indexes/first.json": INDEX,
+        "b/config/META-INF/statedb/couchdb/indexes/second.json": INDEX,
+        "b/collections_config.json": COLLECTIONS,
+    });
+    let module = chaincode(&json!({"source": folder(&files)}));
+    assert_eq!(index_paths(&module), ["/first.json", "/second.json"]);
+    assert_eq!(module.collections.len(), 1);
+    assert_eq!(module.source.unwrap().language, Language::Maven);
+}
