@@ -54,7 +54,7 @@ fn a_schedule_has_a_restricted_pod_and_a_role_in_each_namespace() {
         pod["containers"][0]["securityContext"]["readOnlyRootFilesystem"],
         true
     );
-    assert_eq!(pod["containers"][0]["env"].as_array().unwrap().len(), 2);
+    assert_eq!(pod["containers"][0]["env"].as_array().unwrap().len(), 3);
 }
 
 #[test]

@@ -172,6 +172,10 @@ fn pod(key: &str, schedule: &Schedule, spec: &ChainSpec, layout: &ChainLayout) -
                 "envFrom",
                 json!({"secretRef": {"name": secret}}),
             );
+            // Unless `env` has a region, the webhook of EKS adds the cluster's region there, which overrides `envFrom`.
+            let key = json!({"name": secret, "key": "AWS_REGION", "optional": true});
+            let region = json!({"name": "AWS_REGION", "valueFrom": {"secretKeyRef": key}});
+            push(&mut container, &[], "env", region);
         }
         if let Some(claim) = &backup.claim {
             volumes.push(json!({"name": "backups", "persistentVolumeClaim": {"claimName": claim}}));
@@ -209,6 +213,23 @@ fn pod(key: &str, schedule: &Schedule, spec: &ChainSpec, layout: &ChainLayout) -
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_region_of_the_secret_is_also_in_env() {
+        let schedule = json!({"cron": "@daily", "backup": {"url": "s3://a", "secret": "s3"}});
+        let schedule = serde_json::from_value(schedule).unwrap();
+        let pod = pod(
+            "a",
+            &schedule,
+            &ChainSpec::default(),
+            &ChainLayout::default(),
+        );
+        let key = json!({"name": "s3", "key": "AWS_REGION", "optional": true});
+        assert_eq!(
+            pod["spec"]["containers"][0]["env"][1],
+            json!({"name": "AWS_REGION", "valueFrom": {"secretKeyRef": key}})
+        );
+    }
 
     #[test]
     fn images_and_patches_affect_only_a_chain_with_schedules() {
