@@ -69,6 +69,14 @@ fn pod(name: &str, namespace: &str, (workload, uid): (&Value, &str), container: 
     pod
 }
 
+/// Returns the exit code of `container`, if it has exited. The pod's phase is not enough, because the sidecar of a service mesh can keep
+/// the pod running.
+fn exit_code(pod: &Value, container: &str) -> Option<i64> {
+    let mut statuses = list(pod, &["status", "containerStatuses"]).iter();
+    let status = statuses.find(|status| text(status, &["name"]) == container)?;
+    get(status, &["state", "terminated", "exitCode"])?.as_i64()
+}
+
 /// Returns why the `container` of a workload cannot use its external keys, or `None` if it can. `uid` is the chain's UID.
 pub async fn check_keys(
     connection: &Connection,
@@ -106,7 +114,8 @@ pub async fn check_keys(
             .await?
             .unwrap_or_default();
         let phase = text(&pod, &["status", "phase"]);
-        if phase == "Succeeded" {
+        let exit_code = exit_code(&pod, container);
+        if phase == "Succeeded" || exit_code == Some(0) {
             break None;
         }
         let events = list_events(connection, namespace, [&pod]).await;
@@ -117,7 +126,7 @@ pub async fn check_keys(
         let is_unmounted = text(&pod, &["status", "podIP"]).is_empty()
             && start.elapsed() >= MOUNT_TIMEOUT
             && events.iter().any(is_mount_failure);
-        if phase == "Failed" || is_unmounted || start.elapsed() >= timeout {
+        if phase == "Failed" || exit_code.is_some() || is_unmounted || start.elapsed() >= timeout {
             break Some(
                 crate::readiness::pod_reason(&pod, &events)
                     .unwrap_or_else(|| "the check did not finish".to_owned()),
@@ -128,4 +137,19 @@ pub async fn check_keys(
     };
     remove_temporary(connection, &id, uid, timeout).await?;
     Ok(problem)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_check_ends_while_a_sidecar_runs() {
+        let pod = json!({"status": {"phase": "Running", "containerStatuses": [
+            {"name": "linkerd-proxy", "state": {"running": {}}},
+            {"name": "client", "state": {"terminated": {"exitCode": 0}}},
+        ]}});
+        assert_eq!(exit_code(&pod, "client"), Some(0));
+        assert_eq!(exit_code(&pod, "linkerd-proxy"), None);
+    }
 }
