@@ -210,7 +210,7 @@ impl Pom {
             };
             match (owner.tag_name().name(), node.tag_name().name()) {
                 ("modules", "module") | ("subprojects", "subproject") => {
-                    pom.modules.extend(resolve(&value(node)))
+                    pom.modules.extend(resolve(&value(node)));
                 }
                 ("project", "artifactId") => pom.artifact = value(node),
                 ("parent", "artifactId") => {

@@ -17,7 +17,7 @@ fn project(root: &TempDir, path: &str) -> [String; 3] {
     [
         value.files.remove(".chain-java").unwrap_or_default(),
         names.collect::<Vec<_>>().join(" "),
-        Vec::from_iter(value.files.into_keys()).join(" "),
+        value.files.into_keys().collect::<Vec<_>>().join(" "),
     ]
 }
 
