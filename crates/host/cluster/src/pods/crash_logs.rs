@@ -15,6 +15,13 @@ const ERROR_WORDS: [&[&str]; 2] = [
     &["error", "exception", "failed"],
 ];
 
+/// The starts of the lines with which programs reject their arguments.
+const USAGE_ERRORS: [&str; 3] = [
+    "Unknown option",
+    "Invalid value for option",
+    "flag provided but not defined",
+];
+
 /// The longest quote, in characters.
 const MAX_QUOTE: usize = 300;
 
@@ -102,6 +109,12 @@ impl CrashLogs {
         logs.any(|log| OUT_OF_SPACE.iter().any(|message| log.contains(message)))
     }
 
+    /// Returns whether a program has rejected its arguments. A program does so before it opens any data.
+    pub fn rejected_arguments(&self) -> bool {
+        let mut lines = self.0.iter().flat_map(|log| log.lines());
+        lines.any(|line| USAGE_ERRORS.iter().any(|start| line.starts_with(start)))
+    }
+
     /// Returns the last line that looks like an error, or else the last line. The indented lines of a stack trace do not count.
     pub fn last_error(&self) -> Option<String> {
         let lines = || {
@@ -119,6 +132,17 @@ impl CrashLogs {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_usage_error_counts_as_rejected_arguments() {
+        let rejected = |log: &str| CrashLogs(vec![log.to_owned()]).rejected_arguments();
+        assert!(rejected(
+            "Unknown options: '--a', '--b'\n\nTo display full help:\n"
+        ));
+        assert!(!rejected(
+            "12:00 | WARN | Unknown option in a request\njava.lang.OutOfMemoryError\n"
+        ));
+    }
 
     #[test]
     fn the_quote_is_the_message_and_not_its_stack_trace() {

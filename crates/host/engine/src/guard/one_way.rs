@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
+use chain_cluster::crash_logs::CrashLogs;
 use chain_cluster::live::LiveObjects;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::{Clusters, readiness};
@@ -122,29 +123,33 @@ fn arguments<'a>(
 /// The main container of a service in a node's pod.
 struct Container<'a> {
     image: &'a str,
+    /// Whether the program has started, and has not rejected its arguments.
     has_started: bool,
+    /// Whether the program has exited, and has not become ready since.
+    is_crashing: bool,
     is_unpulled: bool,
 }
 
 impl<'a> Container<'a> {
-    fn of(pod: &'a Value, service: &ResolvedService) -> Option<Self> {
-        let is_main =
-            |entry: &&Value| text(entry, &["name"]) == service.plugin.descriptor.container;
+    fn of(pod: &'a Value, logs: &CrashLogs, name: &str) -> Option<Self> {
+        let is_main = |entry: &&Value| text(entry, &["name"]) == name;
         let status = list(pod, &["status", "containerStatuses"])
             .iter()
             .find(is_main)
             .unwrap_or_default();
-        let signs = [
-            "/state/running",
-            "/state/terminated",
-            "/lastState/terminated",
-        ];
+        let is_running = status.pointer("/state/running").is_some();
+        let exit = status
+            .pointer("/state/terminated")
+            .or_else(|| status.pointer("/lastState/terminated"));
+        let is_crashing = exit.is_some() && status.get("ready") != Some(&Value::Bool(true));
+        let is_rejected = is_crashing && logs.rejected_arguments();
         Some(Self {
             image: text(
                 list(pod, &["spec", "containers"]).iter().find(is_main)?,
                 &["image"],
             ),
-            has_started: signs.iter().any(|state| status.pointer(state).is_some()),
+            has_started: (is_running || exit.is_some()) && !is_rejected,
+            is_crashing,
             is_unpulled: readiness::is_image_pull_error(text(
                 status,
                 &["state", "waiting", "reason"],
@@ -233,6 +238,7 @@ impl<S: Store> Versions<'_, S> {
         let nodes: Vec<&Subject> = self.subjects.iter().filter(is_known).collect();
         let pods = self.pods(&nodes).await?;
         let (mut effects, mut refused, mut first) = (BTreeSet::new(), Vec::new(), None);
+        let mut is_certain = false;
         for service in services(self.resolved) {
             for node in &nodes {
                 let index = node_of(node, self.subjects);
@@ -241,9 +247,9 @@ impl<S: Store> Versions<'_, S> {
                     continue;
                 };
                 let target = release_of(entry, service).unwrap_or_default();
-                let container = pods
-                    .get(&node.id)
-                    .and_then(|pod| Container::of(pod, service));
+                let container = pods.get(&node.id).and_then(|(pod, logs)| {
+                    Container::of(pod, logs, &service.plugin.descriptor.container)
+                });
                 let earlier = history.iter().filter(|specs| !specs.stops(node));
                 let mut earlier = earlier.filter_map(|specs| {
                     let entry = specs.service(node, index, service)?;
@@ -267,14 +273,13 @@ impl<S: Store> Versions<'_, S> {
                         .all(|argument| argument != rule(service, "argument"))
                 {
                     let is_own = was_own || entry.has_own_image();
-                    first.get_or_insert_with(|| {
-                        let barrier = barrier(service, entry, [&release, &target]);
-                        (
-                            from,
-                            to,
-                            self.hints(service, entry, [from, to], is_own, barrier),
-                        )
-                    });
+                    let barrier = barrier(service, entry, [&release, &target]);
+                    first.get_or_insert((service, entry, [from, to], is_own, barrier));
+                    is_certain |= !container.as_ref().is_some_and(|found| found.is_crashing)
+                        || history.iter().any(|specs| {
+                            let image = specs.service(node, index, service).and_then(image_of);
+                            image == Some(from) && self.has_worked(&specs.revision)
+                        });
                     refused.push(node.name.as_str());
                 }
             }
@@ -284,19 +289,28 @@ impl<S: Store> Versions<'_, S> {
             upgrade: (!effects.is_empty()).then(|| {
                 Step::one_way("this upgrade", Vec::from_iter(effects)).with_remedy(remedy)
             }),
-            downgrade: first.map(|(from, to, hints)| {
+            downgrade: first.map(|(service, entry, [from, to], is_own, barrier)| {
                 let nodes = reasons::list(&refused);
-                diagnostic!("{to} would not start on {nodes}, because {from} has opened the data")
-                    .hint(hints)
+                // A version that only crashed may have left the data unchanged, so a barrier does not rule out the older version.
+                let hints = self.hints(service, entry, [from, to], is_own, barrier.filter(|_| is_certain));
+                let refusal = if is_certain {
+                    diagnostic!("{to} would not start on {nodes}, because {from} has opened the data")
+                } else {
+                    diagnostic!("{to} would not start on {nodes} if {from} opened the data before it crashed; the data may be unchanged")
+                };
+                refusal.hint(hints)
             }),
         })
+    }
+
+    fn has_worked(&self, revision: &Revision) -> bool {
+        revision.number <= self.head.applied && !self.head.has_failed(revision.number)
     }
 
     /// Returns whether a node has ever started with `image`, which `revision` specifies. The status of the node's `container` is the
     /// best evidence. Without that evidence, the answer is true if the revision was applied successfully.
     fn has_run(&self, revision: &Revision, image: &str, container: Option<&Container<'_>>) -> bool {
-        let has_worked =
-            revision.number <= self.head.applied && !self.head.has_failed(revision.number);
+        let has_worked = self.has_worked(revision);
         match container {
             Some(container) if container.image == image => {
                 container.has_started || (has_worked && !container.is_unpulled)
@@ -310,8 +324,8 @@ impl<S: Store> Versions<'_, S> {
         }
     }
 
-    /// Returns the pods of nodes by the nodes' IDs.
-    async fn pods(&self, nodes: &[&Subject]) -> Result<BTreeMap<String, Value>> {
+    /// Returns the pods of nodes and the logs of their crashed containers, by the nodes' IDs.
+    async fn pods(&self, nodes: &[&Subject]) -> Result<BTreeMap<String, (Value, CrashLogs)>> {
         let mut found = BTreeMap::new();
         for (cluster, connection) in self.clusters.into_iter().flat_map(Clusters::all) {
             let here = || nodes.iter().filter(|node| node.cluster == cluster);
@@ -319,9 +333,16 @@ impl<S: Store> Versions<'_, S> {
                 .filter_map(|node| Some((ApiKind::known("", "Pod")?, node.namespace.clone())))
                 .collect();
             let pods = LiveObjects::list(connection, cluster, &self.head.chain, &wanted).await?;
-            found.extend(here().filter_map(|node| {
-                Some((node.id.clone(), pods.pod_of(&workload_id(node)?)?.clone()))
-            }));
+            let readings = here().filter_map(|node| {
+                let pod = pods.pod_of(&workload_id(node)?)?;
+                Some(async move {
+                    (
+                        node.id.clone(),
+                        (pod.clone(), CrashLogs::read(connection, pod).await),
+                    )
+                })
+            });
+            found.extend(futures::future::join_all(readings.collect::<Vec<_>>()).await);
         }
         Ok(found)
     }
