@@ -64,6 +64,10 @@ pub enum Feature {
     WebSocketLimit,
     /// May keep recent blocks in the heap by default, regardless of their size.
     BlockCache,
+    /// Ignores the genesis setting `xemptyblockperiodseconds`.
+    OnlyStableEmptyPeriod,
+    /// A plugin JAR must declare its flags in `defineOptions`. Besu rejects the flags of older JARs.
+    PluginOptions,
 }
 
 /// The impact on a node when a release removes a setting.
@@ -152,8 +156,13 @@ static RELEASES: &[(Version, Change)] = &[
     (v(26, 7, 0), Adds(F::PriceWithoutSampling)),
     (v(26, 7, 1), Adds(F::FreeLayeredPool)),
     (v(26, 8, 0), Removes("Xv5-discovery-enabled", Replaced("discovery-mode"))),
+    (v(26, 8, 1), Adds(F::OnlyStableEmptyPeriod)),
+    (v(26, 8, 1), Removes("min-block-occupancy-ratio", Harmless)),
+    (v(26, 8, 1), Removes("Xmax-tracked-seen-txs-per-peer", Replaced("Xmax-tracked-seen-txs"))),
     (v(26, 9, 0), Adds(F::BlockCache)),
     (v(26, 10, 0), Database(Some("bonsai"), "revert-code-format")),
+    (v(26, 10, 0), Removes("Xsnapsync-synchronizer-pivot-block-distance-before-caching", Harmless)),
+    (v(26, 10, 2), Adds(F::PluginOptions)),
 ];
 
 impl Feature {
@@ -367,6 +376,7 @@ mod tests {
             ("rpc-ws-api", Some("priv"), Some("25.7.0")),
             ("rpc-ws-api", Some("ETH"), None),
             ("rpc-ws-api", None, None),
+            ("min-block-occupancy-ratio", None, Some("26.8.1")),
             ("miner-extra-data", None, None),
         ] {
             assert_eq!(release(flag, value).as_deref(), expected, "{flag}");

@@ -163,7 +163,7 @@ fn admission_arguments(
     if options.permissioned {
         if let Some(limit) = options.settings().get("max-peers") {
             let message = format!("{} would turn off `permissioned`", limit.describe());
-            let hint = "remove that setting, because nodes in the node list are exempt from the peer limit; to accept any peer, use `--client-permissioned=false`";
+            let hint = "remove that setting, because nodes in the node list are exempt from the peer limit; to admit other nodes, add them to `bootnodes`";
             return Err(refuse_with("permissioned", "/permissioned", message, hint));
         }
         arguments.push(("max-peers", "0".to_owned()));

@@ -10,7 +10,7 @@ mod translation;
 use std::net::IpAddr;
 
 use chain_plugin_sdk::descriptor::Format;
-use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology};
+use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology, warning};
 use quorum_formats::besu_releases;
 use quorum_formats::live_objects::LiveObjects;
 use quorum_service::fault::{info, refuse, refuse_with};
@@ -21,7 +21,7 @@ use serde_json::{Map, Value, json};
 use self::permissions::{Enforced, Lists};
 use self::translation::Translation;
 use crate::Besu;
-use crate::settings::{Setting, Settings};
+use crate::settings::{PRICE_BUMP, Setting, Settings};
 
 /// A node's configuration file.
 const CONFIG_FILE: &str = "besu-toml";
@@ -87,7 +87,7 @@ impl Convert for Besu {
 /// passes one.
 fn settings_of(text: Option<&str>, lists: &Lists) -> Result<(Value, Diagnostics), Diagnostics> {
     let settings = config_file::read(text.unwrap_or_default());
-    let settings = Settings(settings.map_err(|reason| refuse(CODE, "", reason))?);
+    let mut settings = Settings(settings.map_err(|reason| refuse(CODE, "", reason))?);
     let enforced = match text {
         Some(_) => Enforced::of(&settings),
         None => Enforced {
@@ -99,8 +99,17 @@ fn settings_of(text: Option<&str>, lists: &Lists) -> Result<(Value, Diagnostics)
         let message = "the permissions file lists no accounts and no nodes";
         return Err(refuse(CODE, "", message));
     }
+    let has_bump = settings.has(PRICE_BUMP);
+    settings.0.retain(|setting| setting.flag != PRICE_BUMP);
     let (mut translation, mut options) = (Translation::of(&settings.0), Map::new());
     let mut notes = enforced.convert(lists, &mut options);
+    notes.extend(has_bump.then(|| {
+        let message = format!(
+            "ignoring {PRICE_BUMP}: Besu rejects it with a zero base fee, which new chains have"
+        );
+        warning(CODE, "", message)
+            .hint("if your genesis file has no `zeroBaseFee`, add the flag to `extraArgs`")
+    }));
     translation.remove_replaced(&options);
     translation.options.extend(options);
     notes.extend(translation.notes());

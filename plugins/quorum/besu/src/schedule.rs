@@ -13,7 +13,7 @@ use quorum_formats::version::Version;
 use quorum_service::facts::ClientChain;
 use quorum_service::facts::{ConsensusFacts, known};
 use quorum_service::fault::{refuse, refuse_with};
-use quorum_service::transitions::{FIRST_TIME, take, with_config};
+use quorum_service::transitions::{FIRST_TIME, block_of, take, with_config};
 use quorum_service::voting::StoredChain;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes};
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,7 @@ use serde_json::{Map, Value, json};
 use crate::existing_genesis::setting;
 use crate::fork::{Fork, GAS_CAP, PATH};
 use crate::options::Options;
+use crate::settings::PRICE_BUMP;
 use crate::{genesis, transitions};
 
 /// The activation time of each fork, in seconds since 1970. If a fork has no entry, it activates together with the next fork that has an
@@ -92,18 +93,54 @@ pub fn config_of(genesis: &str) -> Value {
     setting(&file, "config").cloned().unwrap_or_default()
 }
 
-/// Whether nodes read a copy of the genesis file with scheduled forks or transitions.
+/// Whether the node of this call reads a copy of the genesis file with later rules or a renamed setting.
 pub fn extends_genesis(at: &CallContext<'_>) -> Result<bool, Diagnostics> {
+    let needs_new_name = Feature::OnlyStableEmptyPeriod.is_in(Options::release_of(at)?.as_ref());
+    Ok(has_later_rules(at)? || (needs_new_name && has_old_empty_period(at)?))
+}
+
+fn has_later_rules(at: &CallContext<'_>) -> Result<bool, Diagnostics> {
     Ok(!at.options::<Schedule>()?.times().is_empty()
         || transitions::of(at)?.is_some()
         || StoredChain::read(at.host).handover.is_some())
 }
 
-/// Returns the copy of the genesis file with scheduled forks or transitions, if the nodes need one.
-pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics> {
-    if !extends_genesis(at)? {
-        return Ok(None);
+/// Returns the `config` of the imported genesis file, or null.
+fn imported_config(at: &CallContext<'_>) -> Result<Value, Diagnostics> {
+    Ok(config_of(&Options::of(at)?.genesis.unwrap_or_default()))
+}
+
+fn has_old_empty_period(at: &CallContext<'_>) -> Result<bool, Diagnostics> {
+    let mut config = imported_config(at)?;
+    let original = config.clone();
+    add_empty_period(&mut config);
+    Ok(config != original)
+}
+
+/// Adds `emptyblockperiodseconds` to each object that has only the setting's old name.
+fn add_empty_period(rules: &mut Value) {
+    let name = genesis::empty_period_key(None);
+    let old = setting(rules, &format!("x{name}")).filter(|_| setting(rules, name).is_none());
+    match (old.cloned(), rules) {
+        (Some(period), Value::Object(settings)) => drop(settings.insert(name.to_owned(), period)),
+        (_, Value::Object(settings)) => settings.values_mut().for_each(add_empty_period),
+        (_, Value::Array(items)) => items.iter_mut().for_each(add_empty_period),
+        _ => {}
     }
+}
+
+/// Returns the copy of the genesis file, if a node may need one.
+pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics> {
+    if extends_genesis(at)? {
+        return extended_genesis(at).map(Some);
+    }
+    // A single node can have a newer image than the chain.
+    Ok(has_old_empty_period(at)?
+        .then(|| extended_genesis(at).ok())
+        .flatten())
+}
+
+fn extended_genesis(at: &CallContext<'_>) -> Result<String, Diagnostics> {
     let times = at.options::<Schedule>()?.times();
     let consensus: ConsensusFacts = at.fact(CHAIN, CONSENSUS)?;
     let text = at
@@ -111,6 +148,7 @@ pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics>
         .ok_or_else(|| refuse("genesis", "", "the chain has no genesis file"))?;
     let original = config_of(&text);
     with_config(&text, |config| {
+        config.values_mut().for_each(add_empty_period);
         add_forks(config, &original, &times, &consensus.kind)?;
         transitions::add(config, &original, &consensus.kind, at)?;
         if let Some(handover) = StoredChain::read(at.host).handover {
@@ -128,7 +166,6 @@ pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics>
         }
         Ok(())
     })
-    .map(Some)
 }
 
 /// Adds the activation time of each fork to `config`, a copy of the genesis config `original`. Fails if a fork is already active or out of
@@ -187,9 +224,55 @@ fn add_forks(
     Ok(())
 }
 
-/// Fails if the image of a node cannot run a fork of the chain.
+/// Fails if a node has a price bump, and the chain has or gets a zero base fee. Besu does not start with both.
+fn check_price_bump(at: &CallContext<'_>, times: &Times) -> Result<(), Diagnostics> {
+    let settings = Options::of(at)?.settings();
+    let is_checked = Feature::PoolLimits.is_in(Options::release_of(at)?.as_ref());
+    let Some(bump) = settings.get(PRICE_BUMP).filter(|_| is_checked) else {
+        return Ok(());
+    };
+    let config = kept_config(at);
+    let is_zero =
+        setting(&config, "zeroBaseFee").is_some_and(|value| value == true || value == "true");
+    if !is_zero && (times.is_empty() || Fork::of_config(&config) >= Fork::London) {
+        return Ok(());
+    }
+    let message = format!(
+        "Besu does not start with {} on a chain with a zero base fee",
+        bump.describe()
+    );
+    let hint =
+        "remove the setting; such a chain replaces a pending transaction without a price bump";
+    Err(refuse_with(INVALID_SETTING, "", message, hint))
+}
+
+/// Returns the `config` of the chain's genesis file.
+fn kept_config(at: &CallContext<'_>) -> Value {
+    let genesis = at.host.kept(&at.own_of(CHAIN, genesis::FILE));
+    config_of(&String::from_utf8_lossy(&genesis.unwrap_or_default()))
+}
+
+/// Warns about a transition whose block number newer releases read as a time, because it follows the first time-based fork.
+fn misread_transition(config: &Value) -> Option<Diagnostic> {
+    let fork = transitions::first_fork_time(config.as_object()?)?;
+    let lists = setting(config, "transitions")?.as_object()?.values();
+    let mut blocks = lists.filter_map(Value::as_array).flatten().map(block_of);
+    let block = blocks.find(|block| (fork.max(2)..FIRST_TIME).contains(block))?;
+    let release = Feature::TimedTransitions.first_release();
+    let message = format!(
+        "the genesis file has a transition at block {block}, but with Shanghai, Besu {release} and later read that number as a Unix \
+         time, and apply the transition from block 1"
+    );
+    let hint = format!(
+        "such a node can reject the blocks before {block}; sync new nodes with a version before {release}, and upgrade only after that block"
+    );
+    Some(warning("transitions", "/genesis", message).hint(hint))
+}
+
+/// Fails if a node cannot run a fork of the chain with its image and its settings.
 pub fn check_image(at: &CallContext<'_>) -> Result<(), Diagnostics> {
     let schedule: Schedule = at.options()?;
+    check_price_bump(at, &schedule.times())?;
     let generated: GenesisFork = at.fact(CHAIN, CLIENT)?;
     // Check the requested fork only if it is later than Shanghai. Earlier releases of this plugin accepted Shanghai with any image.
     let requested = schedule.fork.filter(|fork| *fork > Fork::Shanghai);
@@ -212,8 +295,7 @@ pub fn withdrawals_bug(
     if !Feature::WithdrawalsBug.is_in(version) || Feature::WithdrawalsFix.is_in(version) {
         return Ok(None);
     }
-    let genesis = at.host.kept(&at.own_of(CHAIN, genesis::FILE));
-    let config = config_of(&String::from_utf8_lossy(&genesis.unwrap_or_default()));
+    let config = kept_config(at);
     let is_affected =
         Fork::of_config(&config).is_time_based() || !at.options::<Schedule>()?.times().is_empty();
     let message = format!(
@@ -257,11 +339,11 @@ pub fn check_new_node(nodes: &Nodes, at: &CallContext<'_>, own: &Times) -> Resul
     ))
 }
 
-/// Returns warnings if the `fork` option has no effect, or if the parties have scheduled different fork times.
+/// Returns warnings if the `fork` option has no effect, if Besu misreads a transition, or if the parties have scheduled different fork times.
 pub fn warnings(nodes: &Nodes, at: &CallContext<'_>) -> Result<Diagnostics, Diagnostics> {
     let schedule: Schedule = at.options()?;
     let times = schedule.times();
-    let mut warnings = Vec::new();
+    let mut warnings = Vec::from_iter(misread_transition(&imported_config(at)?));
     for (fork, time) in of_other_parties(nodes, at, &times) {
         let message = format!(
             "another party activates {fork} at time {time}; nodes with a different time cannot follow its blocks"

@@ -18,6 +18,9 @@ use serde_json::Value;
 pub const ACCOUNTS_FILE: &str = "permissions-accounts-config-file";
 pub const NODES_FILE: &str = "permissions-nodes-config-file";
 
+/// The flag that Besu rejects on a chain with `zeroBaseFee`.
+pub const PRICE_BUMP: &str = "tx-pool-price-bump";
+
 /// The Besu flags that have two names. Each entry holds both names.
 const ALIASES: [(&str, &str); 7] = [
     ("banned-node-id", "banned-node-ids"),

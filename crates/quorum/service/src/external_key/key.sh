@@ -46,7 +46,7 @@ check_token() {
 	case $log in
 	*'C_Login failed'*'rv=0xa'[012]*) echo "$pin" >"$folder/rejected" && fail "$wrong_pin" ;;
 	*'C_Login failed'*'rv=0xa4'*) fail 'the PIN of the token is locked' ;;
-	*'Unknown option'*'--plugin-hsm'*) fail "the image lacks Besu's HSM plugin" ;;
+	*'Unknown option'*'--plugin-hsm'*) fail "the image lacks Besu's HSM plugin, or the plugin is too old for Besu 26.10.2 and later" ;;
 	*'No PKCS#11 object'*) fail "the token has no key pair with the label $CHAIN_KEY_LABEL" ;;
 	*'PKCS#11 rv='* | *'initialize Pkcs11Ffm'* | *'out of range'*) fail 'cannot open the PKCS#11 token; see the log' ;;
 	*) [ -z "${CHAIN_CHECK_KEYS:-}" ] || fail 'cannot check the PKCS#11 token; see the log' ;;

@@ -72,8 +72,10 @@ impl Enforced {
             let message = format!("accounts-allowlist becomes `allowedAccounts` ({count} listed)");
             notes.push(info(CODE, message));
         } else if self.accounts {
-            let message = format!("{ACCOUNTS_FILE}-enabled is set, but the files list no accounts");
-            notes.push(warning(CODE, "", message).hint(crate::settings::check::ACCOUNTS_HINT));
+            let message = format!(
+                "{ACCOUNTS_FILE}-enabled is set, but the files list no accounts, so the chain needs `allowedAccounts`"
+            );
+            notes.push(info(CODE, message));
         }
         if self.nodes {
             options.insert("permissioned".into(), true.into());

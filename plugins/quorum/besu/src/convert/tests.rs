@@ -151,10 +151,15 @@ fn a_configuration_file_becomes_options_and_arguments() {
     .unwrap();
     assert_eq!(
         chain["spec"]["services"]["client"]["options"],
-        json!({"logging": "debug", "ws": false, "extraArgs": ["--Xplugins-external-enabled=true", "--tx-pool-price-bump=0"]})
+        json!({"logging": "debug", "ws": false, "extraArgs": ["--Xplugins-external-enabled=true"]})
     );
     let text = messages(&notes);
-    for key in ["data-path", "miner-enabled", "rpc-http-port"] {
+    for key in [
+        "data-path",
+        "miner-enabled",
+        "rpc-http-port",
+        "tx-pool-price-bump",
+    ] {
         assert!(text.contains(&format!("ignoring {key}:")), "{text}");
     }
 }
@@ -193,4 +198,92 @@ fn the_proxy_serves_the_harmless_apis_of_a_configuration_file() {
     let apis = |file: &str| convert_file(file).unwrap().0["spec"]["options"]["rpcApis"].take();
     assert_eq!(apis(file), json!(["eth", "net", "web3", "txpool", "trace"]));
     assert_eq!(apis(&file.replace("0.0.0.0", "127.0.0.1")), Value::Null);
+}
+
+const ACCOUNT: &str = "0xfe3b557e8fb62b89f4916b721be55ceb828dbd73";
+const ENABLED: &str = "--permissions-accounts-config-file-enabled=true";
+
+/// Returns a release with more lines in its configuration file.
+fn with_settings(number: u8, lines: &[&str]) -> String {
+    release(number).replace("privacy-enabled=false", &lines.join("\n        "))
+}
+
+fn client_options(texts: &[&str]) -> Value {
+    read(texts).unwrap().0["spec"]["services"]["client"]["options"].take()
+}
+
+#[test]
+fn the_account_list_comes_from_a_file_or_the_objects_and_is_never_lost() {
+    let lines = [
+        &ENABLED[2..],
+        "permissions-accounts-config-file='/data/list.toml'",
+    ];
+    let node = with_settings(1, &lines);
+    let options = client_options(&[GENESIS, &node]);
+    assert_eq!(options.get("allowedAccounts"), None);
+    assert!(options["extraArgs"].to_string().contains(ENABLED));
+
+    let file = format!("accounts-allowlist=['{}']", ACCOUNT.replace('f', "F"));
+    let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "list"}, "data": {"list.toml": file}});
+    let volume = "volumes:\n            - {name: list, configMap: {name: list}}";
+    let (map, with_volume) = (map.to_string(), node.replace("volumes:", volume));
+    for texts in [
+        [file.as_str(), GENESIS, &node],
+        [GENESIS, &map, &with_volume],
+    ] {
+        let options = client_options(&texts);
+        assert_eq!(options["allowedAccounts"], json!([ACCOUNT]));
+        assert!(!options["extraArgs"].to_string().contains("permissions"));
+    }
+    assert_eq!(
+        client_options(&[&file]),
+        json!({"allowedAccounts": [ACCOUNT]})
+    );
+}
+
+#[test]
+fn a_node_list_becomes_permissioned() {
+    let file = "permissions-nodes-config-file-enabled=true\nmax-peers=25";
+    assert_eq!(client_options(&[file]), json!({"permissioned": true}));
+}
+
+#[test]
+fn scratch_volumes_and_the_files_of_disabled_features_are_not_needed() {
+    let key = "rpc-http-authentication-jwt-public-key-file='/jwt/key.pem'";
+    let with_volume = |node: String, path: &str, source: &str| {
+        let mount = format!("volumeMounts:\n                - {{name: more, mountPath: {path}}}");
+        let volume = format!("volumes:\n            - {{name: more, {source}}}");
+        let node = node
+            .replace("volumeMounts:", &mount)
+            .replace("volumes:", &volume);
+        read(&[GENESIS, &node])
+            .map(drop)
+            .map_err(|faults| messages(&faults))
+    };
+    let secret = "secret: {secretName: jwt}";
+    assert_eq!(with_volume(release(1), "/tmp", "emptyDir: {}"), Ok(()));
+    assert_eq!(
+        with_volume(with_settings(1, &[key]), "/jwt", secret),
+        Ok(())
+    );
+    let enabled = with_settings(1, &[key, "rpc-http-authentication-enabled=true"]);
+    let faults = with_volume(enabled, "/jwt", secret).unwrap_err();
+    assert!(
+        faults.contains("mounts /jwt") && faults.contains("RPC authentication"),
+        "{faults}"
+    );
+}
+
+#[test]
+fn a_script_keeps_repeated_flags_and_may_not_compute_settings() {
+    let with = |flags| release(1).replace("--Xdns-enabled=true", flags);
+    let node = with("--p2p-host=$POD_IP --metrics-category=JVM --metrics-category=RPC");
+    let arguments = client_options(&[GENESIS, &node])["extraArgs"].to_string();
+    assert!(
+        arguments.contains("--metrics-category=JVM,RPC"),
+        "{arguments}"
+    );
+    for flags in ["$MORE", "--logging=$LEVEL", "@arguments.txt"] {
+        assert!(read(&[GENESIS, &with(flags)]).is_err(), "{flags}");
+    }
 }

@@ -67,6 +67,8 @@ pub struct Translation {
     pub omitted: BTreeMap<Omission, BTreeSet<String>>,
     /// The names of the settings in `extraArgs` that name a file or a folder.
     pub paths: BTreeSet<String>,
+    /// The enabled features that a chain cannot run.
+    pub unsupported: Vec<&'static str>,
     passed: Vec<String>,
 }
 
@@ -75,6 +77,14 @@ impl Translation {
     pub fn of(settings: &[Setting]) -> Self {
         let (all, reserved) = (Settings(settings.to_vec()), reserved());
         let (mut result, mut arguments) = (Self::default(), Vec::new());
+        let features = [
+            ("rpc-http-authentication", "RPC authentication"),
+            ("rpc-http-tls", "TLS for RPC"),
+        ]
+        .into_iter();
+        result.unsupported = features
+            .filter_map(|(flag, name)| all.enables(flag).then_some(name))
+            .collect();
         let mut seen = BTreeSet::new();
         for setting in settings.iter().filter(|setting| seen.insert(&setting.flag)) {
             let name = setting.name.trim_start_matches('-').to_owned();
@@ -177,6 +187,12 @@ impl Translation {
                 None => note,
             });
         }
+        for feature in &self.unsupported {
+            let message = format!(
+                "the configuration file enables Besu's {feature}, which a chain does not support"
+            );
+            notes.push(warning(CODE, "", message).hint(PROXY_HINT));
+        }
         if !self.paths.is_empty() {
             let message = format!("the pods do not have the files of {}", join(&self.paths));
             notes.push(warning(CODE, "", message).hint(MOUNT_HINT));
@@ -184,7 +200,10 @@ impl Translation {
         if !self.passed.is_empty() {
             notes.push(info(
                 CODE,
-                format!("kept in `extraArgs`: {}", join(&self.passed)),
+                format!(
+                    "kept in `extraArgs`: {}; to remove one, edit the configuration file",
+                    join(&self.passed)
+                ),
             ));
         }
         notes
@@ -193,6 +212,9 @@ impl Translation {
 
 /// The hint that is shown when a setting refers to a file.
 pub const MOUNT_HINT: &str = "mount each file with a patch";
+
+/// The alternative to Besu's own authentication and TLS.
+const PROXY_HINT: &str = "remove its settings from the file; the chain's RPC proxy checks API keys, and an Ingress provides TLS: see docs/guides/evm.md#expose-json-rpc";
 
 pub fn join<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
     let names = names.into_iter().map(String::as_str);

@@ -120,3 +120,15 @@ fn a_party_that_joins_needs_the_times_of_the_bundle() {
         serde_json::from_str(&provision(json!({"osakaTime": TIME})).unwrap().facts).unwrap();
     assert_eq!(own["forkTimes"], facts["forkTimes"]);
 }
+
+#[test]
+fn a_block_number_after_the_first_time_based_fork_is_reported() {
+    let is_misread = |fork: u64, block: u64| {
+        misread_transition(
+            &json!({"shanghaiTime": fork, "transitions": {"qbft": [{"block": block}]}}),
+        )
+        .is_some()
+    };
+    assert!(is_misread(0, 300));
+    assert!(!is_misread(0, FIRST_TIME) && !is_misread(FIRST_TIME, 300) && !is_misread(0, 1));
+}

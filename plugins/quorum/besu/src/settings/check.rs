@@ -2,7 +2,7 @@
 
 use chain_plugin_sdk::container::INVALID_SETTING;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, warning};
-use quorum_formats::besu_releases::{self, CONTRACT_PERMISSIONING, Removal};
+use quorum_formats::besu_releases::{self, CONTRACT_PERMISSIONING, Feature, Removal};
 use quorum_formats::version::Version;
 
 use super::{ACCOUNTS_FILE, LISTS, NODES_FILE, Setting, Settings, heap};
@@ -19,7 +19,7 @@ const INCOMPLETE: [(&str, &str, &str); 2] = [
 ];
 
 /// Tells the user how to provide the account list.
-pub const ACCOUNTS_HINT: &str = "set `allowedAccounts`: add `--client-allowed-accounts ADDRESS,...`, or pass Besu's permissions file \
+const ACCOUNTS_HINT: &str = "set `allowedAccounts`: add `--client-allowed-accounts ADDRESS,...`, or pass Besu's permissions file \
     with another -f; to copy that file from a node, run: kubectl exec POD -- cat /data/permissions_config.toml > permissions_config.toml";
 
 /// Returns a note for each of a node's settings that is invalid or has no effect. `arguments` is the node's whole command line.
@@ -33,6 +33,8 @@ pub fn notes(options: &Options, version: Option<&Version>, arguments: &[String])
         notes.extend(password(setting));
     }
     notes.extend(missing_permissions(&effective));
+    notes.extend(plugin_flags(&effective, version));
+    notes.extend(pool_price(&settings, options));
     notes.extend(pool::conflict(&settings));
     notes.extend(heap::notes(&options.container));
     notes
@@ -48,6 +50,35 @@ fn missing_permissions(effective: &Settings) -> impl Iterator<Item = Diagnostic>
         let message = format!("{file}-enabled is set, but the nodes have no such list");
         warning(INVALID_SETTING, "", message).hint(hint)
     })
+}
+
+/// Warns about the flags of plugin JARs, which Besu rejects if the JAR uses the earlier plugin API.
+fn plugin_flags(effective: &Settings, version: Option<&Version>) -> Option<Diagnostic> {
+    let is_of_besu =
+        |flag: &str| flag.starts_with("plugin-block-txs-") || flag == "plugin-continue-on-error";
+    let mut flags = effective.0.iter().map(|setting| setting.flag.as_str());
+    let flag = flags.find(|flag| flag.starts_with("plugin-") && !is_of_besu(flag))?;
+    let release = Feature::PluginOptions.first_release();
+    let message = format!(
+        "Besu {release} changed the plugin API, and rejects --{flag} if the plugin is older, such as besu-hsm-plugin 26.5.0"
+    );
+    let hint =
+        format!("check that the plugin supports this Besu, or use a version before {release}");
+    Feature::PluginOptions
+        .is_in(version)
+        .then(|| warning("plugin-api", "", message).hint(hint))
+}
+
+/// Returns a note if the pool requires a higher gas price than blocks do.
+fn pool_price(settings: &Settings, options: &Options) -> Option<Diagnostic> {
+    let setting = settings.get("tx-pool-min-gas-price")?;
+    let price: u64 = setting.text().parse().ok()?;
+    let message = format!(
+        "{} is higher than `minGasPrice`, so Besu does not start",
+        setting.describe()
+    );
+    let hint = format!("remove the setting, or add `--client-min-gas-price {price}`");
+    (price > options.min_gas_price).then(|| warning(INVALID_SETTING, "", message).hint(hint))
 }
 
 /// Warns about the password in `--ethstats=NAME:PASSWORD@HOST`.

@@ -104,3 +104,29 @@ fn a_heap_must_fit_the_memory_limit() {
         assert_eq!(codes("26.8.0", &[], &[variable]), notes, "{variable}");
     }
 }
+
+#[test]
+fn settings_that_keep_besu_from_starting_are_reported() {
+    for (version, argument, expected) in [
+        (
+            "26.8.0",
+            "--permissions-nodes-config-file-enabled",
+            "invalid-setting",
+        ),
+        (
+            "26.8.0",
+            "--permissions-accounts-config-file-enabled=true",
+            "invalid-setting",
+        ),
+        ("26.8.0", "--tx-pool-min-gas-price=1", "invalid-setting"),
+        ("26.8.0", "--plugin-hsm-key-alias=a", ""),
+        ("26.10.2", "--plugin-hsm-key-alias=a", "plugin-api"),
+        ("26.10.2", "--plugin-continue-on-error", ""),
+    ] {
+        assert_eq!(
+            codes(version, &[argument], &[]).concat(),
+            expected,
+            "{argument}"
+        );
+    }
+}

@@ -34,6 +34,14 @@ fn vector_hash_of_block_0_under_london_and_prague() {
 }
 
 #[test]
+fn a_takeover_does_not_need_the_first_validators() {
+    let (mut file, _) = configured(&consensus("qbft"), &json!({})).unwrap();
+    file["extraData"] = json!(EXTRA_DATA.replace("ce2d96", "000000"));
+    let options = json!({"genesis": file.to_string(), "dataAtRoot": true});
+    configured(&consensus("qbft"), &options).unwrap();
+}
+
+#[test]
 fn other_periods_than_the_latest_of_the_file_are_refused_with_the_flags() {
     let later = json!([
         {"block": 90, "blockperiodseconds": 1},

@@ -412,7 +412,10 @@ fn unsupported(translation: &Translation) -> impl Iterator<Item = String> {
         ports.map(|names| format!("sets {} to other than Besu's default ports", join(names)));
     let paths = &translation.paths;
     let paths = (!paths.is_empty()).then(|| format!("needs the files of {}", join(paths)));
-    ports.into_iter().chain(paths)
+    let features = translation.unsupported.iter();
+    let features =
+        features.map(|name| format!("uses Besu's {name}, which a chain does not support"));
+    ports.into_iter().chain(features).chain(paths)
 }
 
 /// Translates the settings that the converter does not read itself.
