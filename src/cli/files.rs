@@ -407,6 +407,11 @@ fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
                     .hint(text!("to add them to a chain, run: {join}"))
             );
         }
+        let tree = raw.tree().ok();
+        let kind = tree.as_ref().and_then(|tree| tree.get("kind")?.text());
+        if matches!(kind, Some("List" | "StatefulSet" | "Deployment")) {
+            return without_workload(raw, catalog);
+        }
         let is_object = raw
             .tree()
             .is_ok_and(|tree| tree.get("apiVersion").is_some());
@@ -436,6 +441,28 @@ fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
          `convert` command with --from FORMAT",
         known.join(", ")
     )))
+}
+
+/// Returns the error for exported Kubernetes objects that no plugin recognizes. The hint lists the labels that plugins look for.
+fn without_workload(raw: &RawFile, catalog: &Catalog) -> anyhow::Error {
+    let labels = convert::readers(catalog).flat_map(|(_, format)| {
+        let labels = format
+            .keys
+            .iter()
+            .filter_map(|key| key.strip_prefix("/items/*/metadata/labels/"));
+        labels.map(|label| format!("{} ({})", label.replace("~1", "/"), format.name))
+    });
+    let labels = labels.collect::<Vec<_>>().join(", ");
+    anyhow::anyhow!(
+        diagnostic!(
+            "{} has no StatefulSet or other workload that can be taken over",
+            raw.path.display()
+        )
+        .hint(text!(
+            "check the namespace of the export; supported charts have the label {labels}"
+        ))
+        .hint("for other Besu networks, see docs/guides/migrate-besu.md#move-a-running-network")
+    )
 }
 
 /// Returns the error for an unusable path.

@@ -194,6 +194,7 @@ impl Overlay {
             &TypedFlags {
                 values: &values,
                 folder: loaded.folder(),
+                file_text: loaded.path.is_some().then(|| loaded.text.clone()),
                 stored: loaded.path.is_none().then(|| loaded.file.spec.clone()),
             },
             catalog,

@@ -132,6 +132,36 @@ fn a_besu_configuration_file_adds_to_the_chain_file() {
 }
 
 #[test]
+fn other_arguments_do_not_replace_imported_ones() {
+    let place = Place::new();
+    place.write("config.toml", "rpc-gas-cap=7\n");
+    write_spec(
+        &place,
+        "nodes: [{services: {client: {options: {extraArgs: [--identity=a]}}}}]",
+    );
+    for files in [
+        "chain.yaml -f config.toml",
+        "config.toml --client-extra-args=--identity=a",
+    ] {
+        let output = place.run(&format!("create demo -f {files} --dry-run=client -o yaml"));
+        output.assert_contains("--rpc-gas-cap=7");
+        output.assert_contains("--identity=a");
+    }
+}
+
+#[test]
+fn a_price_bump_is_refused_with_a_zero_base_fee() {
+    let place = Place::new();
+    let create = "create demo --stack evm --nodes 1 --client-extra-args=--tx-pool-price-bump=5";
+    place
+        .refused(&format!("{create} --dry-run=client"), 1)
+        .assert_contains("zero base fee");
+    place.run(&format!("{create} --client-fork berlin --output-dir out"));
+    let upgrade = "apply demo --client-shanghai-time 4000000000 --output-dir out";
+    place.refused(upgrade, 1).assert_contains("zero base fee");
+}
+
+#[test]
 fn a_setting_that_reaches_no_pod_is_refused() {
     let place = Place::new();
     for (service, expected) in [

@@ -272,6 +272,10 @@ fn helm_values_and_bevel_files_are_explained() {
             ["Helm values", "--stack fabric"],
         ),
         (
+            "{apiVersion: v1, kind: List, items: []}".to_owned(),
+            ["has no StatefulSet", "name=besu-statefulset"],
+        ),
+        (
             "image: {repository: nginx}".to_owned(),
             ["unknown file format", "besu-config"],
         ),

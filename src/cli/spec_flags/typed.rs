@@ -1,17 +1,20 @@
 //! Copies the values of plugins' flags into the spec.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::bail;
 use chain_diagnostic::{Diagnostic, diagnostic, text};
 use chain_model::spec::ChainSpec;
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_render::arguments;
+use chain_render::convert::partial;
 use chain_render::options::properties;
 use chain_render::resolve::STACK_ROLE;
 use chain_runtime::flags::kebab;
 use chain_runtime::keywords::is_secret;
 use chain_runtime::{Catalog, is_file_name};
+use serde_json::Value;
 
 use super::chosen::{plugin_of, single_service};
 use super::environment::{from_environment, variable};
@@ -27,6 +30,8 @@ pub(super) struct TypedFlags<'a> {
     pub(super) values: &'a BTreeMap<String, Vec<String>>,
     /// The folder of the chain file.
     pub(super) folder: PathBuf,
+    /// The text of the chain file, which is empty for a converted file. `None` if the spec comes from no file.
+    pub(super) file_text: Option<String>,
     /// The stored spec before the flags were applied. `None` if the spec comes from a file.
     pub(super) stored: Option<ChainSpec>,
 }
@@ -124,7 +129,7 @@ impl TypedFlags<'_> {
                         role,
                         option,
                         (name, value),
-                        &self.folder,
+                        self,
                         &mut warnings,
                     )? {
                         note(&format!("{pointer}/options/{option}"), name);
@@ -177,7 +182,7 @@ fn set_option(
     role: &str,
     option: &str,
     (name, value): (&str, &str),
-    folder: &Path,
+    typed: &TypedFlags<'_>,
     warnings: &mut Vec<String>,
 ) -> anyhow::Result<bool> {
     let base = option.strip_suffix("File").unwrap_or(option);
@@ -208,11 +213,31 @@ fn set_option(
     if is_secret(&schema) && option == base {
         warnings.push(exposure_warning(name, role, option));
     }
-    let value = if option == base {
-        option_value(&schema, value, folder)
+    let mut value = if option == base {
+        option_value(&schema, value, &typed.folder)
     } else {
-        working_directory::locate(value, folder)
+        working_directory::locate(value, &typed.folder)
     };
+    if let (Some(text), Some(Value::Array(before)), Value::Array(items)) =
+        (&typed.file_text, service.options.get(option), &mut value)
+    {
+        // An item that the chain file does not mention was converted from another tool's file.
+        let mut imported = before.clone();
+        imported.retain(|item| {
+            partial::name(item).is_some_and(|name| !text.contains(name)) && !items.contains(item)
+        });
+        if schema.get(arguments::KEYWORD).is_some() {
+            partial::add_items(items, imported, &mut Vec::new());
+        } else {
+            let names: Vec<&str> = imported.iter().filter_map(partial::name).collect();
+            warnings.extend((!names.is_empty()).then(|| {
+                format!(
+                    "--{name} replaces the imported entries {}",
+                    names.join(", ")
+                )
+            }));
+        }
+    }
     service.options.insert(option.to_owned(), value);
     Ok(true)
 }
