@@ -42,6 +42,28 @@ fn a_besu_file_selects_ibft2_and_its_block_period() {
 }
 
 #[test]
+fn the_spec_and_the_nodes_get_the_current_periods_of_a_besu_file() {
+    let place = Place::new();
+    let config = json!({
+        "chainId": 7, "qbft": {"blockperiodseconds": 3, "xemptyblockperiodseconds": 60},
+        "transitions": {"qbft": [{"block": 9, "blockperiodseconds": 2}]},
+    });
+    let extra_data = format!("0xf83aa0{}d594{VALIDATOR}c080c0", "00".repeat(32));
+    let genesis = json!({"config": config, "extraData": extra_data, "gasLimit": "0xffffff", "difficulty": "0x1", "alloc": {}});
+    place.write("genesis.json", &genesis.to_string());
+    place.write("chain.yaml", "spec: {stack: evm, nodes: 1, services: {client: {options: {genesis: genesis.json, generateExtraData: true}}}}");
+    for verb in ["create", "apply"] {
+        place.run(&format!("{verb} demo -f chain.yaml --output-dir out"));
+    }
+    let stored = files(&place.path().join("out")).into_values();
+    let text =
+        String::from_utf8_lossy(&stored.flatten().collect::<Vec<_>>()).replace([' ', '\\'], "");
+    text.assert_contains(r#""blockPeriod":2"#);
+    text.assert_contains(r#""emptyblockperiodseconds":60"#);
+    assert!(!text.contains(r#""blockPeriod":5"#));
+}
+
+#[test]
 fn a_goquorum_file_sets_the_period_of_empty_blocks() {
     let extra_data = format!("0xf83aa0{}d594{VALIDATOR}c080c0", "00".repeat(32));
     let stored = created(

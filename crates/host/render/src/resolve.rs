@@ -11,7 +11,7 @@ pub mod outside;
 mod paths;
 mod resolver;
 mod roles;
-mod selected;
+pub(crate) mod selected;
 pub(crate) mod service;
 pub(crate) mod values;
 

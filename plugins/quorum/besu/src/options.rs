@@ -144,13 +144,26 @@ pub struct Options {
     pub container: Container,
 }
 
-/// Returns the rules that select the consensus plugin from the content of a genesis file. If the file has both `ibft2` and `qbft`, the
+/// Returns the rules that select the consensus plugin and its options from the content of a genesis file. If the file has both `ibft2` and `qbft`, the
 /// network has migrated to QBFT.
 fn consensus_rules() -> Value {
-    json!({"consensus": [
-        {"plugin": "qbft", "when": {"/config/qbft": null}},
-        {"plugin": "ibft2", "when": {"/config/ibft2": null}},
-    ]})
+    let rule = |kind: &str| {
+        // The last transition has the current value. The second pointer finds it in a file of GoQuorum.
+        let places = |key: &str| {
+            [
+                format!("/config/transitions/{kind}/*/{key}"),
+                format!("/config/transitions/*/{key}"),
+                format!("/config/{kind}/{key}"),
+            ]
+        };
+        json!({"plugin": kind, "when": {format!("/config/{kind}"): null}, "sets": {
+            "blockPeriod": places("blockperiodseconds"),
+            "emptyBlockPeriod": ([places("emptyblockperiodseconds"), places("xemptyblockperiodseconds")].concat()),
+            "requestTimeout": places("requesttimeoutseconds"),
+            "epochLength": places("epochlength"),
+        }})
+    };
+    json!({"consensus": [rule("qbft"), rule("ibft2")]})
 }
 
 /// The vulnerabilities that matter most in a private network. See <https://github.com/besu-eth/besu/security/advisories>.

@@ -75,6 +75,7 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
         // Skip a newly added service, because it has no earlier options to compare with.
         let Some(recorded) = recorded else { continue };
         let old = recorded.get("options");
+        let of_file = crate::resolve::selected::options(&resolved.services, service);
         for (name, property) in crate::options::properties(&service.plugin.descriptor.options) {
             if !crate::options::is_fixed(property) || chain_runtime::keywords::is_secret(property) {
                 continue;
@@ -85,6 +86,10 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
                     .find_map(|name| old?.get(name)),
                 service.options.public.get(name),
             );
+            // Earlier releases stored the default of an option that a file decides.
+            if is.is_some() && is == of_file.get(name) {
+                continue;
+            }
             // Skip an option that is new because the plugin was upgraded or replaced. Still check the option if the user sets it
             // explicitly.
             if was.is_none()

@@ -100,6 +100,7 @@ impl<S: Store> Run<'_, S> {
         update(&mut |spec| crate::settings::keep_defaults(spec, last?));
         update(&mut |spec| crate::platform::with_recorded(spec, last));
         update(&mut |spec| defaults::keep_previous(spec, last?));
+        update(&mut crate::resolve::selected::with_options);
         update(&mut |spec| {
             let (fixed, warnings) = entries::keep_fixed_keys(spec, head, last?, public)?;
             notes.extend(warnings);
