@@ -79,8 +79,8 @@ pub fn read(texts: &[&str], given: Option<&Lists>) -> Result<(Value, Diagnostics
 
 /// Returns the chain-wide options for the nodes' permissions files, and notes. Adds the nodes of a node list to the peers.
 fn permissions(nodes: &mut [OldNode], given: Option<&Lists>) -> (Map<String, Value>, Diagnostics) {
-    let (mut options, mut notes) = (Map::new(), Diagnostics::new());
-    let mut warn = |message: &str, hint: &str| notes.push(warning(CODE, "", message).hint(hint));
+    let (mut options, mut messages) = (Map::new(), Diagnostics::new());
+    let mut warn = |message: &str, hint: &str| messages.push(warning(CODE, "", message).hint(hint));
     let enforced = Enforced {
         accounts: nodes.iter().any(|node| node.enforced.accounts),
         nodes: nodes.iter().any(|node| node.enforced.nodes),
@@ -127,14 +127,14 @@ fn permissions(nodes: &mut [OldNode], given: Option<&Lists>) -> (Map<String, Val
         );
     }
     let lists = given.unwrap_or(&exported);
-    notes.extend(enforced.convert(lists, &mut options));
+    messages.extend(enforced.convert(lists, &mut options));
     for node in nodes {
         if enforced.nodes {
             node.peers.extend(lists.nodes.clone());
         }
         node.translation.remove_replaced(&options);
     }
-    (options, notes)
+    (options, messages)
 }
 
 /// Returns the enode URLs of external peers. These are the peers that the old nodes connect to, excluding the old nodes themselves.

@@ -6,7 +6,7 @@ use chain_plugin_sdk::{Diagnostics, warning};
 use serde_json::{Map, Value, json};
 
 use super::{CODE, config_file, info};
-use crate::settings::{ACCOUNTS_FILE, NODES_FILE, Settings};
+use crate::settings::{ACCOUNTS_FILE, NODES_FILE, Setting, Settings};
 
 /// The name of the file in the data directory that Besu reads by default.
 pub const DEFAULT_FILE: &str = "permissions_config.toml";
@@ -29,8 +29,8 @@ impl Lists {
             list.or_else(|| file.get(&format!("{kind}-whitelist")))
         });
         accounts.or(nodes)?;
-        let accounts = accounts.into_iter().flat_map(|list| list.items());
-        let nodes = nodes.into_iter().flat_map(|list| list.items());
+        let accounts = accounts.into_iter().flat_map(Setting::items);
+        let nodes = nodes.into_iter().flat_map(Setting::items);
         Some(Self {
             accounts: accounts
                 .map(|account| format!("0x{}", account.to_lowercase().trim_start_matches("0x")))
