@@ -135,7 +135,9 @@ fn chain_line(chain: &ChainStatus) -> String {
         }
         line.push_str(", ");
     }
-    if let Some(phase) = &chain.phase {
+    if chain.nodes.iter().any(NodeStatus::is_unmoved) {
+        line.push_str("being taken over, ");
+    } else if let Some(phase) = &chain.phase {
         line.push_str(phase);
         line.push_str(", ");
     }
@@ -273,6 +275,7 @@ mod tests {
             is_stopped: false,
             replicas: Some(1),
             running_replicas: None,
+            predecessor: None,
             is_addon: false,
             ready_containers: 1,
             containers: vec![container("a", true), container("b", why.is_none())],

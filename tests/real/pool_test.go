@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -157,10 +156,16 @@ func testWithPaidGas(r *run) {
 		r.must(command, "-f", r.file(r.settings), "--wait", timeoutFlag())
 	}
 	apply("create", 1_000_000, "0x"+strings.Repeat("11", 20))
-	refusal := r.try("test", chainName)
-	r.expectFailure(refusal, "the test account is not allowed", "cannot test the chain")
-	apply("apply", 1_000_000, regexp.MustCompile(`0x[0-9a-fA-F]{40}`).FindString(refusal.output))
 	testTwiceAtOnce(r)
+	starts := func() string {
+		return r.exec(interrupted, "kubectl", "get", "pods", "-o", "jsonpath={.items[*].status.containerStatuses[*].containerID}").output
+	}
+	before := starts()
+	apply("apply", 1_000_000, "0x"+strings.Repeat("22", 20))
+	if before == "" || starts() != before {
+		r.errorf("a change of the allowlist restarted a node")
+	}
+	r.must("doctor", chainName)
 	apply("apply", 0)
 	r.startTraffic()
 }

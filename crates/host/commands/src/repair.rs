@@ -23,6 +23,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 pub use self::keys::Unrecoverable;
+use crate::take_over::leftovers;
 use self::node_steps::Configuration;
 use self::node_steps::NodeSteps;
 use crate::backup::{BackupError, volumes};
@@ -295,6 +296,12 @@ impl NodeRepair<'_> {
         if !request.dry_run {
             self.configuration = Box::pin(self.steps().configuration()).await?;
         }
+        if let Some(claim) = leftovers::lost_claim(&self.chain, self.node).await?.cloned() {
+            Box::pin(self.replace_earlier_claim(&claim)).await?;
+            if request.dry_run {
+                return Ok(());
+            }
+        }
         let missing = lost_volumes::of_node(&self.chain, id).await?;
         if !missing.is_empty() {
             // Show the losses to the user before the node starts on an empty volume.
@@ -443,6 +450,25 @@ impl NodeRepair<'_> {
     fn command_line(&self) -> String {
         let chain = &self.chain.resolved;
         repair_command(&self.node.name, &chain.chain, &chain.namespace)
+    }
+
+    /// Replaces the lost PVC that the node has kept from its earlier deployment.
+    async fn replace_earlier_claim(&mut self, claim: &str) -> Result<()> {
+        let declared = self.chain.services.iter().flat_map(|service| &service.plugin.descriptor.volumes);
+        let volumes: BTreeSet<String> = declared.take(1).map(|volume| volume.name.clone()).collect();
+        self.review(&volumes).await?;
+        self.confirm_losses().await?;
+        if self.request.dry_run {
+            return Ok(());
+        }
+        if lost_volumes::needs_repair(&self.chain.services, &self.node.kind) {
+            edit_head(&self.chain.store, |head| head.mark_lost_volumes(&self.node.id, volumes.clone())).await?;
+        }
+        leftovers::replace_claim(&self.chain, self.node, claim, self.request.timeout).await?;
+        self.chain = self.chain.reload(self.engine).await?;
+        // The plugins can also examine a node that does not start.
+        let _ = self.wait_until_ready(FIRST_START).await;
+        Ok(())
     }
 
     /// Creates empty PVCs in place of the missing PVCs, and records that their data was lost. Normally does this for all selected nodes at

@@ -226,7 +226,7 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
             revision.inventory.clear();
         }
         // Remove the references to PVCs that the user provided (`nodeClaims`), so that the nodes get new PVCs.
-        file.spec.node_claims.clear();
+        crate::take_over::leftovers::use_own_claims(&mut file.spec, &saved_head);
         let public = records.public.get(&revision.public);
         let is_fixed =
             public.is_some_and(|public| crate::backup::places::has_host(public, &revision.spec));

@@ -6,6 +6,7 @@
 //!
 //! The old workloads are scaled to zero but not deleted, so the same steps can also move a node back.
 
+pub(crate) mod leftovers;
 mod member;
 mod network;
 mod ownership;
@@ -114,7 +115,7 @@ pub enum Obstacles {
     Owner(String, String),
 }
 
-/// If Helm manages the original workloads, returns the `kubectl` commands that delete these workloads and their Helm release Secrets.
+/// If Helm manages the original workloads, returns the `kubectl` commands that delete these workloads, their Roles and Helm's Secrets.
 /// The user should run these commands instead of `helm uninstall`, which would also delete Services and volumes.
 pub async fn helm_retirement(chain: &ChainContext) -> Result<Vec<Suggestion>> {
     let mut found: BTreeMap<_, (Vec<String>, Vec<String>)> = BTreeMap::new();
@@ -125,8 +126,11 @@ pub async fn helm_retirement(chain: &ChainContext) -> Result<Vec<Suggestion>> {
         let connection = chain.clusters.of(&cluster)?;
         if let Some(release) = member.predecessor.helm_release(connection).await? {
             let (releases, workloads) = found.entry((cluster, namespace)).or_default();
-            releases.push(release);
             workloads.push(member.predecessor.to_string());
+            for role in member.predecessor.helm_roles(connection, &release).await? {
+                workloads.extend((!workloads.contains(&role)).then_some(role));
+            }
+            releases.push(release);
         }
     }
     let commands = found
@@ -176,6 +180,10 @@ async fn move_nodes(
     let chosen = chosen(&request.nodes, &stored, &members)?;
     if !request.back {
         Box::pin(prepare(&chosen, &stored, request.dry_run, progress)).await?;
+        if !request.dry_run {
+            let found = Box::pin(leftovers::Leftovers::read(&stored)).await?;
+            chain_engine::transaction::edit_head(&stored.store, |head| leftovers::Leftovers::record(&found, head)).await?;
+        }
     }
     for member in chosen {
         let node = &member.subject.name;

@@ -23,6 +23,7 @@ mod initial_state;
 mod lost_ledgers;
 mod lost_record;
 mod lost_volumes;
+mod moved_claims;
 mod multi_cluster;
 mod namespaces;
 mod options_hook;

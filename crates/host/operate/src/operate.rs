@@ -77,10 +77,12 @@ pub const TEST: &str = "test";
 pub const ROTATE: &str = chain_plugin_sdk::rotate::HOOK;
 /// The plugin hook that is called when a node is added to a running chain. The host calls it without waiting for any pod to be ready.
 pub const AFTER_START: &str = "after-start";
+/// The hook that waits until changed options are in effect.
+pub const AFTER_CHANGE: &str = "after-change";
 /// The hook that prepares a copy of the chain.
 pub const CLONE: &str = chain_plugin_sdk::clone::HOOK;
 /// The names of the plugin hooks, except [`AFTER_START`]. A hook is an operation that the host calls automatically.
-pub const HOOKS: [&str; 20] = [
+pub const HOOKS: [&str; 21] = [AFTER_CHANGE,
     "before-add",
     "after-ready",
     BACKUP,

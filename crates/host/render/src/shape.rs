@@ -279,9 +279,12 @@ pub fn shared_claim(
         apply_addon_settings(&mut settings, spec, addon);
         return settings.storage.claim;
     }
-    if crate::node_claims::of(spec, subject).is_some() {
-        return None;
-    }
+    if crate::node_claims::of(spec, subject).is_some() { return None; }
+    storage_of(spec, subject, subjects).claim
+}
+
+/// Returns a node's storage settings, from the chain, its kind and its own entry.
+pub fn storage_of(spec: &spec::ChainSpec, subject: &Subject, subjects: &[Subject]) -> crate::manifest::input::Storage {
     let entries = spec.node_entries();
     let entry = node_of(subject, subjects).and_then(|index| entries.get(index));
     let layers = [
@@ -289,7 +292,7 @@ pub fn shared_claim(
         spec.storage.by_kind.get(&subject.kind),
         entry.map(|entry| &entry.storage),
     ];
-    storage(&layers.into_iter().flatten().collect::<Vec<_>>()).claim
+    storage(&layers.into_iter().flatten().collect::<Vec<_>>())
 }
 
 /// Sets the storage, placement and Service settings of an add-on. The add-on inherits the chain's placement, storage settings and allowed

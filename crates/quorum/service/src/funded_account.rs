@@ -23,11 +23,17 @@ pub const ADDRESS: &str = "funded-address";
 
 /// The name under which the test account's address is stored. That account pays for `kubectl chain test`. It exists if the chain was
 /// created with a minimum gas price. Its private key is derived from [`KEY`].
-const TEST_ADDRESS: &str = "test-address";
+pub const TEST_ADDRESS: &str = "test-address";
 
 /// The name under which the addresses of the additional funded accounts are stored, separated by commas. Chains that earlier releases
 /// created do not have this value.
 const SIGNER_ADDRESSES: &str = "signer-addresses";
+
+/// The name of the secret item with the key that sends test transactions on a chain with an account allowlist. It has no funds.
+pub const ALLOWED_KEY: &str = "test-key";
+
+/// The name of the public item with the address of [`ALLOWED_KEY`].
+pub const ALLOWED_ADDRESS: &str = "test-key-address";
 
 /// The number of funded accounts that applications get. Foundry's development node, Anvil, provides the same number.
 const ACCOUNTS: u8 = 10;
@@ -72,6 +78,21 @@ pub fn kept() -> [KeptSpec; 5] {
         of_chain(node_item(SIGNER_ADDRESSES, false)),
         node_item(KEYS_VERSION, false),
     ]
+}
+
+/// Declares the items of [`provision_for_allowlist`].
+pub fn kept_for_allowlist() -> [KeptSpec; 2] {
+    let [key, address, ..] = kept();
+    [(key, ALLOWED_KEY), (address, ALLOWED_ADDRESS)].map(|(like, name)| KeptSpec { name: name.to_owned(), ..like })
+}
+
+/// Generates the account that an allowlist admits for test transactions, unless it exists.
+pub fn provision_for_allowlist(at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
+    if at.kept(ALLOWED_ADDRESS).is_some() {
+        return Ok(Vec::new());
+    }
+    let key = NodeKey::generate(&mut |length| at.host.entropy(length)).map_err(fault_at("entropy", ""))?;
+    Ok(vec![item(ALLOWED_KEY, &key.key_file(), true), item(ALLOWED_ADDRESS, &key.address().to_string(), false)])
 }
 
 /// Returns whether the user has explicitly set the option `fundedAccount` to true.

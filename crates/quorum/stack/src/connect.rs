@@ -45,7 +45,7 @@ pub fn key_requests() -> Vec<SecretRequest> {
         item: item.to_owned(),
         phases: vec![Phase::Operate],
     };
-    SECRETS.map(request).into()
+    SECRETS.into_iter().chain([funded_account::ALLOWED_KEY]).map(request).collect()
 }
 
 /// Returns the connection settings for applications: URLs, chain ID and accounts. Fails if the user names an unknown account.

@@ -4,6 +4,7 @@
 //! accounts, so senders must sign their own transactions. Besu 25.6 removed private transactions, so the plugin rejects a privacy
 //! manager.
 
+mod allowlist;
 mod arguments;
 mod clone;
 mod config_values;
@@ -114,7 +115,7 @@ impl Plugin for Besu {
             needs,
             kept: [kept(keys::NODE_KEY, true), kept(keys::NODE_ID, false)]
                 .into_iter()
-                .chain(funded_account::kept())
+                .chain(funded_account::kept()).chain(funded_account::kept_for_allowlist())
                 .collect(),
             container: CONTAINER.to_owned(),
             images: vec![
@@ -143,7 +144,11 @@ impl Plugin for Besu {
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         self.check_privacy()?;
         if at.call.subject == CHAIN {
-            return funded_account::provision(&self.nodes, at);
+            let mut provisioned = funded_account::provision(&self.nodes, at)?;
+            if !options::Options::of(at)?.allowed_accounts.is_empty() {
+                provisioned.keep.extend(funded_account::provision_for_allowlist(at)?);
+            }
+            return Ok(provisioned);
         }
         if let Some(key) = api_keys::provision(&self.nodes, at) {
             return Ok(key);

@@ -1,6 +1,6 @@
 //! The container of a node, and the files that it reads.
 
-use std::collections::BTreeSet;
+
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{
@@ -17,11 +17,12 @@ pub use quorum_service::nodes::min_peers;
 use quorum_service::nodes::{is_rpc_node, plain_enode};
 use quorum_service::rpc_policy::Policy;
 use quorum_service::transitions::FILE as WITH_TRANSITIONS;
-use quorum_service::voting::StoredChain;
+
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, Nodes, P2P, container};
 use quorum_service::{rpc_proxy, static_peers};
 use serde_json::{Value, json};
 
+use crate::allowlist;
 use crate::discovery::Discovery;
 use crate::options::{CHAIN_ID_CLAIM, CONTAINER, Options};
 use crate::settings::{check, heap};
@@ -43,7 +44,7 @@ const HEAP: &str = "heap.sh";
 const PROXIES: &str = "proxies";
 /// The script that imports GoQuorum's blocks before the client starts.
 const IMPORT: &str = "import.sh";
-/// The file that lists the accounts allowed to send transactions. It is in the data directory, because Besu rewrites it at each start
+/// The file that lists the accounts allowed to send transactions. A node copies it to the data directory, because Besu rewrites it at each start
 /// and exits if it cannot.
 pub const PERMISSIONS: &str = "permissions.toml";
 
@@ -96,22 +97,14 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     let external = Discovery::of_chain(nodes, &options).bootnodes;
     enodes.extend(external.static_peers(&enodes, None));
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
-    let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes, at)?
+    let accounts = allowlist::accounts(&options, at.host);
+let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes, at)?
         .file(LIST, list.render())
-        .file(START, pod_script::include!("start.sh"))
+        .file(START, [if accounts.is_empty() { "" } else { allowlist::SCRIPT }, pod_script::include!("start.sh")].concat())
         .file(HEAP, pod_script::include!("heap.sh"))
         .file(PROXIES, rpc_proxy::guards(nodes))
         .file(static_peers::NAME, peers_script(nodes, &options));
-    if !options.allowed_accounts.is_empty() {
-        // Besu exits at startup if an account is listed twice, even in different case.
-        let of_copy = StoredChain::read(at.host)
-            .handover
-            .unwrap_or_default()
-            .accounts;
-        let given = options.allowed_accounts.iter().chain(&of_copy);
-        let accounts: BTreeSet<String> =
-            given.map(|account| account.to_ascii_lowercase()).collect();
-        let text = format!("accounts-allowlist={}\n", json!(accounts));
+    if !accounts.is_empty() { let text = format!("accounts-allowlist={}\n", json!(accounts));
         builder = builder.file(PERMISSIONS, text);
     }
     if let Some(text) = schedule::genesis_file(at)? {
@@ -297,9 +290,9 @@ fn bind_files(
         builder = builder.bind(CONTAINER, &path, at.own_of(CHAIN, file), mounted, roll);
     }
     if !options.allowed_accounts.is_empty() {
-        let path = format!("{DATA}/{PERMISSIONS}");
+        let path = format!("{FILES}/nodes/{PERMISSIONS}");
         let file = at.own_of(CHAIN, PERMISSIONS);
-        builder = builder.bind(CONTAINER, &path, file, Delivery::SeedStart, roll);
+        builder = builder.bind(CONTAINER, &path, file, Delivery::Live, Change::Wait);
     }
     for name in [LIST, PROXIES] {
         let (path, file) = (format!("{FILES}/nodes/{name}"), at.own_of(CHAIN, name));

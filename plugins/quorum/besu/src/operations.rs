@@ -12,6 +12,7 @@ use quorum_service::{
 };
 use quorum_service::{admission, genesis_file, metrics};
 
+use crate::allowlist;
 use crate::node::DATA_FOLDER;
 use crate::options::{CONTAINER, Options};
 use crate::{encoding, peer_list, upgrade};
@@ -55,7 +56,8 @@ impl Operate for RunningOperation {
             upgrade::CHECK => upgrade::check(topology, request, host)?,
             encoding::NAME => encoding::start(topology, &request, host)?,
             crate::clone::NAME => crate::clone::start(topology, &request, host)?,
-            peer_list::NAME => peer_list::start(topology, &request, host)?,
+            allowlist::WAIT | allowlist::CHECK => allowlist::start(topology, &request, host)?,
+peer_list::NAME => peer_list::start(topology, &request, host)?,
             resync::NAME => {
                 let options: Options = serde_json::from_str(&request.options).unwrap_or_default();
                 let paths = CHAIN_DATA.map(|name| {
@@ -98,6 +100,7 @@ pub fn operations() -> Vec<Operation> {
         crate::clone::operation(),
     ]);
     all.push(metrics::operation());
+all.extend(allowlist::operations());
     all.push(Operation {
         exec: vec![CONTAINER.to_owned()],
         ..resync::operation()

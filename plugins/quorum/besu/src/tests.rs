@@ -351,7 +351,7 @@ fn options_become_arguments() {
 }
 
 #[test]
-fn the_list_of_accounts_lies_where_besu_writes_it_back() {
+fn the_list_of_accounts_reaches_running_nodes() {
     let twice = [
         "0xCE2D96DFD1061F2E4ECEE4C6A73E3D73027CB943",
         "0xce2d96dfd1061f2e4ecee4c6a73e3d73027cb943",
@@ -370,7 +370,8 @@ fn the_list_of_accounts_lies_where_besu_writes_it_back() {
     let (node, _) = pod(4, 0, 4, "node/node0", &options);
     let is_list = |binding: &&Binding| matches!(&binding.source, Source::File(file) if file.name == "permissions.toml");
     let binding = node.bindings.iter().find(is_list).unwrap();
-    assert_eq!(binding.delivery, Delivery::SeedStart);
+    assert_eq!(binding.delivery, Delivery::Live);
+    assert_eq!(binding.on_change, chain_plugin_sdk::Change::Wait);
 }
 
 #[test]

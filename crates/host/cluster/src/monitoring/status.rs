@@ -285,6 +285,9 @@ impl StatusReader<'_> {
                 chain.schedules = schedule::schedules(&here, name, self.now_ms);
                 recorded.compare(chain, &places);
             }
+            for node in &mut chain.nodes {
+                node.follow_predecessor(self.connection).await;
+            }
             chain.add_outages(&places);
             chain.finish();
         }

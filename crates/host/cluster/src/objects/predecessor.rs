@@ -6,6 +6,8 @@
 
 mod handover;
 
+pub use self::handover::selects;
+
 use std::fmt;
 use std::time::Duration;
 

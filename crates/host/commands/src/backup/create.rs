@@ -22,6 +22,7 @@ use chain_model::state::Phase;
 use chain_model::state::head::name_of_id;
 use chain_process::log_target::STEP;
 
+use crate::take_over::leftovers::Leftovers;
 use self::copying::Copier;
 use self::nodes::{Method, Node};
 use self::order::CopyOrder;
@@ -270,6 +271,7 @@ async fn attempt(
             .then(|| serde_json::json!(view.needs.quorums)),
     );
     head.edit_journal(Journal::keep_only_repairs);
+Leftovers::record(&Box::pin(Leftovers::read(chain)).await?, &mut head);
     let mut records = Records::read(&chain.store, head).await?;
     records.add_builds(&chain.resolved)?;
     let contents = contents(chain, nodes, &order, request, &gaps).await?;

@@ -204,6 +204,8 @@ impl<'a> Rollout<'a> {
             })
             .await?;
         }
+        Box::pin(self.plan.hooks(self.progress).await_options()).await?;
+        Box::pin(super::moved_claims::grow(self.plan, self.progress)).await?;
         self.recheck_draining();
         self.wait_until_ready(engine).await?;
         // Finish the health checks of earlier commands. For a new revision, skip the nodes that are not ready, so that their old problems

@@ -24,7 +24,7 @@ use chain_cluster::Clusters;
 use chain_cluster::rights::Right;
 use chain_model::state::{Head, ObjectId, Store, StoreError};
 use chain_operate::operate::{
-    AFTER_START, BACKUP, BEFORE_APPLY, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, CLONE, GATE,
+    AFTER_CHANGE, AFTER_START, BACKUP, BEFORE_APPLY, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, CLONE, GATE,
     HEALTH, HOOKS, METRICS, OBSERVE, OperateError, OperationCall, OperationScope, QUORUM, READY,
     REPAIR, STATUS, TEST, about, hooks, run_operation, serves,
 };
@@ -147,6 +147,17 @@ impl<S: Store> HookRun<'_, S> {
             let own = self.prepared.outcome.subjects.iter();
             for subject in own.filter(|own| !own.foreign && own.kind == about(operation)) {
                 self.call(READY, service, operation, &subject.id).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Calls the plugin hook `after-change` of each service whose options have changed since the last complete rollout.
+    pub(crate) async fn await_options(&self) -> Result<(), OperateError> {
+        for (service, operation) in self.operations(AFTER_CHANGE) {
+            if let Some(before) = self.prepared.applied_options.get(&service.key()) {
+                let args = serde_json::json!({"before": before});
+                self.call_with(AFTER_CHANGE, (service, operation), "chain", args).await?;
             }
         }
         Ok(())
@@ -305,6 +316,10 @@ impl<S: Store> HookRun<'_, S> {
         operation: &Operation,
         subject: &str,
     ) -> Result<Report, OperateError> {
+        self.call_with(hook, (service, operation), subject, serde_json::json!({})).await
+    }
+
+    async fn call_with(&self, hook: &str, (service, operation): (&ResolvedService, &Operation), subject: &str, args: Value) -> Result<Report, OperateError> {
         let head = self
             .store
             .load_head()
@@ -332,8 +347,7 @@ impl<S: Store> HookRun<'_, S> {
             services: &self.prepared.outcome.services,
             operation,
             subject,
-            args: serde_json::json!({}),
-            files: Vec::new(),
+            args, files: Vec::new(),
             seed: self.seed,
             secrets: self
                 .secrets(hook, service, operation, head.as_ref(), subject)
@@ -405,7 +419,7 @@ pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     // Skip the following plugin hooks, because an apply can succeed without them and so needs no permissions for them. For example, if the
     // nodes cannot be queried, the list of voters is read from the stored state. The result of such a hook can be required only when
     // options change.
-    let optional = [
+    let optional = [ AFTER_CHANGE,
         BACKUP,
         BEFORE_APPLY,
         BEFORE_CHANGE,

@@ -37,7 +37,7 @@ impl Connection {
     }
 
     /// Sends a JSON merge patch.
-    pub(crate) async fn merge_patch(
+    pub async fn merge_patch(
         &self,
         kind: &ApiKind,
         id: &ObjectId,

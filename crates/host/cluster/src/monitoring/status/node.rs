@@ -32,7 +32,7 @@ pub struct NodeStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pod: Option<String>,
     /// A one-word status like kubectl's STATUS column: `Running`, `Pending`, `CrashLoopBackOff` or `FailedCreate`. Also `Stopped` after
-    /// `kubectl chain stop`, `Scaled` if another tool changed the replica count, and `Missing` if the workload does not exist.
+    /// `kubectl chain stop`, `Scaled` if another tool changed the replica count, `NotMoved` before a take-over, and `Missing` if the workload does not exist.
     pub status: String,
     /// A one-line reason why the node is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -57,6 +57,9 @@ pub struct NodeStatus {
     /// For an add-on with more than one pod: the number of replicas that it has when it is not stopped.
     #[serde(skip)]
     pub running_replicas: Option<i64>,
+    /// The workload of another tool that this node replaces.
+    #[serde(skip)]
+    pub predecessor: Option<crate::predecessor::Predecessor>,
     /// Whether the pod belongs to an add-on.
     #[serde(skip)]
     pub is_addon: bool,
@@ -82,12 +85,28 @@ pub struct NodeStatus {
 
 /// The status of a node whose Kubernetes node is down.
 const UNREACHABLE: &str = "Unreachable";
+const UNMOVED: &str = "NotMoved";
+
 const TERMINATING: &str = "Terminating";
 
 impl NodeStatus {
+    /// Returns whether the node runs in the workload from which the chain will take it over.
+    pub fn is_unmoved(&self) -> bool {
+        self.status == UNMOVED
+    }
+
+    /// Counts a stopped node as running if its earlier workload is ready.
+    pub(super) async fn follow_predecessor(&mut self, connection: &crate::Connection) {
+        if let Some(predecessor) = self.predecessor.as_ref().filter(|_| self.is_stopped && self.cluster.is_empty())
+            && predecessor.running(connection).await.is_ok_and(|running| running == crate::predecessor::Running::Ready)
+        {
+            (self.status, self.is_ready, self.is_stopped) = (UNMOVED.to_owned(), true, false);
+        }
+    }
+
     /// Returns whether the node has a pod that may answer requests.
     pub fn is_reachable(&self) -> bool {
-        self.pod.is_some() && self.status != UNREACHABLE
+        (self.pod.is_some() || self.is_unmoved()) && self.status != UNREACHABLE
     }
 
     /// Returns whether the node should be ready but is not. Returns false for a leftover pod whose workload was removed.
@@ -248,7 +267,8 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
         running_replicas: set
             .map(chain_model::addon::running_replicas)
             .filter(|replicas| *replicas > 1),
-        is_addon: !labeled(chain_model::addon::LABEL).is_empty(),
+        predecessor: set.and_then(crate::predecessor::Predecessor::of),
+is_addon: !labeled(chain_model::addon::LABEL).is_empty(),
         ready_containers: containers
             .iter()
             .filter(|container| container.is_ready)

@@ -37,7 +37,8 @@ fn pod_spec(workload: &Value) -> &Value {
     get(workload, &POD).unwrap_or_default()
 }
 
-fn selects(service: &Value, workload: &Value) -> bool {
+/// Returns whether a Service selects the pods of a workload.
+pub fn selects(service: &Value, workload: &Value) -> bool {
     let labels = ["spec", "template", "metadata", "labels"];
     let labels = get(workload, &labels).unwrap_or_default();
     let selector = get(service, &["spec", "selector"]).and_then(Value::as_object);
@@ -102,6 +103,23 @@ impl Predecessor {
         let workload = self.get(connection).await?.unwrap_or_default();
         let release = annotation(&workload, "meta.helm.sh/release-name");
         Ok((!release.is_empty()).then(|| release.to_owned()))
+    }
+
+    /// Returns the Roles and RoleBindings of the workload's Helm release, as `KIND/NAME`. Those of its hooks have only the workload's name.
+    pub async fn helm_roles(&self, connection: &Connection, release: &str) -> Result<Vec<String>, ClusterError> {
+        let mut found = Vec::new();
+        for kind in ["RoleBinding", "Role"] {
+            let kind = connection.kind_of("rbac.authorization.k8s.io/v1", kind).await?;
+            let query = ListQuery { metadata_only: true, ..ListQuery::default() };
+            let objects = match connection.list(&kind, &self.namespace, query).await {
+                Err(error) if error.is_forbidden() => continue,
+                objects => objects?,
+            };
+            let is_of_hook = |object: &Value| !annotation(object, "helm.sh/hook").is_empty() && meta(object, "name").starts_with(&format!("{}-", self.name));
+            let own = objects.iter().filter(|object| annotation(object, "meta.helm.sh/release-name") == release || is_of_hook(object));
+            found.extend(own.map(|object| format!("{}/{}", kind.kind.to_lowercase(), meta(object, "name"))));
+        }
+        Ok(found)
     }
 
     /// Checks that the new workload (`successor`) would find the node's data. Returns a message and a hint for each problem.

@@ -47,7 +47,8 @@ impl Design {
         home: &str,
         request: &Request,
     ) -> Result<Self> {
-        let mut head = records.check()?.clone();
+        let saved = records.check()?.clone();
+let mut head = saved.clone();
         if let Some(id) = head.journal().rotations.keys().next() {
             return Err(CloneError::Rotation(name_of_id(id).to_owned()).into());
         }
@@ -186,7 +187,8 @@ impl Design {
             };
         }
         adopt_keys(&mut head, records);
-        adapt(&mut file.spec, copy.has_new_keys);
+        crate::take_over::leftovers::use_own_claims(&mut file.spec, &saved);
+adapt(&mut file.spec, copy.has_new_keys);
         file.metadata.namespace = Some(home.to_owned());
         (revision.spec, revision.public) = (json!(file.spec), public_digest(&public)?);
         revision.inventory.clear();
