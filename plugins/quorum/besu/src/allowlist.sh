@@ -21,7 +21,7 @@ change_accounts() {
 follow_accounts() {
 	wanted=$(mktemp) && present=$(mktemp) || return
 	applied=
-	while sleep "${CHAIN_PAUSE:-2}" && kill -0 $$ 2>/dev/null; do
+	while sleep "${CHAIN_PAUSE:-2}"; do
 		list=$(cat "$allowed") && [ "$list" != "$applied" ] && response=$(permissions getAccountsAllowlist) || continue
 		echo "$list" | grep -o '0x[0-9a-f]\{40\}' >"$wanted"
 		echo "$response" | grep -o '0x[0-9a-f]\{40\}' >"$present"

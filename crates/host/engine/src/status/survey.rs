@@ -199,7 +199,9 @@ impl Survey {
             let found = survey.member_findings(chain, &view, examined).await;
             survey.findings.extend(found);
         }
-        survey.tolerance = layout.tolerance_in(&view);
+        // The Kubernetes node of a node that has not moved yet is unknown.
+        let is_placed = !status.nodes.iter().any(super::NodeStatus::is_unmoved);
+        survey.tolerance = layout.tolerance_in(&view).filter(|_| is_placed);
         if let Some(tolerance) = survey
             .tolerance
             .as_mut()

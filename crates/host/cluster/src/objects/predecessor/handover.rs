@@ -105,19 +105,35 @@ impl Predecessor {
         Ok((!release.is_empty()).then(|| release.to_owned()))
     }
 
-    /// Returns the Roles and RoleBindings of the workload's Helm release, as `KIND/NAME`. Those of its hooks have only the workload's name.
-    pub async fn helm_roles(&self, connection: &Connection, release: &str) -> Result<Vec<String>, ClusterError> {
+    /// Returns the Roles of the workload's Helm release and their bindings, as `KIND/NAME`. Those of its hooks have only the workload's name.
+    pub async fn helm_roles(
+        &self,
+        connection: &Connection,
+        release: &str,
+    ) -> Result<Vec<String>, ClusterError> {
         let mut found = Vec::new();
         for kind in ["RoleBinding", "Role"] {
-            let kind = connection.kind_of("rbac.authorization.k8s.io/v1", kind).await?;
-            let query = ListQuery { metadata_only: true, ..ListQuery::default() };
+            let kind = connection
+                .kind_of("rbac.authorization.k8s.io/v1", kind)
+                .await?;
+            let query = ListQuery {
+                metadata_only: true,
+                ..ListQuery::default()
+            };
             let objects = match connection.list(&kind, &self.namespace, query).await {
                 Err(error) if error.is_forbidden() => continue,
                 objects => objects?,
             };
-            let is_of_hook = |object: &Value| !annotation(object, "helm.sh/hook").is_empty() && meta(object, "name").starts_with(&format!("{}-", self.name));
-            let own = objects.iter().filter(|object| annotation(object, "meta.helm.sh/release-name") == release || is_of_hook(object));
-            found.extend(own.map(|object| format!("{}/{}", kind.kind.to_lowercase(), meta(object, "name"))));
+            let is_of_hook = |object: &Value| {
+                !annotation(object, "helm.sh/hook").is_empty()
+                    && meta(object, "name").starts_with(&format!("{}-", self.name))
+            };
+            let own = objects.iter().filter(|object| {
+                annotation(object, "meta.helm.sh/release-name") == release || is_of_hook(object)
+            });
+            found.extend(
+                own.map(|object| format!("{}/{}", kind.kind.to_lowercase(), meta(object, "name"))),
+            );
         }
         Ok(found)
     }
