@@ -65,6 +65,7 @@ impl Describe {
                 .status(&connection, &selection, &context.progress),
         )
         .await?;
+        let mut listed = events::Listed::new();
         for (index, chain) in seen.chains.iter().enumerate() {
             let mut text = Description(if index == 0 { "" } else { "\n\n" }.to_owned());
             text.field("Name", &chain.name);
@@ -76,7 +77,8 @@ impl Describe {
             text.nodes(chain);
             if let Some((home, head)) = stored {
                 // A user who may not list events still gets the other sections.
-                let recent = Box::pin(events::recent(context, home, head, MAX_EVENTS)).await;
+                let recent =
+                    Box::pin(events::recent(context, home, head, MAX_EVENTS, &mut listed)).await;
                 match recent {
                     Ok(table) => text.table("Events", &table),
                     Err(error) => text.field("Events", &with_causes(error.as_ref()).to_string()),

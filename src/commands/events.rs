@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::Context;
 use crate::cli::format::{Format, Formats};
 use crate::ui::{Table, age};
-use chain_cluster::events::{ChainEvent, list};
+use chain_cluster::events::{ChainEvent, NamespaceEvents};
 use chain_cluster::logs::find_nodes;
 use chain_cluster::{
     ClusterError, ClusterStore, Clusters, Connection, list_other_namespaces, records,
@@ -69,6 +69,9 @@ pub enum EventType {
     Warning,
 }
 
+/// The events that are already listed, by kubeconfig context and namespace.
+pub(super) type Listed = BTreeMap<(String, String), NamespaceEvents>;
+
 /// The clusters and objects whose events are listed.
 struct Watched {
     clusters: Clusters,
@@ -87,7 +90,7 @@ impl Events {
         let mut seen = BTreeSet::new();
         let mut headers = !self.no_headers;
         loop {
-            let mut events = watched.read().await?;
+            let mut events = watched.read(&mut Listed::new()).await?;
             events.retain(|(node, event)| {
                 let is_wanted = watched.wanted.is_empty()
                     || node
@@ -146,8 +149,12 @@ pub(super) async fn recent(
     home: &Connection,
     head: &Head,
     limit: usize,
+    listed: &mut Listed,
 ) -> anyhow::Result<Table> {
-    let mut events = Watched::new(context, home, head, &[]).await?.read().await?;
+    let mut events = Watched::new(context, home, head, &[])
+        .await?
+        .read(listed)
+        .await?;
     let events = events.split_off(events.len().saturating_sub(limit));
     Ok(table(&events, chain_cluster::clock::now()))
 }
@@ -211,19 +218,40 @@ impl Watched {
     }
 
     /// Reads the events from all of the chain's namespaces, oldest first, each with its node.
-    async fn read(&self) -> Result<Vec<(Option<String>, ChainEvent)>, ClusterError> {
+    async fn read(
+        &self,
+        listed: &mut Listed,
+    ) -> Result<Vec<(Option<String>, ChainEvent)>, ClusterError> {
         let places: BTreeSet<(&str, &str)> = self
             .inventory
             .iter()
             .filter(|id| !id.namespace.is_empty())
             .map(|id| (id.cluster.as_str(), id.namespace.as_str()))
             .collect();
+        let known = &*listed;
         let lists = places.into_iter().map(|(cluster, namespace)| async move {
             let connection = self.clusters.of(cluster)?;
-            let events = list(connection, cluster, namespace, &self.inventory).await;
-            events.map_err(|error| error.of_cluster(cluster))
+            let key = (connection.context_name.clone(), namespace.to_owned());
+            let mut events = None;
+            if !known.contains_key(&key) {
+                events = Some(
+                    NamespaceEvents::list(connection, namespace)
+                        .await
+                        .map_err(|error| error.of_cluster(cluster))?,
+                );
+            }
+            Ok::<_, ClusterError>((cluster, key, events))
         });
-        let events = try_join_all(lists).await?.into_iter().flatten();
+        let events = try_join_all(lists)
+            .await?
+            .into_iter()
+            .flat_map(|(cluster, key, events)| {
+                let namespace = key.1.clone();
+                let all = listed
+                    .entry(key)
+                    .or_insert_with(|| events.unwrap_or_default());
+                all.about(cluster, &namespace, &self.inventory)
+            });
         let mut all: Vec<(Option<String>, ChainEvent)> = events
             .map(|event| {
                 let node = event.workload.as_ref().and_then(|id| {

@@ -154,7 +154,11 @@ impl Namespace {
         let mut inventory = expected.clone();
         inventory
             .extend(existing.filter_map(|object| identify(object, &self.cluster, namespace).ok()));
-        let listing = events::list(&self.connection, &self.cluster, namespace, &inventory);
+        let listing = async {
+            events::NamespaceEvents::list(&self.connection, namespace)
+                .await
+                .map(|all| all.about(&self.cluster, namespace, &inventory))
+        };
         let path = format!("{}/events.txt", self.directory());
         let Some(events) = archive.check(&path, within(self.timeout, listing).await) else {
             return Ok(());

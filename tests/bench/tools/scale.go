@@ -41,3 +41,24 @@ func (b bench) atSize(nodes int) []figure {
 	}
 	return append(figures, created, b.requests(creating, create+b.inNewNamespace()))
 }
+
+// manyChains compares `describe` of 100 chains in one namespace with 10 chains, each on an empty control plane.
+func manyChains(b bench) []figure {
+	describe := func(chains int) sample {
+		b := b.withPlane()
+		defer b.stopPlane()
+		for index := range chains {
+			b.run(fmt.Sprintf("chain create c%d --stack quorum --consensus raft --nodes 1", index))
+		}
+		b.run("chain wait c" + fmt.Sprint(chains-1) + " --for=condition=NodesReady")
+		b.restControllers()
+		var samples []sample
+		for range 5 {
+			samples = append(samples, b.run("chain describe"))
+		}
+		return median(samples)
+	}
+	row := timed("`describe` of 100 chains", describe(100), "10 chains", describe(10))
+	row.limit = 11
+	return []figure{row}
+}

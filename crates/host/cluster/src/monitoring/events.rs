@@ -1,6 +1,6 @@
 //! Lists the events about a chain's objects, and maps each event to its workload.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde_json::Value;
@@ -10,6 +10,7 @@ use crate::error::ClusterError;
 use crate::labels::meta;
 use crate::object_api::ApiKind;
 use crate::request::ListQuery;
+use chain_model::object::text;
 use chain_model::state::{Inventory, ObjectId};
 
 /// A Kubernetes event about an object of the chain.
@@ -33,26 +34,44 @@ pub struct ChainEvent {
     pub count: u64,
 }
 
-/// Lists the events about a chain's objects in one namespace, oldest first.
-pub async fn list(
-    connection: &Connection,
-    cluster: &str,
-    namespace: &str,
-    inventory: &Inventory,
-) -> Result<Vec<ChainEvent>, ClusterError> {
-    let Some(kind) = ApiKind::known("", "Event") else {
-        return Ok(Vec::new());
-    };
-    let listed = connection.list(&kind, namespace, ListQuery::default());
-    let here = |id: &&ObjectId| id.cluster == cluster && id.namespace == namespace;
-    let own: BTreeSet<&ObjectId> = inventory.iter().filter(here).collect();
-    let events = listed.await?;
-    let mut events: Vec<ChainEvent> = events
-        .iter()
-        .filter_map(|event| read(event, &own))
-        .collect();
-    events.sort_by(|a, b| (a.last_seen, &a.object).cmp(&(b.last_seen, &b.object)));
-    Ok(events)
+/// The events of one namespace, by the name of their object.
+#[derive(Debug, Default)]
+pub struct NamespaceEvents(BTreeMap<String, Vec<Value>>);
+
+impl NamespaceEvents {
+    /// Lists the events of a namespace.
+    pub async fn list(connection: &Connection, namespace: &str) -> Result<Self, ClusterError> {
+        let mut all = Self::default();
+        if let Some(kind) = ApiKind::known("", "Event") {
+            for event in connection
+                .list(&kind, namespace, ListQuery::default())
+                .await?
+            {
+                let name = text(&event, &["involvedObject", "name"]).to_owned();
+                all.0.entry(name).or_default().push(event);
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns the events about the objects of `inventory` in this cluster and namespace, and about their pods, oldest first.
+    pub fn about(&self, cluster: &str, namespace: &str, inventory: &Inventory) -> Vec<ChainEvent> {
+        let here = |id: &&ObjectId| id.cluster == cluster && id.namespace == namespace;
+        let own: BTreeSet<&ObjectId> = inventory.iter().filter(here).collect();
+        let candidates = own.iter().flat_map(|id| {
+            self.0
+                .range(id.name.clone()..)
+                .take_while(|(name, _)| name.starts_with(&id.name))
+        });
+        let candidates: BTreeMap<_, _> = candidates.collect();
+        let mut events: Vec<ChainEvent> = candidates
+            .into_values()
+            .flatten()
+            .filter_map(|event| read(event, &own))
+            .collect();
+        events.sort_by(|a, b| (a.last_seen, &a.object).cmp(&(b.last_seen, &b.object)));
+        events
+    }
 }
 
 /// Parses an event. Returns `None` if the involved object does not belong to the chain.
