@@ -4,10 +4,13 @@ mod board;
 mod endpoints;
 mod events;
 mod guard;
+mod halt;
+mod lookups;
 mod node_log;
 mod observer;
 mod page;
 mod probes;
+mod search;
 mod server;
 mod turns;
 
@@ -74,10 +77,18 @@ impl Dashboard {
         printer.document(&guard.url())?;
         printer.note("open this URL in a browser on this computer; press Ctrl-C to stop");
         tokio::spawn(server::serve(listener, guard, Arc::clone(&board)));
-        let observer = Observer::new(context, connection, self.chain, board, homes);
+        let loaded = lookups::Loaded::default();
+        let observer = Observer::new(
+            context,
+            connection,
+            self.chain,
+            board,
+            homes,
+            loaded.clone(),
+        );
         tokio::select! {
             () = Box::pin(observer.run()) => {}
-            () = Box::pin(logs.run(requests)) => {}
+            () = Box::pin(lookups::answer_all(logs, loaded, requests)) => {}
             ended = tokio::signal::ctrl_c() => ended?,
         }
         Ok(true)

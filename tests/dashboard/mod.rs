@@ -244,6 +244,14 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     let before = browser.evaluate(height);
     browser.wait(&format!("{height} !== {before}"));
 
+    browser.wait("document.querySelector('#about').textContent.startsWith('goquorum ')");
+    browser.wait(
+        "[...document.querySelectorAll('th.wide')].every((column) => column.offsetWidth > 0)",
+    );
+    browser.evaluate("document.querySelector('#search').value = '0x' + '1'.repeat(64); document.querySelector('#search').focus()");
+    browser.press("Enter");
+    browser.wait("/committed.*42/s.test(document.querySelector('#found').textContent)");
+
     // Open a node's details without using the mouse.
     browser.evaluate("document.querySelector('#nodes button').focus()");
     browser.press("Enter");
@@ -254,6 +262,17 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
         "node0"
     );
     browser.wait("document.querySelector('#endpoints').innerText.includes(':8545')");
+    browser.wait(
+        "document.querySelector('#endpoints').innerText.includes('rpc (shared with other nodes)')",
+    );
+    browser.evaluate("getSelection().selectAllChildren(document.querySelector('#log'))");
+    browser.wait("document.querySelector('#log-title').textContent.includes('paused') && !getSelection().isCollapsed");
+    browser.evaluate("document.querySelector('dialog').dispatchEvent(new MouseEvent('click', {clientX: innerWidth - 5}))");
+    assert_eq!(
+        browser.evaluate("document.querySelector('dialog').open"),
+        true,
+        "a click in the margin keeps the panel open"
+    );
     browser.look(390, 844, false);
     let inside = "document.querySelector('dialog').getBoundingClientRect().width <= innerWidth";
     assert_eq!(browser.evaluate(inside), true);
@@ -262,9 +281,24 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     let focused = browser.evaluate("document.activeElement.textContent");
     assert_eq!(focused, "node0", "the focus returns to the node");
 
+    browser.open(&format!("{}#chain=nope", page.url.trim_end_matches('/')));
+    browser.wait("document.querySelector('#notice')?.textContent.includes('nope is not') && document.querySelector('main').hidden");
+    browser.evaluate("location.hash = 'chain=tide'");
+    one.run("stop node2 node3 --allow-quorum-loss -y");
+    browser.wait(
+        "document.title.startsWith('Halted: tide') && document.querySelector('#nodes tr.stopped')",
+    );
+    browser.evaluate("document.querySelector('#nodes tr.stopped').click()");
+    browser.wait("document.querySelector('#log').textContent === 'Stopped'");
+    browser.wait("/kubectl chain start node[23] --chain tide/.test(document.querySelector('#node-hint').textContent)");
+
     // The page shows a notice when the program exits.
     drop(page);
     browser.wait("document.querySelector('#notice').textContent.includes('Cannot connect')");
+    assert_eq!(
+        browser.evaluate("document.querySelector('#verdict').textContent"),
+        ""
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -43,7 +43,7 @@ pub async fn ethereum(enodes: Vec<String>, validators: Vec<String>) -> u16 {
             }),
             "eth_getBlockTransactionCountByNumber" => json!("0x1"),
             "eth_getTransactionReceipt" => {
-                json!({"from": "0xa1", "to": "<b>0xb2</b>", "status": "0x1"})
+                json!({"from": "0xa1", "to": "<b>0xb2</b>", "status": "0x1", "blockNumber": "0x2a", "gasUsed": "0x5208"})
             }
             "istanbul_getValidators" => json!(validators),
             "istanbul_getSignersFromBlock" => {

@@ -1,5 +1,5 @@
 //! The state that the dashboard's HTTP server shares with the task that observes the chains. It holds the page's data, whether a page is
-//! open, and the pending log requests.
+//! open, and the pending lookups.
 
 use std::time::Duration;
 
@@ -22,35 +22,42 @@ pub struct Snapshot {
     pub json: Bytes,
 }
 
-/// A request for the last lines of a log.
+/// What the page asks about a chain.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Question {
+    /// The last lines of a log. An empty `container` selects the default container.
+    Log { node: String, container: String },
+    /// The outcome of the transaction with this ID.
+    Transaction(String),
+}
+
+/// A question that waits for its answer.
 #[derive(Debug)]
-pub struct LogRequest {
+pub struct Lookup {
     /// The name of the chain.
     pub chain: String,
-    /// The name of the node.
-    pub node: String,
-    /// The name of the container, or empty for the default container.
-    pub container: String,
+    /// What the page asks.
+    pub question: Question,
     /// Receives the JSON response.
     pub reply: oneshot::Sender<Bytes>,
 }
 
-/// The channels between the HTTP server, the observer and the log reader.
+/// The channels between the HTTP server, the observer and the task that answers lookups.
 #[derive(Debug)]
 pub struct Board {
     state: watch::Sender<Snapshot>,
     last_look: watch::Sender<Option<Instant>>,
-    logs: mpsc::Sender<LogRequest>,
+    lookups: mpsc::Sender<Lookup>,
 }
 
 impl Board {
-    /// Creates an empty board and the receiver of its log requests.
-    pub fn new() -> (Self, mpsc::Receiver<LogRequest>) {
-        let (logs, requests) = mpsc::channel(16);
+    /// Creates an empty board and the receiver of its lookups.
+    pub fn new() -> (Self, mpsc::Receiver<Lookup>) {
+        let (lookups, requests) = mpsc::channel(16);
         let board = Self {
             state: watch::Sender::new(Snapshot::default()),
             last_look: watch::Sender::new(None),
-            logs,
+            lookups,
         };
         (board, requests)
     }
@@ -81,16 +88,15 @@ impl Board {
         let _ = looks.wait_for(is_open).await;
     }
 
-    /// Returns the last lines of a log as JSON, or `None` if the log reader has stopped.
-    pub async fn log(&self, chain: &str, node: &str, container: &str) -> Option<Bytes> {
+    /// Returns the answer as JSON, or `None` if the program is ending.
+    pub async fn ask(&self, chain: String, question: Question) -> Option<Bytes> {
         let (reply, answer) = oneshot::channel();
-        let request = LogRequest {
-            chain: chain.to_owned(),
-            node: node.to_owned(),
-            container: container.to_owned(),
+        let request = Lookup {
+            chain,
+            question,
             reply,
         };
-        self.logs.send(request).await.ok()?;
+        self.lookups.send(request).await.ok()?;
         answer.await.ok()
     }
 }
@@ -108,7 +114,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_waits_for_news() {
-        let (board, _logs) = Board::new();
+        let (board, _lookups) = Board::new();
         board.show(snapshot(1));
         assert_eq!(board.newer_than(0).await.version, 1, "at once");
         let later = async {
@@ -121,7 +127,7 @@ mod tests {
 
     #[tokio::test]
     async fn nobody_is_asked_while_nobody_looks() {
-        let (board, _logs) = Board::new();
+        let (board, _lookups) = Board::new();
         let waits = timeout(Duration::from_millis(20), board.viewer());
         assert!(waits.await.is_err());
         board.show(snapshot(1));

@@ -2,14 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
-use anyhow::{Context as _, anyhow};
-use futures::stream::{self, StreamExt as _};
+use anyhow::Context as _;
 use serde_json::{Value, json};
-use tokio::sync::mpsc;
 
-use super::board::LogRequest;
 use crate::ui::sanitize;
 use chain_cluster::logs::{Containers, LogEvent, LogOptions, LogTarget, find_nodes};
 use chain_cluster::{ConnectFlags, Connection, list_other_namespaces};
@@ -17,12 +13,6 @@ use chain_model::state::Head;
 
 /// The number of lines to show.
 const LINES: u64 = 300;
-
-/// The timeout for reading one log.
-const TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The maximum number of logs to read concurrently.
-const AT_ONCE: usize = 8;
 
 /// Maps each chain's name to a pair: a connection to the chain's primary namespace, and the chain's state.
 pub type Homes = Arc<Mutex<BTreeMap<String, (Connection, Head)>>>;
@@ -38,36 +28,19 @@ pub struct NodeLogs {
 }
 
 impl NodeLogs {
-    /// Answers requests until the server stops.
-    pub async fn run(self, mut requests: mpsc::Receiver<LogRequest>) {
-        let requests = stream::poll_fn(|context| requests.poll_recv(context));
-        let answers = requests.for_each_concurrent(AT_ONCE, |request| self.answer(request));
-        answers.await;
-    }
-
-    async fn answer(&self, request: LogRequest) {
-        let place = [request.chain, request.node, request.container];
-        let read = tokio::time::timeout(TIMEOUT, self.read(&place)).await;
-        let read = read.unwrap_or_else(|_| {
-            Err(anyhow!(
-                "timed out after {} s while reading the logs",
-                TIMEOUT.as_secs()
-            ))
-        });
-        let answer = read.unwrap_or_else(|fault| {
-            self.found().remove(&place);
-            json!({"problem": format!("{fault:#}")})
-        });
-        // Ignore the error if the page was closed in the meantime.
-        let _ = request.reply.send(answer.to_string().into());
-    }
-
-    async fn read(&self, place: &[String; 3]) -> anyhow::Result<Value> {
-        let known = self.found().get(place).cloned();
+    /// Returns the last lines of a container's log. `place` has the names of the chain, the node and the container.
+    pub async fn tail(&self, place: &[String; 3]) -> anyhow::Result<Value> {
+        let known = self.found().remove(place);
         let (client, target) = match known {
             Some(known) => known,
             None => self.find(place).await?,
         };
+        let answer = Self::read(client.clone(), target.clone()).await?;
+        self.found().insert(place.clone(), (client, target));
+        Ok(answer)
+    }
+
+    async fn read(client: kube::Client, target: LogTarget) -> anyhow::Result<Value> {
         let options = LogOptions {
             tail: Some(LINES),
             ..LogOptions::default()
@@ -88,7 +61,7 @@ impl NodeLogs {
                 LogEvent::End(Some(fault)) => return Err(fault.into()),
             }
         }
-        Ok(json!({"container": container, "lines": lines}))
+        Ok(json!({"container": container, "cut": lines.len() as u64 >= LINES, "lines": lines}))
     }
 
     async fn find(&self, place: &[String; 3]) -> anyhow::Result<(kube::Client, LogTarget)> {
@@ -120,9 +93,7 @@ impl NodeLogs {
             .find(|other| other.cluster == pod.cluster && other.namespace == pod.namespace);
         let there = there.and_then(|other| other.reach.as_ref().ok());
         let client = there.unwrap_or(&home).client.clone();
-        let found = (client, target);
-        self.found().insert(place.clone(), found.clone());
-        Ok(found)
+        Ok((client, target))
     }
 
     fn found(&self) -> std::sync::MutexGuard<'_, BTreeMap<[String; 3], (kube::Client, LogTarget)>> {

@@ -16,6 +16,8 @@ use tokio::time::{Instant, sleep_until};
 use super::board::{Board, Snapshot};
 use super::endpoints::{self, ShownEndpoint};
 use super::events::{Events, ShownEvent};
+use super::halt::Halt;
+use super::lookups::Loaded;
 use super::node_log::Homes;
 use super::probes::Probes;
 use super::turns::{PAUSE, Turns, pause_for};
@@ -25,11 +27,11 @@ use chain_cluster::changes::{Change, watch_changes};
 use chain_cluster::status::{ChainStatus, FaultTolerance, ScheduleStatus};
 use chain_commands::network_graph::observed_chain::ObservedChain;
 use chain_commands::network_graph::{Health, NetworkGraph, Observations, SeenTransaction};
-use chain_diagnostic::{suggest, with_causes};
+use chain_diagnostic::{suggest, text, with_causes};
 use chain_engine::finding::Code;
 use chain_engine::network_view::Member;
 use chain_engine::status::id_of;
-use chain_engine::status::{Commits, SeenChains, Selection, Survey};
+use chain_engine::status::{CommitState, Commits, SeenChains, Selection, Survey};
 use chain_engine::stored::ChainContext;
 use chain_model::state::{Head, Phase};
 
@@ -56,6 +58,7 @@ pub struct Observer<'a> {
     chain: Option<String>,
     board: Arc<Board>,
     homes: Homes,
+    loaded: Loaded,
     silent: chain_engine::Progress,
     status: Option<SeenChains>,
     /// The error of the last status read, if it failed.
@@ -81,6 +84,7 @@ struct Observed {
     turns: Turns,
     survey: Survey,
     probes: Probes,
+    halt: Halt,
     /// Whether a cluster was unreachable when `nodes` was read.
     is_partial: bool,
     /// When the health of the whole network was last checked. `None` if the status was read again after that check.
@@ -114,6 +118,8 @@ struct ShownChain {
     events: Vec<ShownEvent>,
     endpoints: Vec<ShownEndpoint>,
     connect_command: String,
+    /// The command for logs, without a node.
+    logs_command: String,
     transactions: Vec<SeenTransaction>,
 }
 
@@ -125,6 +131,7 @@ impl<'a> Observer<'a> {
         chain: Option<String>,
         board: Arc<Board>,
         homes: Homes,
+        loaded: Loaded,
     ) -> Self {
         let now = Instant::now();
         Self {
@@ -133,6 +140,7 @@ impl<'a> Observer<'a> {
             chain,
             board,
             homes,
+            loaded,
             silent: chain_engine::Progress::default(),
             status: None,
             problem: None,
@@ -245,7 +253,9 @@ impl<'a> Observer<'a> {
                 continue;
             };
             let observed = self.chains.entry(head.chain.clone()).or_default();
-            observed.ask(self.context, home, head, chain).await;
+            observed
+                .ask(self.context, home, head, chain, &self.loaded)
+                .await;
         }
     }
 
@@ -266,6 +276,7 @@ impl<'a> Observer<'a> {
             let transactions =
                 known.and_then(|known| Some(known.nodes.as_ref()?.transactions().to_vec()));
             let mut survey = known.map(|known| known.survey.clone()).unwrap_or_default();
+            let program = survey.program.take();
             // If no node is ready, the result of the last network health check is outdated.
             if chain
                 .nodes
@@ -295,10 +306,23 @@ impl<'a> Observer<'a> {
                     graph.ready -= 1;
                 }
             }
+            graph.stack = program.unwrap_or(graph.stack);
+            let stopped = graph
+                .nodes
+                .iter_mut()
+                .filter(|node| node.health == Health::Stopped);
+            for node in stopped.filter(|node| node.hints.is_empty()) {
+                let start = suggest!("start", node.name, "--chain", chain.name)
+                    .in_namespace(&chain.namespace);
+                node.hints.push(text!("{start}"));
+            }
             graph.fill_ring_with(node_count);
             chains.push(ShownChain {
                 endpoints: endpoints.unwrap_or_default(),
                 connect_command: command.to_string(),
+                logs_command: suggest!("logs", "--chain", chain.name)
+                    .in_namespace(&chain.namespace)
+                    .to_string(),
                 transactions: transactions.unwrap_or_default(),
                 graph,
                 node_count,
@@ -382,6 +406,7 @@ impl Observed {
         home: &Connection,
         head: &Head,
         chain: &ChainStatus,
+        loaded: &Loaded,
     ) {
         if self
             .refused
@@ -403,6 +428,9 @@ impl Observed {
             match Box::pin(opening).await.map(ObservedChain::of) {
                 Ok(nodes) => {
                     self.is_partial = is_partial;
+                    loaded
+                        .borrow_mut()
+                        .insert(head.chain.clone(), nodes.stored().clone());
                     self.endpoints = Some(endpoints::read(&nodes).await);
                     self.nodes = Some(nodes.after(self.nodes.take()).with_transactions());
                 }
@@ -410,11 +438,19 @@ impl Observed {
             }
         }
         let Some(nodes) = &mut self.nodes else { return };
-        let has_news = self.probes.advance(nodes, chain);
+        let resumes = self.halt.ends_at(nodes.blocks());
+        if resumes {
+            self.probes.repeat();
+        }
+        let has_news = self.probes.advance(nodes, chain) || resumes;
         let pause = pause_for(chain.nodes.len(), SURVEY_PAUSE);
         if has_news || self.surveyed_at.is_none_or(|time| time.elapsed() >= pause) {
             let surveying = nodes.survey_after(chain, self.probes.last());
             self.survey = Box::pin(surveying).await.unwrap_or_default();
+            self.halt.judge(&mut self.survey.commits, nodes.blocks());
+            if self.survey.commits.state == CommitState::Yes {
+                self.probes.recovered();
+            }
             self.surveyed_at = Some(Instant::now());
         }
         let (asked, connections) = self.turns.next(&nodes.askable(chain), Instant::now());

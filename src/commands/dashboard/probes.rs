@@ -23,14 +23,29 @@ pub struct Probes {
     running: Option<JoinHandle<anyhow::Result<Examination>>>,
     last: Option<Examination>,
     ended_at: Option<Instant>,
-    /// The names of the nodes that were ready when the last probe started.
-    ready: Vec<String>,
+    /// The names of the nodes when the last probe started, and whether each was ready or stopped.
+    nodes: Vec<(String, bool, bool)>,
+    /// Whether [`Self::repeat`] was called for these nodes.
+    is_repeated: bool,
 }
 
 impl Probes {
     /// Returns the result of the last probe, unless a pod has changed since that probe started.
     pub fn last(&self) -> Option<&Examination> {
         self.last.as_ref()
+    }
+
+    /// Discards the results, because a block has arrived during an outage. Blocks do not disprove every outage, so the second result stays.
+    pub fn repeat(&mut self) {
+        if !std::mem::replace(&mut self.is_repeated, true) {
+            self.running.take().inspect(JoinHandle::abort);
+            (self.last, self.ended_at) = (None, None);
+        }
+    }
+
+    /// Lets [`Self::repeat`] act on the next outage.
+    pub fn recovered(&mut self) {
+        self.is_repeated = false;
     }
 
     /// Collects a finished probe, and starts the next probe when it is due. Returns whether [`Self::last`] has changed.
@@ -41,16 +56,20 @@ impl Probes {
             self.last = task.now_or_never().and_then(|joined| joined.ok()?.ok());
             self.ended_at = Some(Instant::now());
         }
-        let ready = status.nodes.iter().filter(|node| node.is_ready);
-        let ready: Vec<String> = ready.map(|node| node.name.clone()).collect();
-        let pause = if ready == self.ready {
+        let nodes = status
+            .nodes
+            .iter()
+            .map(|node| (node.name.clone(), node.is_ready, node.is_stopped));
+        let nodes: Vec<_> = nodes.collect();
+        let pause = if nodes == self.nodes {
             pause_for(2 * status.nodes.len(), PAUSE)
         } else {
             has_changed |= self.last.take().is_some();
+            self.is_repeated = false;
             pause_for(status.nodes.len().saturating_sub(10), PAUSE_AFTER_CHANGE)
         };
         if self.running.is_none() && self.ended_at.is_none_or(|time| time.elapsed() >= pause) {
-            (self.running, self.ready) = (Some(spawn_local(chain.probe(status))), ready);
+            (self.running, self.nodes) = (Some(spawn_local(chain.probe(status))), nodes);
         }
         has_changed
     }

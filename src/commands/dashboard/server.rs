@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{
-    ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, HeaderValue,
+    ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, HeaderValue, LOCATION,
     REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
 };
 use http::request::Parts;
@@ -19,7 +19,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::TcpListener;
 
-use super::board::Board;
+use super::board::{Board, Question};
 use super::guard::Guard;
 use super::page;
 
@@ -89,14 +89,28 @@ async fn answer(guard: &Guard, board: &Board, request: &Parts) -> Response<Full<
             let state = board.newer_than(after.unwrap_or_default()).await;
             response(StatusCode::OK, JSON, state.json)
         }
-        "log" => {
-            let [chain, node, container] = ["chain", "node", "container"].map(query);
-            let (chain, node) = (chain.unwrap_or_default(), node.unwrap_or_default());
-            let container = container.unwrap_or_default();
-            match board.log(&chain, &node, &container).await {
-                Some(log) => response(StatusCode::OK, JSON, log),
+        "log" | "transaction" => {
+            let [chain, node, container, id] =
+                ["chain", "node", "container", "id"].map(|name| query(name).unwrap_or_default());
+            let question = if path == "log" {
+                Question::Log { node, container }
+            } else {
+                Question::Transaction(id)
+            };
+            match board.ask(chain, question).await {
+                Some(answer) => response(StatusCode::OK, JSON, answer),
                 None => refusal(StatusCode::SERVICE_UNAVAILABLE),
             }
+        }
+        // The page's links are relative, so they work only below the slash.
+        "" if !uri.path().ends_with('/') => {
+            let mut moved = refusal(StatusCode::TEMPORARY_REDIRECT);
+            moved.headers_mut().extend(
+                HeaderValue::try_from(format!("{}/", uri.path()))
+                    .ok()
+                    .map(|target| (LOCATION, target)),
+            );
+            moved
         }
         path => match page::asset(path) {
             Some((kind, content)) => response(StatusCode::OK, kind, content.into()),
@@ -149,7 +163,10 @@ mod tests {
             .0;
         let reply = async {
             if let Some(asked) = logs.recv().await {
-                let words = [asked.chain, asked.node, asked.container].join("|");
+                let words = match asked.question {
+                    Question::Log { node, container } => [asked.chain, node, container].join("|"),
+                    Question::Transaction(id) => [asked.chain, id].join("|"),
+                };
                 asked.reply.send(words.into()).unwrap();
             }
             std::future::pending::<()>().await;
@@ -177,6 +194,12 @@ mod tests {
         assert_eq!(headers["content-type"], JSON);
         let log = "/secret/log?chain=a&node=peer0.org1&container=x%26y";
         assert_eq!(get(log).await.2, "a|peer0.org1|x&y");
+        assert_eq!(get("/secret/transaction?chain=a&id=5c").await.2, "a|5c");
+        let (code, headers, _) = get("/secret").await;
+        assert_eq!(
+            (code, headers["location"].to_str().unwrap()),
+            (307, "/secret/")
+        );
         assert_eq!(get("/secret/nothing").await.0, 404);
     }
 

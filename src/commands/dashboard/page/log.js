@@ -1,8 +1,10 @@
 // The end of a node's log, read again and again while it is open.
 
-import { byId, element, list } from "./dom.js";
+import { byId, element, list, write } from "./dom.js";
+import { NO_ANSWER, ask } from "./state.js";
 
 /** @typedef {{timeMs: number | null, text: string}} Line */
+/** @typedef {{problem?: string, container?: string, cut?: boolean, lines?: Line[]}} Answer */
 
 /** Milliseconds from one look to the next. */
 const PAUSE_MS = 2000;
@@ -30,49 +32,58 @@ export function offerContainers(containers) {
 
 /**
  * Shows the log of a container until `closeLog` is called, or another one is opened.
- * @param {string} chain
- * @param {string} node
+ * @param {import("./state.js").Chain} chain
+ * @param {() => import("./state.js").ChainNode | undefined} current returns the node's latest state
  * @param {string} container the usual one when empty
  */
-export async function openLog(chain, node, container) {
+export async function openLog(chain, current, container) {
   opened += 1;
   const own = opened;
   const page = byId("log");
   page.replaceChildren("Loading…");
-  const query = new URLSearchParams({ chain, node, container });
-  while (own === opened) {
-    /** @type {{problem?: string, container?: string, lines?: Line[]}} */
-    let answer;
-    try {
-      answer = await (await fetch(`log?${query}`)).json();
-    } catch {
-      answer = { problem: "Cannot connect to kubectl chain dashboard." };
-    }
+  for (let node = current(); node; node = current()) {
+    /** @type {Answer} */
+    const answer =
+      node.health === "stopped"
+        ? { problem: "Stopped" }
+        : await ask("log", { chain: chain.name, node: node.name, container }).catch(() => NO_ANSWER);
     if (own !== opened) {
       return;
     }
-    show(page, answer);
+    const isPaused = isBeingRead(page);
+    if (!isPaused) {
+      show(page, answer);
+    }
+    const command = `${chain.logsCommand} ${node.name} -c ${answer.container}`;
+    const cut = answer.cut ? `These are the last ${answer.lines?.length} lines. For all of them, run: ${command}` : "";
+    write(byId("log-cut"), cut);
+    write(byId("log-title"), isPaused ? "Logs (paused while you scroll or select)" : "Logs");
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+    if (own !== opened) {
+      return;
+    }
   }
 }
 
 /**
+ * Returns whether the user has scrolled up or selected text.
  * @param {HTMLElement} page
- * @param {{problem?: string, container?: string, lines?: Line[]}} answer
+ */
+function isBeingRead(page) {
+  const selection = getSelection();
+  const isSelected = selection !== null && !selection.isCollapsed && selection.containsNode(page, true);
+  return isSelected || page.scrollHeight - page.scrollTop - page.clientHeight > 40;
+}
+
+/**
+ * @param {HTMLElement} page
+ * @param {Answer} answer
  */
 function show(page, { problem, container, lines }) {
   if (container) {
     /** @type {HTMLSelectElement} */ (byId("container")).value = container;
   }
   const text = problem ?? (lines ?? []).map((line) => line.text).join("\n");
-  const shown = text || "No log output yet.";
-  if (page.textContent === shown) {
-    return;
-  }
-  // Whoever has scrolled up reads there, and stays.
-  const atEnd = page.scrollHeight - page.scrollTop - page.clientHeight < 40;
-  page.textContent = shown;
-  if (atEnd || page.scrollTop === 0) {
-    page.scrollTop = page.scrollHeight;
-  }
+  write(page, text || "No log output yet.");
+  page.scrollTop = page.scrollHeight;
 }

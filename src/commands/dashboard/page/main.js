@@ -8,7 +8,7 @@ import { closeLog, offerContainers, openLog } from "./log.js";
 import { showNetwork } from "./network.js";
 import { showFacts, showNodes } from "./nodes.js";
 import { follow } from "./state.js";
-import { showTransactions } from "./transactions.js";
+import { findTransaction, showTransactions } from "./transactions.js";
 import { tick } from "./words.js";
 
 /**
@@ -27,13 +27,18 @@ let openNode = "";
 
 const dialog = /** @type {HTMLDialogElement} */ (byId("node"));
 const filter = /** @type {HTMLInputElement} */ (byId("filter"));
+const search = /** @type {HTMLInputElement} */ (byId("search"));
 const container = /** @type {HTMLSelectElement} */ (byId("container"));
 
-/** The chain that the address names, or the first one. */
+/** The chain that the address names, or the first one if it names none. */
 function chosen() {
   // The address may also name a part of the page.
   chainName = new URLSearchParams(location.hash.slice(1)).get("chain") ?? chainName;
-  return known?.chains.find((chain) => chain.name === chainName) ?? known?.chains[0];
+  return known?.chains.find((chain) => chainName === "" || chain.name === chainName);
+}
+
+function openedNode() {
+  return chosen()?.nodes.find((node) => node.id === openNode);
 }
 
 /** @param {string} id */
@@ -44,9 +49,9 @@ function open(id) {
     return;
   }
   openNode = id;
-  showFacts(node);
+  showFacts(node, chain);
   offerContainers(node.containers);
-  openLog(chain.name, node.name, "");
+  openLog(chain, openedNode, "");
   dialog.showModal();
 }
 
@@ -63,7 +68,7 @@ function showChains(chains) {
       return link;
     },
     (link, chain) => {
-      const well = chain.faults.length === 0 && chain.nodes.every((it) => ["ready", "stopped"].includes(it.health));
+      const well = chain.commits.state !== "no" && chain.faults.length === 0 && chain.nodes.every((it) => ["ready", "stopped"].includes(it.health));
       link.firstElementChild?.setAttribute("class", `dot ${well ? "ready" : "failed"}`);
       if (chain === current) {
         link.setAttribute("aria-current", "true");
@@ -72,7 +77,7 @@ function showChains(chains) {
       }
     },
   );
-  toggle(byId("chains"), chains.length > 1);
+  toggle(byId("chains"), chains.some((chain) => chain !== current));
 }
 
 /** @param {import("./state.js").Fault[]} faults */
@@ -142,9 +147,20 @@ function verdict({ commits, tolerance, members }) {
     tolerance.zone?.survives && "any zone",
   ].filter(Boolean);
   const margin = losses.length > 0 ? `survives the loss of ${losses.join(" or ")}` : "one failure can halt the chain";
+  /** @type {[string, import("./state.js").Domains | undefined][]} */
+  const domains = [["Kubernetes node", tolerance.kubernetesNode], ["zone", tolerance.zone]];
+  const warnings = domains.map(([noun, it]) => (it?.critical?.length ? ` · halts without ${noun} ${it.critical.join(" or ")}` : ""));
   // A transaction may also need nodes without a vote.
   const isPartial = members.some((member) => member.state === "unknown");
-  return `Enough nodes to commit${isPartial ? " if the unknown nodes of other parties run" : ""} · ${margin}`;
+  return `Enough nodes to commit${isPartial ? " if the unknown nodes of other parties run" : ""} · ${margin}${warnings.join("")}`;
+}
+
+/**
+ * @param {Chain} chain
+ * @param {string} context
+ */
+function about({ stack, namespace, activity }, context) {
+  return [stack, `namespace ${namespace}`, context, activity && `${activity} (in progress)`].filter(Boolean).join(" · ");
 }
 
 function show() {
@@ -153,21 +169,22 @@ function show() {
   }
   const { chains, problem } = known;
   const chain = chosen();
-  write(byId("notice"), problem ?? (chain ? "" : "No chains found in this namespace."));
+  const missing = chainName ? `Chain ${chainName} is not in this dashboard.` : "No chains found in this namespace.";
+  write(byId("notice"), problem ?? (chain ? "" : missing));
   toggle(byId("notice"), problem !== null || !chain);
   toggle(byId("chain"), chain !== undefined);
   write(byId("verdict"), chain && problem === null ? verdict(chain) : "");
+  const isHalted = problem === null && chain?.commits.state === "no";
+  byId("verdict").classList.toggle("halted", isHalted);
+  document.title = chain ? `${isHalted ? "Halted: " : ""}${chain.name} – kubectl chain` : "kubectl chain";
+  write(byId("name"), chain?.name ?? "kubectl chain");
+  write(byId("about"), chain ? about(chain, known.context) : "");
   showChains(chains);
   showFaults(chain?.faults ?? []);
   showSchedules(chain?.schedules ?? []);
   if (!chain) {
     return;
   }
-  document.title = `${chain.name} – kubectl chain`;
-  write(byId("name"), chain.name);
-  const where = [chain.stack, `namespace ${chain.namespace}`, known.context];
-  const about = where.filter((it) => it !== "").join(" · ");
-  write(byId("about"), chain.activity ? `${about} · ${chain.activity} (in progress)` : about);
   showLedgers(chain);
   showNetwork(chain, open);
   showNodes(chain, filter.value.trim(), open);
@@ -175,29 +192,31 @@ function show() {
   showEndpoints(chain);
   showTransactions(chain);
   showEvents(chain);
-  const node = chain.nodes.find((it) => it.id === openNode);
+  const node = openedNode();
   if (dialog.open && node) {
-    showFacts(node);
+    showFacts(node, chain);
   }
 }
 
 dialog.addEventListener("close", closeLog);
 // A click beside the dialog closes it.
 dialog.addEventListener("click", (event) => {
-  if (event.target === dialog) {
+  if (event.target === dialog && event.clientX < dialog.getBoundingClientRect().left) {
     dialog.close();
   }
 });
 container.addEventListener("change", () => {
   const chain = chosen();
-  const node = chain?.nodes.find((it) => it.id === openNode);
-  if (chain && node) {
-    openLog(chain.name, node.name, container.value);
+  if (chain) {
+    openLog(chain, openedNode, container.value);
   }
 });
 filter.addEventListener("input", show);
+search.addEventListener("search", () => findTransaction(chosen()?.name ?? "", search));
 addEventListener("hashchange", () => {
   dialog.close();
+  search.value = "";
+  findTransaction("", search);
   show();
 });
 setInterval(tick, 1000);
@@ -210,6 +229,7 @@ follow(
   },
   () => {
     document.body.classList.add("lost");
+    write(byId("verdict"), "");
     write(byId("notice"), "Cannot connect to kubectl chain dashboard. This page is out of date.");
     toggle(byId("notice"), true);
   },

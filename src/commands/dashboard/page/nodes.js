@@ -132,8 +132,9 @@ export function showNodes(chain, filter, open) {
 /**
  * Tells about one node.
  * @param {ChainNode} node
+ * @param {Chain} chain
  */
-export function showFacts(node) {
+export function showFacts(node, chain) {
   write(byId("node-name"), node.name);
   write(byId("node-why"), node.why ?? "");
   toggle(byId("node-why"), node.why !== null);
@@ -157,12 +158,17 @@ export function showFacts(node) {
     ([name]) => element("div", "", element("dt", "muted", name), element("dd")),
     (line, [, value]) => write(line.lastElementChild ?? line, value),
   );
+  /** @param {import("./state.js").Endpoint} endpoint */
+  const label = ({ port, inside }) => {
+    const isShared = chain.nodes.some((other) => other.id !== node.id && other.endpoints.some((it) => it.inside === inside));
+    return isShared ? `${port} (shared with other nodes)` : port;
+  };
   toggle(byId("node-endpoints"), node.endpoints.length > 0);
   list(
     byId("endpoints"),
     node.endpoints,
     (it) => JSON.stringify(it),
-    (it) => element("tr", "", ...[it.port, it.inside, it.outside ?? "none"].map((text) => element("td", "", text))),
+    (it) => element("tr", "", ...[label(it), it.inside, it.outside ?? "none"].map((text) => element("td", "", text))),
     () => {},
   );
 }

@@ -8,6 +8,7 @@
  * @typedef {{name: string, height: number, behind: number, part: string, leads: boolean}} NodeLedger
  * @typedef {"ready" | "starting" | "silent" | "failed" | "stopped"} Health
  * @typedef {{service: string, port: string, inside: string, outside?: string}} Endpoint
+ * @typedef {{survives: boolean, critical?: string[]}} Domains
  * @typedef {{x: number, y: number, angle: number}} Place
  * @typedef {{
  *   id: string, name: string, label: string, kind: string, group: number, health: Health, status: string,
@@ -24,11 +25,11 @@
  * @typedef {{
  *   name: string, namespace: string, stack: string, activity: string | null, faults: Fault[], ready: number,
  *   ledgerWord: string, groups: {name: string, size: number}[], nodes: ChainNode[], links: [number, number][],
- *   ledgers: Ledger[], events: ChainEvent[], transactions: Transaction[], connectCommand: string,
+ *   ledgers: Ledger[], events: ChainEvent[], transactions: Transaction[], connectCommand: string, logsCommand: string,
  *   endpoints: {name: string, url: string, outside: string}[], nodeCount: number,
  *   members: {id: string, name: string, party: string, votes: boolean, state: string, heights: Record<string, number>, reason?: string}[],
  *   commits: {state: "yes" | "no" | "unknown", reason?: string},
- *   tolerance: {unavailable?: string[], voters: number, kubernetesNode: {survives: boolean}, zone?: {survives: boolean}} | null,
+ *   tolerance: {unavailable?: string[], voters: number, kubernetesNode: Domains, zone?: Domains} | null,
  *   schedules: {name: string, cron: string, status: string, lastSuccess?: string}[],
  * }} Chain
  * @typedef {{version: number, namespace: string, context: string, problem: string | null, chains: Chain[]}} State
@@ -36,6 +37,26 @@
 
 /** Milliseconds until the next attempt after one that failed. */
 const RETRY_MS = 2000;
+
+/** The program answers within 20 seconds, even if nothing has changed. */
+const TIMEOUT_MS = 25000;
+
+/**
+ * Sends a request to the program, and returns its JSON answer. Fails after a timeout.
+ * @param {string} path
+ * @param {Record<string, string>} query
+ * @returns {Promise<any>}
+ */
+export async function ask(path, query) {
+  const answer = await fetch(`${path}?${new URLSearchParams(query)}`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+  if (!answer.ok) {
+    throw new Error(answer.statusText);
+  }
+  return answer.json();
+}
+
+/** The answer to a lookup if the program does not respond. */
+export const NO_ANSWER = { problem: "Cannot connect to kubectl chain dashboard." };
 
 /**
  * Follows the state for as long as the page is open.
@@ -46,12 +67,8 @@ export async function follow(show, lose) {
   let version = 0;
   for (;;) {
     try {
-      const answer = await fetch(`state?after=${version}`);
-      if (!answer.ok) {
-        throw new Error(answer.statusText);
-      }
       /** @type {State} */
-      const state = await answer.json();
+      const state = await ask("state", { after: String(version) });
       if (state.version !== version) {
         version = state.version;
         show(state);

@@ -1,9 +1,13 @@
 // The newest transactions. Stacks report different details, so the table shows only the columns that have a value.
 
-import { byId, element, list, toggle } from "./dom.js";
+import { byId, element, list, toggle, write } from "./dom.js";
+import { NO_ANSWER, ask } from "./state.js";
 import { number, since } from "./words.js";
 
 /** @typedef {import("./state.js").Transaction} Transaction */
+
+/** The number of transactions that the program keeps. */
+const LISTED = 20;
 
 /**
  * Shortens a hash or an address. A tooltip shows the whole text, and a click selects all of it.
@@ -45,7 +49,7 @@ function columns(ledgerWord) {
     { title: "ID", style: "", has: (item) => item.id, cell: (item) => identifier(item.id) },
     { title: "Count", style: "number", has: (item) => item.group, cell: (item) => number(item.group?.count ?? 1) },
     { title: "From", style: "middle", has: (item) => item.from, cell: (item) => identifier(item.from) },
-    { title: "To", style: "", has: (item) => item.to, cell: (item) => identifier(item.to) },
+    { title: "To", style: "middle", has: (item) => item.to, cell: (item) => identifier(item.to) },
     { title: "Status", style: "state", has: (item) => item.status, cell: (item) => item.status },
   ];
 }
@@ -66,4 +70,24 @@ export function showTransactions(chain) {
   );
   toggle(byId("transaction-table"), chain.transactions.length > 0);
   toggle(byId("no-transactions"), chain.transactions.length === 0);
+  toggle(byId("more-transactions"), chain.transactions.length >= LISTED);
+}
+
+/**
+ * Shows what happened to the transaction whose ID is in the search field.
+ * @param {string} chain
+ * @param {HTMLInputElement} field
+ */
+export async function findTransaction(chain, field) {
+  const [id, found] = [field.value.trim(), byId("found")];
+  toggle(found, id !== "");
+  if (id === "") {
+    return;
+  }
+  write(found, "Searching…");
+  /** @type {{problem?: string, text?: string}} */
+  const { problem, text } = await ask("transaction", { chain, id }).catch(() => NO_ANSWER);
+  if (field.value.trim() === id) {
+    write(found, problem ?? text ?? "");
+  }
 }

@@ -60,6 +60,19 @@ impl ObservedChain {
         }
     }
 
+    /// Returns the stored chain.
+    pub fn stored(&self) -> &ChainContext {
+        &self.stored
+    }
+
+    /// Returns the sum of the heights of all ledgers. It grows with each block.
+    pub fn blocks(&self) -> u64 {
+        self.seen
+            .ledgers
+            .values()
+            .fold(0, |sum, ledger| sum.saturating_add(ledger.height))
+    }
+
     /// Makes [`ask`](Self::ask) also collect transactions, which can cost more requests.
     #[must_use]
     pub fn with_transactions(mut self) -> Self {
