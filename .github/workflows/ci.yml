@@ -15,7 +15,7 @@ concurrency:
 
 env:
   # That of `rust-version` in Cargo.toml: a newer clippy has other opinions.
-  RUSTUP_TOOLCHAIN: '1.95'
+  RUSTUP_TOOLCHAIN: '1.100'
 
 jobs:
   check:

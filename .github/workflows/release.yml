@@ -12,7 +12,7 @@ permissions:
 
 env:
   # That of `rust-version` in Cargo.toml.
-  RUSTUP_TOOLCHAIN: '1.95'
+  RUSTUP_TOOLCHAIN: '1.100'
   # Where `plugin new` finds the SDK.
   CHAIN_REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
 
@@ -187,7 +187,7 @@ jobs:
       - run: echo "$PWD/dist" >>"$GITHUB_PATH"
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - name: Install cast
         if: matrix.tutorial == 'goquorum'
         run: |

@@ -6,7 +6,7 @@
 // another release, change every version of this file and run `go mod tidy`.
 module kubectl-chain.test/controlplane
 
-go 1.26.0
+go 1.27.0
 
 tool k8s.io/kubernetes/cmd/kubectl
 

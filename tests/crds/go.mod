@@ -1,7 +1,7 @@
 // The modules whose CustomResourceDefinitions the cluster tests install. Nothing is compiled, so do not run `go mod tidy`.
 module kubectl-chain.test/crds
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/openshift/api v0.0.0-20260716173118-05da40ea9855

@@ -46,6 +46,7 @@ fn acceptor(door: &TlsMaterial) -> TlsAcceptor {
     let chain = CertificateDer::pem_slice_iter(door.certificate.as_bytes());
     let chain = chain.collect::<Result<Vec<_>, _>>().unwrap();
     let key = PrivateKeyDer::from_pem_slice(door.key.as_bytes()).unwrap();
+    #[expect(deprecated, reason = "kube uses this provider too")]
     let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
         .unwrap()

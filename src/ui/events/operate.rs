@@ -13,8 +13,8 @@ pub(super) fn show(event: OperationEvent<'_>, printer: &Printer) {
         OperationEvent::Hook { hook, call, name } => printer.note(&match hook {
             // Print no progress line for this hook, because it is called often and for many nodes. Only its answer is printed.
             BEFORE_RESTART => return,
-// This hook usually has nothing to wait for.
-chain_operate::operate::AFTER_CHANGE => return,
+            // This hook usually has nothing to wait for.
+            chain_operate::operate::AFTER_CHANGE => return,
             GATE => format!("waiting for {name} to catch up"),
             READY => format!("waiting for {name} to be ready"),
             "after-start" => format!("after-start: preparing {name}"),

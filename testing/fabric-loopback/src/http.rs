@@ -143,6 +143,7 @@ fn config(tls: &Tls, h2: bool) -> Result<ClientConfig, ExchangeError> {
     for root in certificates(&tls.roots)? {
         roots.add(root).map_err(|error| bad(&error))?;
     }
+    #[expect(deprecated, reason = "kube uses this provider too")]
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(|error| bad(&error))?

@@ -1,5 +1,5 @@
 # docker build --build-arg VERSION=1.0 -t chain-test/chaincode:1.0 -f tests/real/chaincode/Dockerfile tests/real
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 COPY wire wire

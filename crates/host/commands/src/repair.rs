@@ -23,11 +23,11 @@ use serde_json::json;
 use tokio::time::Instant;
 
 pub use self::keys::Unrecoverable;
-use crate::take_over::leftovers;
 use self::node_steps::Configuration;
 use self::node_steps::NodeSteps;
 use crate::backup::{BackupError, volumes};
 use crate::node_arguments;
+use crate::take_over::leftovers;
 use chain_engine::consent::OperatorError;
 use chain_engine::consent::Step;
 use chain_engine::operate::cluster_executor::{Amend as _, Amendment};
@@ -296,7 +296,10 @@ impl NodeRepair<'_> {
         if !request.dry_run {
             self.configuration = Box::pin(self.steps().configuration()).await?;
         }
-        if let Some(claim) = leftovers::lost_claim(&self.chain, self.node).await?.cloned() {
+        if let Some(claim) = leftovers::lost_claim(&self.chain, self.node)
+            .await?
+            .cloned()
+        {
             Box::pin(self.replace_earlier_claim(&claim)).await?;
             if request.dry_run {
                 return Ok(());
@@ -454,15 +457,23 @@ impl NodeRepair<'_> {
 
     /// Replaces the lost PVC that the node has kept from its earlier deployment.
     async fn replace_earlier_claim(&mut self, claim: &str) -> Result<()> {
-        let declared = self.chain.services.iter().flat_map(|service| &service.plugin.descriptor.volumes);
-        let volumes: BTreeSet<String> = declared.take(1).map(|volume| volume.name.clone()).collect();
+        let declared = self
+            .chain
+            .services
+            .iter()
+            .flat_map(|service| &service.plugin.descriptor.volumes);
+        let volumes: BTreeSet<String> =
+            declared.take(1).map(|volume| volume.name.clone()).collect();
         self.review(&volumes).await?;
         self.confirm_losses().await?;
         if self.request.dry_run {
             return Ok(());
         }
         if lost_volumes::needs_repair(&self.chain.services, &self.node.kind) {
-            edit_head(&self.chain.store, |head| head.mark_lost_volumes(&self.node.id, volumes.clone())).await?;
+            edit_head(&self.chain.store, |head| {
+                head.mark_lost_volumes(&self.node.id, volumes.clone())
+            })
+            .await?;
         }
         leftovers::replace_claim(&self.chain, self.node, claim, self.request.timeout).await?;
         self.chain = self.chain.reload(self.engine).await?;

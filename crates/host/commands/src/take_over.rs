@@ -182,7 +182,10 @@ async fn move_nodes(
         Box::pin(prepare(&chosen, &stored, request.dry_run, progress)).await?;
         if !request.dry_run {
             let found = Box::pin(leftovers::Leftovers::read(&stored)).await?;
-            chain_engine::transaction::edit_head(&stored.store, |head| leftovers::Leftovers::record(&found, head)).await?;
+            chain_engine::transaction::edit_head(&stored.store, |head| {
+                leftovers::Leftovers::record(&found, head)
+            })
+            .await?;
         }
     }
     for member in chosen {

@@ -82,7 +82,8 @@ pub const AFTER_CHANGE: &str = "after-change";
 /// The hook that prepares a copy of the chain.
 pub const CLONE: &str = chain_plugin_sdk::clone::HOOK;
 /// The names of the plugin hooks, except [`AFTER_START`]. A hook is an operation that the host calls automatically.
-pub const HOOKS: [&str; 21] = [AFTER_CHANGE,
+pub const HOOKS: [&str; 21] = [
+    AFTER_CHANGE,
     "before-add",
     "after-ready",
     BACKUP,

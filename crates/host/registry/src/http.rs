@@ -340,6 +340,7 @@ pub(super) async fn error_message(response: Response) -> String {
 /// Builds the TLS configuration. Selects `ring` explicitly, because the program also links `aws-lc-rs`. `SSL_CERT_FILE` replaces the
 /// system's roots.
 fn tls_config() -> Result<ClientConfig, RegistryError> {
+    #[expect(deprecated, reason = "kube uses this provider too")]
     let builder = || {
         ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()

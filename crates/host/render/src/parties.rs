@@ -216,7 +216,6 @@ fn add_chain_record(head: &mut Head, born_ms: u64, namespace: &str) {
 
 #[cfg(test)]
 mod tests {
-    use chain_diagnostic::Diagnose as _;
 
     use super::*;
 

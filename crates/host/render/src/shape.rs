@@ -279,12 +279,18 @@ pub fn shared_claim(
         apply_addon_settings(&mut settings, spec, addon);
         return settings.storage.claim;
     }
-    if crate::node_claims::of(spec, subject).is_some() { return None; }
+    if crate::node_claims::of(spec, subject).is_some() {
+        return None;
+    }
     storage_of(spec, subject, subjects).claim
 }
 
 /// Returns a node's storage settings, from the chain, its kind and its own entry.
-pub fn storage_of(spec: &spec::ChainSpec, subject: &Subject, subjects: &[Subject]) -> crate::manifest::input::Storage {
+pub fn storage_of(
+    spec: &spec::ChainSpec,
+    subject: &Subject,
+    subjects: &[Subject],
+) -> crate::manifest::input::Storage {
     let entries = spec.node_entries();
     let entry = node_of(subject, subjects).and_then(|index| entries.get(index));
     let layers = [

@@ -150,7 +150,6 @@ pub fn stopped(said: &Stopped, subjects: &[Subject]) -> Result<BTreeSet<String>,
 
 #[cfg(test)]
 mod tests {
-    use chain_diagnostic::Diagnose as _;
 
     use super::*;
 

@@ -193,7 +193,6 @@ fn decode(text: &str) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use chain_diagnostic::Diagnose as _;
 
     use super::*;
 

@@ -83,7 +83,10 @@ pub fn kept() -> [KeptSpec; 5] {
 /// Declares the items of [`provision_for_allowlist`].
 pub fn kept_for_allowlist() -> [KeptSpec; 2] {
     let [key, address, ..] = kept();
-    [(key, ALLOWED_KEY), (address, ALLOWED_ADDRESS)].map(|(like, name)| KeptSpec { name: name.to_owned(), ..like })
+    [(key, ALLOWED_KEY), (address, ALLOWED_ADDRESS)].map(|(like, name)| KeptSpec {
+        name: name.to_owned(),
+        ..like
+    })
 }
 
 /// Generates the account that an allowlist admits for test transactions, unless it exists.
@@ -91,8 +94,12 @@ pub fn provision_for_allowlist(at: &CallContext<'_>) -> Result<Vec<Item>, Diagno
     if at.kept(ALLOWED_ADDRESS).is_some() {
         return Ok(Vec::new());
     }
-    let key = NodeKey::generate(&mut |length| at.host.entropy(length)).map_err(fault_at("entropy", ""))?;
-    Ok(vec![item(ALLOWED_KEY, &key.key_file(), true), item(ALLOWED_ADDRESS, &key.address().to_string(), false)])
+    let key = NodeKey::generate(&mut |length| at.host.entropy(length))
+        .map_err(fault_at("entropy", ""))?;
+    Ok(vec![
+        item(ALLOWED_KEY, &key.key_file(), true),
+        item(ALLOWED_ADDRESS, &key.address().to_string(), false),
+    ])
 }
 
 /// Returns whether the user has explicitly set the option `fundedAccount` to true.

@@ -367,7 +367,7 @@ fn report(text: String, notes: Diagnostics) -> Report {
 /// a length.
 fn addresses(result: &str) -> Vec<Address> {
     let digits = result.trim_start_matches("0x").as_bytes();
-    let words = digits.chunks_exact(64).skip(2);
+    let words = digits.as_chunks::<64>().0.iter().skip(2);
     words
         .filter_map(|word| {
             let address = std::str::from_utf8(word.get(24..)?).ok()?;

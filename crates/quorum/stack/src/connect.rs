@@ -45,7 +45,11 @@ pub fn key_requests() -> Vec<SecretRequest> {
         item: item.to_owned(),
         phases: vec![Phase::Operate],
     };
-    SECRETS.into_iter().chain([funded_account::ALLOWED_KEY]).map(request).collect()
+    SECRETS
+        .into_iter()
+        .chain([funded_account::ALLOWED_KEY])
+        .map(request)
+        .collect()
 }
 
 /// Returns the connection settings for applications: URLs, chain ID and accounts. Fails if the user names an unknown account.

@@ -44,7 +44,9 @@ const RULES: [&str; 8] = [
 /// Returns the descriptor entry of the operation.
 pub fn operation() -> Operation {
     Operation {
-        secrets: [funded_account::KEY, funded_account::ALLOWED_KEY].map(str::to_owned).into(),
+        secrets: [funded_account::KEY, funded_account::ALLOWED_KEY]
+            .map(str::to_owned)
+            .into(),
         ..plugin_pods::descriptor::test("commit an empty transaction")
     }
 }
@@ -58,12 +60,17 @@ pub fn start(
     let args: Arguments = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
     let probe = ChainProbe::new(topology, host)?;
     let chain_id = known::<ClientChain>(host, CHAIN, CLIENT).map_or(0, |chain| chain.chain_id);
-    let allowed = connect::client_item(host, funded_account::ALLOWED_KEY).and_then(|text| NodeKey::parse(&text).ok());
+    let allowed = connect::client_item(host, funded_account::ALLOWED_KEY)
+        .and_then(|text| NodeKey::parse(&text).ok());
     let allowed = || KeyPair::from_private(allowed.as_ref()?.pair().private()).ok();
-    let new_account = allowed().map_or_else(|| test_key(&request.now_ms.to_be_bytes()), Ok).map_err(fault_at(NAME, ""))?;
+    let new_account = allowed()
+        .map_or_else(|| test_key(&request.now_ms.to_be_bytes()), Ok)
+        .map_err(fault_at(NAME, ""))?;
     let funded =
         connect::client_item(host, funded_account::KEY).and_then(|text| NodeKey::parse(&text).ok());
-    let test_account = funded.and_then(|key| test_key(key.pair().private()).ok()).or_else(allowed);
+    let test_account = funded
+        .and_then(|key| test_key(key.pair().private()).ok())
+        .or_else(allowed);
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
         let mut client = probe.client(&runner);
         if let Some(proxy) = rpc_service::proxy_port(&probe.nodes) {

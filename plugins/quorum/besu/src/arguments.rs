@@ -184,8 +184,12 @@ fn own_arguments(
     peering: &[(&str, String)],
 ) -> Vec<String> {
     let api = genesis::namespace(kind).to_ascii_uppercase();
-    let permissions = if options.allowed_accounts.is_empty() { "" } else { ",PERM" };
-let apis = format!("ETH,NET,WEB3,ADMIN,DEBUG,TXPOOL,{api}{permissions}");
+    let permissions = if options.allowed_accounts.is_empty() {
+        ""
+    } else {
+        ",PERM"
+    };
+    let apis = format!("ETH,NET,WEB3,ADMIN,DEBUG,TXPOOL,{api}{permissions}");
     let mut all = Vec::new();
     let mut set = |name: &str, value: &str| all.push(format!("--{name}={value}"));
     for (name, value) in pool::profile(options, version) {

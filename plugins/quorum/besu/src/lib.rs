@@ -115,7 +115,8 @@ impl Plugin for Besu {
             needs,
             kept: [kept(keys::NODE_KEY, true), kept(keys::NODE_ID, false)]
                 .into_iter()
-                .chain(funded_account::kept()).chain(funded_account::kept_for_allowlist())
+                .chain(funded_account::kept())
+                .chain(funded_account::kept_for_allowlist())
                 .collect(),
             container: CONTAINER.to_owned(),
             images: vec![
@@ -146,7 +147,9 @@ impl Plugin for Besu {
         if at.call.subject == CHAIN {
             let mut provisioned = funded_account::provision(&self.nodes, at)?;
             if !options::Options::of(at)?.allowed_accounts.is_empty() {
-                provisioned.keep.extend(funded_account::provision_for_allowlist(at)?);
+                provisioned
+                    .keep
+                    .extend(funded_account::provision_for_allowlist(at)?);
             }
             return Ok(provisioned);
         }

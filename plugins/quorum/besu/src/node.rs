@@ -1,7 +1,5 @@
 //! The container of a node, and the files that it reads.
 
-
-
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Rendered, RenderedBuilder, warning,
@@ -98,13 +96,25 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     enodes.extend(external.static_peers(&enodes, None));
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
     let accounts = allowlist::accounts(&options, at.host);
-let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes, at)?
+    let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes, at)?
         .file(LIST, list.render())
-        .file(START, [if accounts.is_empty() { "" } else { allowlist::SCRIPT }, pod_script::include!("start.sh")].concat())
+        .file(
+            START,
+            [
+                if accounts.is_empty() {
+                    ""
+                } else {
+                    allowlist::SCRIPT
+                },
+                pod_script::include!("start.sh"),
+            ]
+            .concat(),
+        )
         .file(HEAP, pod_script::include!("heap.sh"))
         .file(PROXIES, rpc_proxy::guards(nodes))
         .file(static_peers::NAME, peers_script(nodes, &options));
-    if !accounts.is_empty() { let text = format!("accounts-allowlist={}\n", json!(accounts));
+    if !accounts.is_empty() {
+        let text = format!("accounts-allowlist={}\n", json!(accounts));
         builder = builder.file(PERMISSIONS, text);
     }
     if let Some(text) = schedule::genesis_file(at)? {

@@ -57,7 +57,7 @@ impl Operate for RunningOperation {
             encoding::NAME => encoding::start(topology, &request, host)?,
             crate::clone::NAME => crate::clone::start(topology, &request, host)?,
             allowlist::WAIT | allowlist::CHECK => allowlist::start(topology, &request, host)?,
-peer_list::NAME => peer_list::start(topology, &request, host)?,
+            peer_list::NAME => peer_list::start(topology, &request, host)?,
             resync::NAME => {
                 let options: Options = serde_json::from_str(&request.options).unwrap_or_default();
                 let paths = CHAIN_DATA.map(|name| {
@@ -100,7 +100,7 @@ pub fn operations() -> Vec<Operation> {
         crate::clone::operation(),
     ]);
     all.push(metrics::operation());
-all.extend(allowlist::operations());
+    all.extend(allowlist::operations());
     all.push(Operation {
         exec: vec![CONTAINER.to_owned()],
         ..resync::operation()

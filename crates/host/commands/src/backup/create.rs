@@ -22,7 +22,6 @@ use chain_model::state::Phase;
 use chain_model::state::head::name_of_id;
 use chain_process::log_target::STEP;
 
-use crate::take_over::leftovers::Leftovers;
 use self::copying::Copier;
 use self::nodes::{Method, Node};
 use self::order::CopyOrder;
@@ -33,6 +32,7 @@ use super::replicas::Sources;
 use super::storage::Target;
 use super::target_file::Stream;
 use super::{ArchiveWriter, BackupError, Contents, Records, replicas};
+use crate::take_over::leftovers::Leftovers;
 use chain_engine::change::report_pauses;
 use chain_engine::encryption::encrypt;
 use chain_engine::encryption::{AgeError, Lock};
@@ -271,7 +271,7 @@ async fn attempt(
             .then(|| serde_json::json!(view.needs.quorums)),
     );
     head.edit_journal(Journal::keep_only_repairs);
-Leftovers::record(&Box::pin(Leftovers::read(chain)).await?, &mut head);
+    Leftovers::record(&Box::pin(Leftovers::read(chain)).await?, &mut head);
     let mut records = Records::read(&chain.store, head).await?;
     records.add_builds(&chain.resolved)?;
     let contents = contents(chain, nodes, &order, request, &gaps).await?;

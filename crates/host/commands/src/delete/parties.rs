@@ -68,16 +68,24 @@ async fn halt_by_deletion(
     }
     let name = &plan.head.chain;
     if let Some(shortage) = view.judge(&change).refusal() {
-        let removals = view.needs.quorums.iter().filter(|quorum| !quorum.hint.is_empty()).flat_map(|quorum| {
-            let voters = chain.nodes().filter(|node| quorum.voters.contains(&node.id));
-            voters.map(|node| quorum.hint.replace("{name}", &node.name))
-        });
+        let removals = view
+            .needs
+            .quorums
+            .iter()
+            .filter(|quorum| !quorum.hint.is_empty())
+            .flat_map(|quorum| {
+                let voters = chain
+                    .nodes()
+                    .filter(|node| quorum.voters.contains(&node.id));
+                voters.map(|node| quorum.hint.replace("{name}", &node.name))
+            });
         return Ok(Some(
             diagnostic!(
                 "the other parties would lose quorum without chain `{name}`: {}",
                 view.describe(&shortage)
             )
-            .hint("first remove this party's nodes from the voters").hint(removals.collect::<Vec<_>>()),
+            .hint("first remove this party's nodes from the voters")
+            .hint(removals.collect::<Vec<_>>()),
         ));
     }
     Ok(view.vetoes.first().filter(|_| purges).map(|veto| {

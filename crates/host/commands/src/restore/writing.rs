@@ -248,7 +248,12 @@ pub(super) async fn fill(
     if created.head.copy().is_some() && partial.is_none() {
         let proving = super::clone::prove_isolation(&created, plan.request.timeout, progress);
         Box::pin(interrupt.during(proving)).await?;
-    } else if created.head.copy().is_none() { Box::pin(crate::take_over::leftovers::restore_services(&created, progress)).await?; }
+    } else if created.head.copy().is_none() {
+        Box::pin(crate::take_over::leftovers::restore_services(
+            &created, progress,
+        ))
+        .await?;
+    }
     let all = || created.nodes().map(|node| node.id.clone()).collect();
     let restored = partial
         .as_ref()

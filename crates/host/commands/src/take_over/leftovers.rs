@@ -50,7 +50,10 @@ impl Leftovers {
     /// Describes the leftovers of each moved node. A node is omitted if the user may not read them.
     pub(crate) async fn read(chain: &ChainContext) -> Result<BTreeMap<String, Self>> {
         let mut all = BTreeMap::new();
-        let is_moved = |node: &&Subject| node_claims::of(&chain.resolved.spec, node).is_some() || !Self::of(&chain.head, &node.id).services.is_empty();
+        let is_moved = |node: &&Subject| {
+            node_claims::of(&chain.resolved.spec, node).is_some()
+                || !Self::of(&chain.head, &node.id).services.is_empty()
+        };
         for node in chain.nodes().filter(is_moved) {
             let (connection, workload) = volumes::workload(chain, node).await?;
             match Self::of_node(chain, node, &connection, &workload).await {
@@ -61,16 +64,40 @@ impl Leftovers {
         Ok(all)
     }
 
-    async fn of_node(chain: &ChainContext, node: &Subject, connection: &Connection, workload: &Value) -> Result<Self, ClusterError> {
+    async fn of_node(
+        chain: &ChainContext,
+        node: &Subject,
+        connection: &Connection,
+        workload: &Value,
+    ) -> Result<Self, ClusterError> {
         let mut found = Self::of(&chain.head, &node.id);
         if let Some(name) = node_claims::of(&chain.resolved.spec, node)
-            && let Some(claim) = connection.get(&connection.kind_of("v1", CLAIM).await?, &node.namespace, name).await?
+            && let Some(claim) = connection
+                .get(
+                    &connection.kind_of("v1", CLAIM).await?,
+                    &node.namespace,
+                    name,
+                )
+                .await?
         {
-            let field = |path: &[&str]| Some(text(&claim, path).to_owned()).filter(|value| !value.is_empty());
-            (found.class, found.size) = (field(&["spec", "storageClassName"]), field(&["spec", "resources", "requests", "storage"]));
+            let field = |path: &[&str]| {
+                Some(text(&claim, path).to_owned()).filter(|value| !value.is_empty())
+            };
+            (found.class, found.size) = (
+                field(&["spec", "storageClassName"]),
+                field(&["spec", "resources", "requests", "storage"]),
+            );
         }
-        let services = connection.list(&connection.kind_of("v1", "Service").await?, &node.namespace, ListQuery::default()).await?;
-        let services = services.iter().filter(|service| label(service, CHAIN).is_empty() && selects(service, workload));
+        let services = connection
+            .list(
+                &connection.kind_of("v1", "Service").await?,
+                &node.namespace,
+                ListQuery::default(),
+            )
+            .await?;
+        let services = services
+            .iter()
+            .filter(|service| label(service, CHAIN).is_empty() && selects(service, workload));
         found.services = services.map(portable).collect();
         Ok(found)
     }
@@ -86,13 +113,38 @@ impl Leftovers {
 /// Returns the fields of a Service that do not belong to its cluster or to its Helm release.
 fn portable(service: &Value) -> Value {
     let fields = |pointer: &str, is_kept: &dyn Fn(&str, &Value) -> bool| -> Map<String, Value> {
-        let all = service.pointer(pointer).and_then(Value::as_object).into_iter().flatten();
-        all.filter(|(key, value)| is_kept(key, value)).map(|(key, value)| (key.clone(), value.clone())).collect()
+        let all = service
+            .pointer(pointer)
+            .and_then(Value::as_object)
+            .into_iter()
+            .flatten();
+        all.filter(|(key, value)| is_kept(key, value))
+            .map(|(key, value)| (key.clone(), value.clone()))
+            .collect()
     };
-    let is_own = |key: &str, _: &Value| !["helm.sh/", "kubectl.kubernetes.io/", "/managed-by", "chain.dev/"].iter().any(|part| key.contains(part));
-    let kept = ["type", "selector", "publishNotReadyAddresses", "loadBalancerSourceRanges", "loadBalancerClass", "sessionAffinity"];
-    let mut spec = fields("/spec", &|key, value| kept.contains(&key) || (key == "clusterIP" && value == "None"));
-    let ports = (0..list(service, &["spec", "ports"]).len()).map(|index| fields(&format!("/spec/ports/{index}"), &|key, _| key != "nodePort"));
+    let is_own = |key: &str, _: &Value| {
+        ![
+            "helm.sh/",
+            "kubectl.kubernetes.io/",
+            "/managed-by",
+            "chain.dev/",
+        ]
+        .iter()
+        .any(|part| key.contains(part))
+    };
+    let kept = [
+        "type",
+        "selector",
+        "publishNotReadyAddresses",
+        "loadBalancerSourceRanges",
+        "loadBalancerClass",
+        "sessionAffinity",
+    ];
+    let mut spec = fields("/spec", &|key, value| {
+        kept.contains(&key) || (key == "clusterIP" && value == "None")
+    });
+    let ports = (0..list(service, &["spec", "ports"]).len())
+        .map(|index| fields(&format!("/spec/ports/{index}"), &|key, _| key != "nodePort"));
     spec.insert("ports".to_owned(), ports.collect());
     json!({
         "apiVersion": "v1", "kind": "Service", "spec": spec,
@@ -103,26 +155,52 @@ fn portable(service: &Value) -> Value {
 /// Gives the nodes in `nodeClaims` PVCs of the chain, with the class and the size of their earlier PVCs.
 pub(crate) fn use_own_claims(spec: &mut ChainSpec, head: &Head) {
     let (claims, usual) = (std::mem::take(&mut spec.node_claims), spec.storage.clone());
-    let Some(Nodes::List(nodes)) = &mut spec.nodes else { return };
+    let Some(Nodes::List(nodes)) = &mut spec.nodes else {
+        return;
+    };
     for node in nodes {
-        let Some(name) = node.name.as_ref().filter(|name| claims.contains_key(*name)) else { continue };
+        let Some(name) = node.name.as_ref().filter(|name| claims.contains_key(*name)) else {
+            continue;
+        };
         let Leftovers { class, size, .. } = Leftovers::of(head, &format!("node/{name}"));
-        node.storage.class = node.storage.class.take().or(class.filter(|_| usual.class.is_none()));
-        node.storage.size = node.storage.size.take().or(size.filter(|_| usual.size.is_none()));
+        node.storage.class = node
+            .storage
+            .class
+            .take()
+            .or(class.filter(|_| usual.class.is_none()));
+        node.storage.size = node
+            .storage
+            .size
+            .take()
+            .or(size.filter(|_| usual.size.is_none()));
     }
 }
 
 /// Creates the earlier Services that are missing, because applications still use their names.
 pub(crate) async fn restore_services(chain: &ChainContext, progress: &Progress) -> Result<()> {
     for node in chain.nodes() {
-        for service in Leftovers::of(&chain.head, &node.id).services.iter().map(portable) {
+        for service in Leftovers::of(&chain.head, &node.id)
+            .services
+            .iter()
+            .map(portable)
+        {
             let (connection, workload) = volumes::workload(chain, node).await?;
             if selects(&service, &workload) {
-                match connection.create(&connection.kind_of("v1", "Service").await?, &node.namespace, &service).await {
+                match connection
+                    .create(
+                        &connection.kind_of("v1", "Service").await?,
+                        &node.namespace,
+                        &service,
+                    )
+                    .await
+                {
                     Err(ClusterError::AlreadyExists { .. }) => continue,
                     created => created?,
                 };
-                progress.emit(BackupEvent::Step(&format!("service/{} created", meta(&service, "name"))));
+                progress.emit(BackupEvent::Step(&format!(
+                    "service/{} created",
+                    meta(&service, "name")
+                )));
             }
         }
     }
@@ -130,29 +208,75 @@ pub(crate) async fn restore_services(chain: &ChainContext, progress: &Progress) 
 }
 
 /// Returns the name of the node's PVC in `nodeClaims`, if that PVC is missing or being deleted.
-pub(crate) async fn lost_claim<'a>(chain: &'a ChainContext, node: &Subject) -> Result<Option<&'a String>> {
-    let Some(name) = node_claims::of(&chain.resolved.spec, node) else { return Ok(None) };
+pub(crate) async fn lost_claim<'a>(
+    chain: &'a ChainContext,
+    node: &Subject,
+) -> Result<Option<&'a String>> {
+    let Some(name) = node_claims::of(&chain.resolved.spec, node) else {
+        return Ok(None);
+    };
     let connection = chain.clusters.of(&node.cluster)?;
-    let claim = connection.get(&connection.kind_of("v1", CLAIM).await?, &node.namespace, name).await?;
+    let claim = connection
+        .get(
+            &connection.kind_of("v1", CLAIM).await?,
+            &node.namespace,
+            name,
+        )
+        .await?;
     Ok(claim.as_ref().is_none_or(is_terminating).then_some(name))
 }
 
 /// Replaces a lost PVC with an empty one. It gets the same name, so that the user's chain file stays valid.
-pub(crate) async fn replace_claim(chain: &ChainContext, node: &Subject, name: &str, timeout: Duration) -> Result<()> {
+pub(crate) async fn replace_claim(
+    chain: &ChainContext,
+    node: &Subject,
+    name: &str,
+    timeout: Duration,
+) -> Result<()> {
     let (connection, workload) = volumes::workload(chain, node).await?;
     if let Some(predecessor) = Predecessor::of(&workload) {
-        let is_moved = predecessor.running(&connection).await? == chain_cluster::predecessor::Running::No;
-        anyhow::ensure!(is_moved, "{} still runs in {predecessor}, which must replace its own PVC", node.name);
+        let is_moved =
+            predecessor.running(&connection).await? == chain_cluster::predecessor::Running::No;
+        anyhow::ensure!(
+            is_moved,
+            "{} still runs in {predecessor}, which must replace its own PVC",
+            node.name
+        );
     }
-    let (storage, earlier) = (storage_of(&chain.resolved.spec, node, &chain.topology.subjects), Leftovers::of(&chain.head, &node.id));
-    let declared = chain.services.iter().flat_map(|service| &service.plugin.descriptor.volumes).map(|volume| volume.size.clone()).next();
-    let size = storage.size.or(earlier.size).or(declared).context("set `storage.size` for the new PVC")?;
+    let (storage, earlier) = (
+        storage_of(&chain.resolved.spec, node, &chain.topology.subjects),
+        Leftovers::of(&chain.head, &node.id),
+    );
+    let declared = chain
+        .services
+        .iter()
+        .flat_map(|service| &service.plugin.descriptor.volumes)
+        .map(|volume| volume.size.clone())
+        .next();
+    let size = storage
+        .size
+        .or(earlier.size)
+        .or(declared)
+        .context("set `storage.size` for the new PVC")?;
     // A PVC that is being deleted stays until its pod has ended.
     if let Some(pod) = node_pod(&connection, &workload).await? {
-        connection.delete(&connection.kind_of("v1", "Pod").await?, &node.namespace, meta(&pod, "name"), &Preconditions::default()).await?;
+        connection
+            .delete(
+                &connection.kind_of("v1", "Pod").await?,
+                &node.namespace,
+                meta(&pod, "name"),
+                &Preconditions::default(),
+            )
+            .await?;
     }
     let kind = connection.kind_of("v1", CLAIM).await?;
-    wait_gone(&connection, &kind, &object_id(node, "", CLAIM, name), timeout).await?;
+    wait_gone(
+        &connection,
+        &kind,
+        &object_id(node, "", CLAIM, name),
+        timeout,
+    )
+    .await?;
     let claim = json!({
         "apiVersion": "v1", "kind": CLAIM, "metadata": {"name": name},
         "spec": {"accessModes": ["ReadWriteOnce"], "storageClassName": storage.class.or(earlier.class), "resources": {"requests": {"storage": size}}},

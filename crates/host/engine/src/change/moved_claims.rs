@@ -18,27 +18,52 @@ use crate::workloads::object_id;
 
 /// Grows each PVC whose node gets a larger size with this change. Names the PVCs that cannot grow.
 pub(super) async fn grow(plan: &Plan, progress: &Progress) -> Result<()> {
-    let (spec, applied, subjects) = (&plan.request.resolved.spec, plan.prepared.head.applied, &plan.prepared.outcome.subjects);
+    let (spec, applied, subjects) = (
+        &plan.request.resolved.spec,
+        plan.prepared.head.applied,
+        &plan.prepared.outcome.subjects,
+    );
     if spec.node_claims.is_empty() || applied == 0 || applied == plan.prepared.revision.number {
         return Ok(());
     }
     let before = ChainSpec::from_json(plan.chain.store.read_revision(applied).await?.spec)?;
-    for (node, name) in subjects.iter().filter_map(|node| Some((node, node_claims::of(spec, node)?))) {
+    for (node, name) in subjects
+        .iter()
+        .filter_map(|node| Some((node, node_claims::of(spec, node)?)))
+    {
         let size = storage_of(spec, node, subjects).size;
-        let Some(size) = size.filter(|size| storage_of(&before, node, subjects).size.as_ref() != Some(size)) else {
+        let Some(size) =
+            size.filter(|size| storage_of(&before, node, subjects).size.as_ref() != Some(size))
+        else {
             continue;
         };
-        let (connection, id) = (plan.chain.clusters.of(&node.cluster)?, object_id(node, "", "PersistentVolumeClaim", name));
+        let (connection, id) = (
+            plan.chain.clusters.of(&node.cluster)?,
+            object_id(node, "", "PersistentVolumeClaim", name),
+        );
         let kind = connection.kind_of_id(&id).await?;
         let claim = connection.get(&kind, &id.namespace, name).await?;
         if claim.is_none_or(|claim| quantity(&size) <= Some(requested_size(&claim))) {
             continue;
         }
-        match connection.merge_patch(&kind, &id, &json!({"spec": {"resources": {"requests": {"storage": size}}}})).await {
-            Ok(()) => progress.emit(crate::event::backup::BackupEvent::Step(&format!("{id} grows to {size}"))),
+        match connection
+            .merge_patch(
+                &kind,
+                &id,
+                &json!({"spec": {"resources": {"requests": {"storage": size}}}}),
+            )
+            .await
+        {
+            Ok(()) => progress.emit(crate::event::backup::BackupEvent::Step(&format!(
+                "{id} grows to {size}"
+            ))),
             Err(error) => {
-                let warning = Code::Storage.warning(diagnostic!("PVC {name} of {} cannot grow to {size}: {error}", node.name));
-                let hint = "to move the node to a larger volume, delete that PVC and repair the node";
+                let warning = Code::Storage.warning(diagnostic!(
+                    "PVC {name} of {} cannot grow to {size}: {error}",
+                    node.name
+                ));
+                let hint =
+                    "to move the node to a larger volume, delete that PVC and repair the node";
                 progress.emit(ChangeEvent::PreflightWarning(&warning.hint(hint)));
             }
         }

@@ -24,9 +24,9 @@ use chain_cluster::Clusters;
 use chain_cluster::rights::Right;
 use chain_model::state::{Head, ObjectId, Store, StoreError};
 use chain_operate::operate::{
-    AFTER_CHANGE, AFTER_START, BACKUP, BEFORE_APPLY, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, CLONE, GATE,
-    HEALTH, HOOKS, METRICS, OBSERVE, OperateError, OperationCall, OperationScope, QUORUM, READY,
-    REPAIR, STATUS, TEST, about, hooks, run_operation, serves,
+    AFTER_CHANGE, AFTER_START, BACKUP, BEFORE_APPLY, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS,
+    CLONE, GATE, HEALTH, HOOKS, METRICS, OBSERVE, OperateError, OperationCall, OperationScope,
+    QUORUM, READY, REPAIR, STATUS, TEST, about, hooks, run_operation, serves,
 };
 use chain_operate::secrets::{Consents, Secrets, SecretsUser};
 use chain_render::chain_update::Prepared;
@@ -157,7 +157,8 @@ impl<S: Store> HookRun<'_, S> {
         for (service, operation) in self.operations(AFTER_CHANGE) {
             if let Some(before) = self.prepared.applied_options.get(&service.key()) {
                 let args = serde_json::json!({"before": before});
-                self.call_with(AFTER_CHANGE, (service, operation), "chain", args).await?;
+                self.call_with(AFTER_CHANGE, (service, operation), "chain", args)
+                    .await?;
             }
         }
         Ok(())
@@ -316,10 +317,17 @@ impl<S: Store> HookRun<'_, S> {
         operation: &Operation,
         subject: &str,
     ) -> Result<Report, OperateError> {
-        self.call_with(hook, (service, operation), subject, serde_json::json!({})).await
+        self.call_with(hook, (service, operation), subject, serde_json::json!({}))
+            .await
     }
 
-    async fn call_with(&self, hook: &str, (service, operation): (&ResolvedService, &Operation), subject: &str, args: Value) -> Result<Report, OperateError> {
+    async fn call_with(
+        &self,
+        hook: &str,
+        (service, operation): (&ResolvedService, &Operation),
+        subject: &str,
+        args: Value,
+    ) -> Result<Report, OperateError> {
         let head = self
             .store
             .load_head()
@@ -347,7 +355,8 @@ impl<S: Store> HookRun<'_, S> {
             services: &self.prepared.outcome.services,
             operation,
             subject,
-            args, files: Vec::new(),
+            args,
+            files: Vec::new(),
             seed: self.seed,
             secrets: self
                 .secrets(hook, service, operation, head.as_ref(), subject)
@@ -419,7 +428,8 @@ pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     // Skip the following plugin hooks, because an apply can succeed without them and so needs no permissions for them. For example, if the
     // nodes cannot be queried, the list of voters is read from the stored state. The result of such a hook can be required only when
     // options change.
-    let optional = [ AFTER_CHANGE,
+    let optional = [
+        AFTER_CHANGE,
         BACKUP,
         BEFORE_APPLY,
         BEFORE_CHANGE,

@@ -111,7 +111,9 @@ impl ChainContext {
         progress: &Progress,
     ) -> Result<Self> {
         if status.unreached.is_empty() {
-            return Self::of(engine, connection, head, progress).await?.with_unmoved_nodes(status);
+            return Self::of(engine, connection, head, progress)
+                .await?
+                .with_unmoved_nodes(status);
         }
         let clusters =
             Clusters::reachable(&engine.connect, connection.clone(), &head.clusters).await;
@@ -122,12 +124,22 @@ impl ChainContext {
     fn with_unmoved_nodes(mut self, status: &ChainStatus) -> Result<Self> {
         for node in status.nodes.iter().filter(|node| node.is_unmoved()) {
             let mut subjects = self.topology.subjects.iter_mut();
-            let Some(subject) = subjects.find(|subject| !subject.foreign && subject.name == node.name && subject.kind == node.kind) else {
+            let Some(subject) = subjects.find(|subject| {
+                !subject.foreign && subject.name == node.name && subject.kind == node.kind
+            }) else {
                 continue;
             };
             subject.workload = node.predecessor.as_ref().map(ToString::to_string);
-            let (id, current) = ([subject.id.clone()], self.resolved.spec.stopped.take().unwrap_or_default());
-            self.resolved.spec.stopped = Some(crate::stop_list::changed(&id, false, &current, &self.topology.subjects)?);
+            let (id, current) = (
+                [subject.id.clone()],
+                self.resolved.spec.stopped.take().unwrap_or_default(),
+            );
+            self.resolved.spec.stopped = Some(crate::stop_list::changed(
+                &id,
+                false,
+                &current,
+                &self.topology.subjects,
+            )?);
         }
         Ok(self)
     }

@@ -1,6 +1,5 @@
 //! Tests for the folder of installed plugins and its index.
 
-use chain_diagnostic::Diagnose as _;
 use chain_plugin_toolchain::section;
 
 use super::*;

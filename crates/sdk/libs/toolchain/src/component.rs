@@ -48,7 +48,7 @@ pub fn stamp(what: &str, binary: &[u8]) -> Result<Vec<u8>, BuildError> {
     let (resolve, world) = contract_world(what, |name| {
         exports.contains(&format!("chain:plugin/{name}@{version}"))
     })?;
-    wit_component::targets(&resolve, world, &component)
+    wit_component::targets(&resolve, world, &component, false)
         .map_err(|cause| fault(validator_words(&cause.root_cause().to_string())))?;
     let (descriptor, _) = describe(what, &component)?;
     append_sections(&mut component, &descriptor);
@@ -97,12 +97,18 @@ fn wrap(what: &str, module: &[u8]) -> Result<(Vec<u8>, Vec<u8>), BuildError> {
         bare = warm::warm(what, &bare)?;
     }
     let (resolve, world) = contract_world(what, |name| has_interface(&exports, name))?;
-    wit_component::embed_component_metadata(&mut bare, &resolve, world, StringEncoding::UTF8)
-        .map_err(|cause| fault(format!("{cause:#}")))?;
+    wit_component::embed_component_metadata(
+        &mut bare,
+        &resolve,
+        world,
+        StringEncoding::UTF8,
+        false,
+    )
+    .map_err(|cause| fault(format!("{cause:#}")))?;
     let mut component = ComponentEncoder::default()
         .validate(true)
         .module(&bare)
-        .and_then(|mut encoder| encoder.encode())
+        .and_then(ComponentEncoder::encode)
         .map_err(|cause| fault(format!("{cause:#}")))?;
     let (descriptor, code) = describe(what, &component)?;
     append_sections(&mut component, &descriptor);
@@ -224,7 +230,7 @@ fn strip(module: &[u8]) -> Result<(Vec<u8>, Vec<String>), wasmparser::BinaryRead
         let dropped = matches!(&payload, Payload::CustomSection(custom)
             if custom.name().starts_with("component-type") || custom.name().starts_with(".debug") || custom.name() == "producers");
         if let (false, Some((id, range))) = (dropped, payload.as_section()) {
-            let body = module.get(range.clone()).unwrap_or_default();
+            let body = section::body(module, range);
             section::put(&mut out, id, body);
         }
     }

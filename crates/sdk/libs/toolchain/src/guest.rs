@@ -1,6 +1,4 @@
 //! Runs cargo, which compiles plugin crates to core modules for `wasm32-unknown-unknown`.
-//!
-//! The target comes from rustup, or from Debian's `rustc-web` with the standard library built from source.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -210,46 +208,14 @@ fn home(variable: &str, folder: &str) -> Option<PathBuf> {
         .or_else(|| Some(std::env::home_dir()?.join(folder)))
 }
 
-/// Returns a cargo command that can compile for [`TRIPLE`].
+/// Returns a cargo command, or an error if the compiler lacks [`TRIPLE`].
 fn cargo_for_wasm() -> Result<Command, BuildError> {
-    let sysroot = output("rustc", &["--print", "sysroot"]);
-    if let Some(sysroot) = &sysroot
-        && Path::new(sysroot)
-            .join("lib/rustlib")
-            .join(TRIPLE)
-            .join("lib")
-            .is_dir()
-    {
-        return Ok(Command::new("cargo"));
-    }
-    let (debian_cargo, debian_rustc) = (Path::new("/usr/bin/cargo"), Path::new("/usr/bin/rustc"));
-    let source = output("/usr/bin/rustc", &["--print", "sysroot"]).is_some_and(|sysroot| {
-        Path::new(&sysroot)
-            .join("lib/rustlib/src/rust/library/std")
-            .is_dir()
-    });
-    if !(debian_cargo.exists() && debian_rustc.exists() && source) {
-        return Err(BuildError::NoTarget);
-    }
-    let mut cargo = Command::new(debian_cargo);
-    cargo
-        .env("RUSTC", debian_rustc)
-        .env("RUSTC_BOOTSTRAP", "1")
-        .arg("-Zbuild-std=std,panic_abort");
-    let rust_lld = sysroot.map(|sysroot| {
-        Path::new(&sysroot).join("lib/rustlib/x86_64-unknown-linux-gnu/bin/rust-lld")
-    });
-    let linker = rust_lld
-        .filter(|path| path.exists())
-        .unwrap_or_else(|| PathBuf::from("/usr/bin/wasm-ld"));
-    cargo.env("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_LINKER", linker);
-    Ok(cargo)
-}
-
-fn output(program: &str, args: &[&str]) -> Option<String> {
-    let output = Command::new(program).args(args).output().ok()?;
-    output
-        .status
-        .success()
-        .then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    let folder = Command::new("rustc")
+        .args(["--print", "target-libdir", "--target", TRIPLE])
+        .output();
+    let has_target = folder
+        .is_ok_and(|output| Path::new(String::from_utf8_lossy(&output.stdout).trim()).is_dir());
+    has_target
+        .then(|| Command::new("cargo"))
+        .ok_or(BuildError::NoTarget)
 }

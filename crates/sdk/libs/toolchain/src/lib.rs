@@ -49,10 +49,7 @@ pub enum BuildError {
     NoLibrary { path: std::path::PathBuf },
     /// No Rust compiler for WebAssembly is installed.
     #[error("no Rust compiler found for wasm32-unknown-unknown")]
-    #[hint(
-        "run `rustup target add wasm32-unknown-unknown`, or \
-         on Debian `apt-get install rustc-web cargo-web rust-web-src lld`"
-    )]
+    #[hint("run `rustup target add wasm32-unknown-unknown`")]
     NoTarget,
     /// cargo failed; its messages went to stderr.
     #[error("cargo could not build {what}: {status}")]

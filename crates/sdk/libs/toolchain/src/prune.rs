@@ -18,7 +18,7 @@ pub fn prune(module: &[u8], export: &str) -> Result<Vec<u8>> {
         if id == u8::from(SectionId::Code) {
             copy.section(&code);
         } else {
-            let data = module.get(range).unwrap_or_default();
+            let data = crate::section::body(module, range);
             copy.section(&RawSection { id, data });
         }
     }

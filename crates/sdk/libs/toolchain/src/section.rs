@@ -36,7 +36,7 @@ pub fn without(component: &[u8], names: &[&str]) -> Result<Vec<u8>, wasmparser::
         let is_dropped =
             matches!(&payload, Payload::CustomSection(section) if names.contains(&section.name()));
         if let (0, false, Some((id, range))) = (depth, is_dropped, payload.as_section()) {
-            put(&mut out, id, component.get(range).unwrap_or_default());
+            put(&mut out, id, body(component, range));
         }
         match payload {
             // A nested module or component starts here. Increase the depth to skip its inner sections, which the parser returns next. They
@@ -58,6 +58,14 @@ pub fn append(binary: &mut Vec<u8>, name: &str, data: &[u8]) {
 /// Writes one section of any kind: its ID, its length and its body.
 pub(crate) fn put(binary: &mut Vec<u8>, id: u8, body: &[u8]) {
     RawSection { id, data: body }.append_to(binary);
+}
+
+/// Returns the bytes at a range that the parser has reported.
+pub(crate) fn body(binary: &[u8], range: std::ops::Range<u64>) -> &[u8] {
+    let offset = |position| usize::try_from(position).unwrap_or(usize::MAX);
+    binary
+        .get(offset(range.start)..offset(range.end))
+        .unwrap_or_default()
 }
 
 #[cfg(test)]

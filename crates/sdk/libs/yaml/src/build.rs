@@ -40,7 +40,7 @@ pub fn documents(text: &str) -> Result<Vec<Node>, YamlError> {
             other => other,
         })?;
         let mark = Mark::of(&span.start);
-        if matches!(event, Event::DocumentEnd) {
+        if matches!(event, Event::DocumentEnd { .. }) {
             let node = std::mem::take(&mut document).build()?;
             all.extend(node.filter(|node| !node.is_null()));
         } else {
@@ -155,19 +155,32 @@ fn custom_tag(tag: Option<Cow<'_, Tag>>) -> Option<Box<str>> {
 impl<'a> Steps<'a> {
     fn push(&mut self, event: Event<'a>, mark: Mark) -> Result<(), YamlError> {
         let (kind, anchor) = match event {
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar {
+                value: text,
+                style,
+                anchor_id: anchor,
+                tag,
+                ..
+            } => {
                 let said = tag.as_ref().and_then(|tag| is_plain_by_tag(tag));
-                let plain = said.unwrap_or(style == ScalarStyle::Plain && tag.is_none());
+                let plain =
+                    said.unwrap_or(matches!(style, ScalarStyle::Plain { .. }) && tag.is_none());
                 let tag = custom_tag(tag);
                 (StepKind::Scalar { text, plain, tag }, anchor)
             }
-            Event::SequenceStart(_, anchor, tag) => (StepKind::List(custom_tag(tag)), anchor),
-            Event::MappingStart(_, anchor, tag) => (StepKind::Map(custom_tag(tag)), anchor),
-            Event::SequenceEnd | Event::MappingEnd => (StepKind::End, 0),
-            Event::Alias(anchor) => (StepKind::Alias(anchor), 0),
-            Event::UnresolvedAlias(name) => (StepKind::ForwardAlias(name), 0),
-            Event::Anchor(anchor, name) => {
-                self.names.insert(name.into_owned(), anchor);
+            Event::SequenceStart { anchor_id, tag, .. } => {
+                (StepKind::List(custom_tag(tag)), anchor_id)
+            }
+            Event::MappingStart { anchor_id, tag, .. } => {
+                (StepKind::Map(custom_tag(tag)), anchor_id)
+            }
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => (StepKind::End, 0),
+            Event::Alias { anchor_id, .. } => (StepKind::Alias(anchor_id), 0),
+            Event::UnresolvedAlias { name, .. } => (StepKind::ForwardAlias(name), 0),
+            Event::Anchor {
+                anchor_id, name, ..
+            } => {
+                self.names.insert(name.into_owned(), anchor_id);
                 return Ok(());
             }
             _ => return Ok(()),

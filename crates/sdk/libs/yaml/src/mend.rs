@@ -144,19 +144,18 @@ fn find_scalars(plain: &str) -> Option<Scalars> {
     options.set_emit_comments(false);
     let (mut kept, mut quotes) = (Vec::new(), Vec::new());
     for event in Parser::new_from_str_with_options(plain, options) {
-        let (Event::Scalar(_, style, ..), span) = event.ok()? else {
+        let (Event::Scalar { style, .. }, span) = event.ok()? else {
             continue;
         };
         let Some(range) = span.byte_range() else {
             continue;
         };
-        if style == ScalarStyle::Plain
-            && let Some(ends) = curly_quotes_around(plain, &range)
-        {
+        let is_plain = matches!(style, ScalarStyle::Plain { .. });
+        if is_plain && let Some(ends) = curly_quotes_around(plain, &range) {
             quotes.extend(ends);
         }
         if !range.is_empty() {
-            kept.push((range, style != ScalarStyle::Plain));
+            kept.push((range, !is_plain));
         }
     }
     Some((kept, quotes))

@@ -2,7 +2,7 @@
 
 use super::genesis::{consensus, host};
 use super::*;
-use chain_plugin_sdk::{Content, Diagnostics, Endpoint, Plugin as _};
+use chain_plugin_sdk::{Content, Diagnostics, Endpoint};
 use quorum_formats::account::Account;
 use quorum_formats::keystore::{Derivation, Seed};
 use quorum_service::facts::ClientChain;

@@ -2,7 +2,6 @@
 
 use super::*;
 use chain_plugin_sdk::Diagnostics;
-use chain_plugin_sdk::Plugin as _;
 use quorum_formats::genesis::block::Block;
 use quorum_formats::genesis::summary::{Kind, Summary};
 use quorum_service::facts::{ClientChain, ConsensusFacts, GenesisFields, Identity};

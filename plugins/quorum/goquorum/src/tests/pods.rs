@@ -2,7 +2,7 @@
 
 use super::genesis::consensus;
 use super::*;
-use chain_plugin_sdk::{Content, Delivery, Plugin as _, Rendered, Source, Target};
+use chain_plugin_sdk::{Content, Delivery, Rendered, Source, Target};
 use serde_json::Value;
 
 pub(super) fn host(kind: &str, nodes: u32, late: u32, number: Option<u16>) -> TestHost {

@@ -3,7 +3,7 @@
 use super::genesis::{configured, consensus, host};
 use super::pods::{args, rendered_as};
 use super::*;
-use chain_plugin_sdk::{Diagnostics, Plugin as _};
+use chain_plugin_sdk::Diagnostics;
 use quorum_service::facts::ConsensusFacts;
 use serde_json::Value;
 

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use chain_plugin_sdk::{Content, Diagnostics, Plugin as _, Rendered, Source};
+use chain_plugin_sdk::{Content, Diagnostics, Rendered, Source};
 use quorum_formats::genesis::summary::Summary;
 use serde_json::Value;
 

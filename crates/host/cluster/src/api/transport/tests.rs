@@ -58,6 +58,7 @@ impl Server {
             .unwrap()
             .self_signed(&key)
             .unwrap();
+        #[expect(deprecated, reason = "kube uses this provider too")]
         let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()
             .unwrap()

@@ -97,8 +97,14 @@ impl NodeStatus {
 
     /// Counts a stopped node as running if its earlier workload is ready.
     pub(super) async fn follow_predecessor(&mut self, connection: &crate::Connection) {
-        if let Some(predecessor) = self.predecessor.as_ref().filter(|_| self.is_stopped && self.cluster.is_empty())
-            && predecessor.running(connection).await.is_ok_and(|running| running == crate::predecessor::Running::Ready)
+        if let Some(predecessor) = self
+            .predecessor
+            .as_ref()
+            .filter(|_| self.is_stopped && self.cluster.is_empty())
+            && predecessor
+                .running(connection)
+                .await
+                .is_ok_and(|running| running == crate::predecessor::Running::Ready)
         {
             (self.status, self.is_ready, self.is_stopped) = (UNMOVED.to_owned(), true, false);
         }
@@ -268,7 +274,7 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
             .map(chain_model::addon::running_replicas)
             .filter(|replicas| *replicas > 1),
         predecessor: set.and_then(crate::predecessor::Predecessor::of),
-is_addon: !labeled(chain_model::addon::LABEL).is_empty(),
+        is_addon: !labeled(chain_model::addon::LABEL).is_empty(),
         ready_containers: containers
             .iter()
             .filter(|container| container.is_ready)

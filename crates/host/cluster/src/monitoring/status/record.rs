@@ -402,13 +402,34 @@ fn objects<'a>(
         claims.or_default().push(claim);
     }
     // The PVCs in `nodeClaims` are not listed, because they lack the chain's labels. The scheduler reports if one is missing.
-    let earlier: Vec<(String, ObjectId)> = chain.nodes.iter().filter_map(|node| {
-        let name = revision.spec.get("nodeClaims")?.get(&node.name)?.as_str()?.to_owned();
-        node.why.as_ref().filter(|why| why.contains(&format!("{name:?} not found")))?;
-        let id = ObjectId { group: String::new(), kind: "PersistentVolumeClaim".to_owned(), namespace: String::new(), name, cluster: node.cluster.clone() };
-        Some((node.name.clone(), id))
-    }).collect();
-    by_node.extend(earlier.iter().map(|(node, claim)| (Some(node.clone()), vec![claim])));
+    let earlier: Vec<(String, ObjectId)> = chain
+        .nodes
+        .iter()
+        .filter_map(|node| {
+            let name = revision
+                .spec
+                .get("nodeClaims")?
+                .get(&node.name)?
+                .as_str()?
+                .to_owned();
+            node.why
+                .as_ref()
+                .filter(|why| why.contains(&format!("{name:?} not found")))?;
+            let id = ObjectId {
+                group: String::new(),
+                kind: "PersistentVolumeClaim".to_owned(),
+                namespace: String::new(),
+                name,
+                cluster: node.cluster.clone(),
+            };
+            Some((node.name.clone(), id))
+        })
+        .collect();
+    by_node.extend(
+        earlier
+            .iter()
+            .map(|(node, claim)| (Some(node.clone()), vec![claim])),
+    );
     for (node, claims) in by_node {
         let lead = "restore the volume from a backup first, or rebuild the node on an empty volume";
         let (lead, remedy) = match (apply, node) {

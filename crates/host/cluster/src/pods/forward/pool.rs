@@ -116,7 +116,7 @@ where
 {
     let mut kept = slot.lock().await;
     if let Some(connection) = kept.as_ref()
-        && !connection.sender.is_closed().await
+        && !connection.sender.is_closed()
     {
         return Ok((connection.clone(), true));
     }

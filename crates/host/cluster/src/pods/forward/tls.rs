@@ -40,6 +40,7 @@ fn config(settings: &TlsSettings) -> Result<ClientConfig, ForwardError> {
     for root in certificates(&settings.roots, "roots")? {
         roots.add(root).map_err(|error| unusable("roots", error))?;
     }
+    #[expect(deprecated, reason = "kube uses this provider too")]
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(|error| unusable("TLS versions", error))?
@@ -136,6 +137,7 @@ mod tests {
         let (server, client) = (party("peer0.org1"), party("admin"));
         let mut clients = RootCertStore::empty();
         clients.add(client.certificate.der().clone()).unwrap();
+        #[expect(deprecated, reason = "kube uses this provider too")]
         let provider = Arc::new(ring::default_provider());
         let verifier = tokio_rustls::rustls::server::WebPkiClientVerifier::builder_with_provider(
             Arc::new(clients),

@@ -52,6 +52,7 @@ impl Location {
         let key = Path::parse(key).map_err(|_| S3Error::Url)?;
         // Install the process-wide crypto provider that the HTTP client needs. Ignore the error, which only means that a provider is
         // already installed.
+        #[expect(deprecated, reason = "kube uses this provider too")]
         let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
         let settings = configure(variables)?.with_bucket_name(bucket);
         Ok(Self { settings, key })

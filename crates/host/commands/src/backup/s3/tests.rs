@@ -192,6 +192,7 @@ fn the_ca_bundle_is_trusted() {
     std::fs::write(path, certificate.pem()).unwrap();
 
     let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
+    #[expect(deprecated, reason = "the client has installed the provider")]
     let config = ServerConfig::builder().with_no_client_auth();
     let config = Arc::new(
         config

@@ -48,7 +48,7 @@ impl Design {
         request: &Request,
     ) -> Result<Self> {
         let saved = records.check()?.clone();
-let mut head = saved.clone();
+        let mut head = saved.clone();
         if let Some(id) = head.journal().rotations.keys().next() {
             return Err(CloneError::Rotation(name_of_id(id).to_owned()).into());
         }
@@ -188,7 +188,7 @@ let mut head = saved.clone();
         }
         adopt_keys(&mut head, records);
         crate::take_over::leftovers::use_own_claims(&mut file.spec, &saved);
-adapt(&mut file.spec, copy.has_new_keys);
+        adapt(&mut file.spec, copy.has_new_keys);
         file.metadata.namespace = Some(home.to_owned());
         (revision.spec, revision.public) = (json!(file.spec), public_digest(&public)?);
         revision.inventory.clear();

@@ -46,6 +46,8 @@ fn the_bindings_of_the_sdk_are_those_of_the_contract() {
     if std::env::var_os("BLESS").is_some() {
         std::fs::write(&kept, &made).unwrap();
     }
-    let same = std::fs::read_to_string(&kept).unwrap() == made;
+    // `cargo fmt` breaks a few lines differently.
+    let dense = |text: &str| text.replace(char::is_whitespace, "");
+    let same = dense(&std::fs::read_to_string(&kept).unwrap()) == dense(&made);
     assert!(same, "{} is out of date; BLESS=1 writes it", kept.display());
 }
