@@ -37,7 +37,11 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
     if !schema.is_null() {
         let validator = validator(schema)
             .map_err(|error| anyhow::anyhow!("the operation's schema is invalid: {error}"))?;
-        if let Some(error) = validator.iter_errors(&value).next() {
+        // A misspelled name also leaves its argument missing, so report the name first.
+        let errors = validator.iter_errors(&value);
+        if let Some(error) =
+            errors.min_by_key(|error| error.schema_path().as_str().ends_with("/required"))
+        {
             let path = error.instance_path().to_string();
             let name = path.trim_start_matches('/').replace('/', ".");
             let name = if name.is_empty() {

@@ -81,7 +81,10 @@ fn each_fault_is_refused_in_words_of_its_own() {
         let proof = format!("{entry}/inclusionProof");
         let proof = bundle.pointer_mut(&proof).unwrap();
         let root = proof["rootHash"].as_str().unwrap().to_owned();
-        let text = checkpoint(&KeyPair::generate().unwrap(), &root);
+        let text = checkpoint(
+            &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+            &root,
+        );
         proof["checkpoint"]["envelope"] = json!(text);
         bundle
     };

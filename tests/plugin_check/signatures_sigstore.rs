@@ -81,16 +81,16 @@ impl Sigstore {
             params
         };
         let (root, between) = (authority("root"), authority("between"));
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let root_certificate = root.self_signed(&key).unwrap();
         let root = Issuer::new(root, key);
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let certificate = between.signed_by(&key, &root).unwrap();
         Self {
             authority: [certificate, root_certificate],
             issuer: Issuer::new(between, key),
-            certificate_log: KeyPair::generate().unwrap(),
-            log: KeyPair::generate().unwrap(),
+            certificate_log: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+            log: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
         }
     }
 
@@ -190,7 +190,7 @@ impl Sigstore {
 
     /// Signs `bytes` with an ephemeral key. Returns the key's certificate and the signature.
     fn signature(&self, bytes: &[u8], signing: Signing) -> (Certificate, Vec<u8>) {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let mut params = CertificateParams::default();
         params.not_before = date_time_ymd(2026, 8, 1);
         params.not_after = params.not_before + Duration::from_secs(LIFETIME);

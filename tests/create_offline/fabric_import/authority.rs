@@ -42,7 +42,10 @@ impl Authority {
 
     /// Creates a CA. The `edit` callback can change the parameters of the CA's certificate.
     pub fn edited(name: &str, parent: Option<&Self>, edit: fn(&mut CertificateParams)) -> Self {
-        let (mut parameters, key) = (parameters(name, None), KeyPair::generate().unwrap());
+        let (mut parameters, key) = (
+            parameters(name, None),
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+        );
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         edit(&mut parameters);
         let certificate = match parent {
@@ -64,7 +67,7 @@ impl Authority {
     pub fn enroll(&self, folder: &Path, role: &str) {
         let name = folder.file_name().unwrap().to_str().unwrap();
         let mut parameters = parameters(name, Some(role));
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         write(
             folder.join("msp/signcerts/cert.pem"),
             self.issue(&parameters, &key),
@@ -73,10 +76,12 @@ impl Authority {
         // Add an unrelated private key. A real keystore often has such keys, because each enrollment at a Fabric CA adds a new one.
         write(
             folder.join("msp/keystore/0a_sk"),
-            KeyPair::generate().unwrap().serialize_pem(),
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+                .unwrap()
+                .serialize_pem(),
         );
         if !name.contains('@') {
-            let key = KeyPair::generate().unwrap();
+            let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
             parameters.subject_alt_names = vec![SanType::DnsName(name.try_into().unwrap())];
             write(folder.join("tls/server.crt"), self.issue(&parameters, &key));
             write(folder.join("tls/server.key"), key.serialize_pem());

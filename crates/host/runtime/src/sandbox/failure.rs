@@ -67,19 +67,11 @@ fn explanation(data: &StoreData, time: Duration, source: &wasmtime::Error) -> St
     match source.downcast_ref::<Trap>() {
         Some(Trap::Interrupt) => format!("it timed out after {} s", time.as_secs_f32()),
         Some(Trap::StackOverflow) => "it overflowed its stack".to_owned(),
+        Some(Trap::HostcallFuelExhausted) => format!(
+            "it exceeded the output limit of {} MiB per call",
+            MAX_OUTPUT_BYTES >> 20
+        ),
         Some(trap) => format!("it trapped: {trap}"),
-        None => {
-            let cause = source.root_cause().to_string();
-            // Detect this failure by its message text, because wasmtime has no error type for it. A test checks that the text has not
-            // changed.
-            if cause.contains("fuel allocated for hostcalls") {
-                format!(
-                    "it exceeded the output limit of {} MiB per call",
-                    MAX_OUTPUT_BYTES >> 20
-                )
-            } else {
-                format!("it violated the plugin contract: {cause}")
-            }
-        }
+        None => format!("it violated the plugin contract: {}", source.root_cause()),
     }
 }
