@@ -238,7 +238,7 @@ fn a_folder_is_byte_identical_when_written_again_and_keeps_keys_when_it_grows() 
         );
     }
     place.run("create demo --nodes 2 --output-dir out");
-    assert!(files(&place.path().join("out")) == first);
+    assert_eq!(files(&place.path().join("out")), first);
     place.run("create demo --nodes 3 --output-dir out");
     let grown = files(&place.path().join("out"));
     for (name, bytes) in &first {

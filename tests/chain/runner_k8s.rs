@@ -85,7 +85,7 @@ async fn the_services_keep_their_addresses_while_a_node_moves_and_returns() {
     findings.assert_contains("to continue the takeover, run: kubectl chain take-over test-chain");
 
     let (_, status, _) = user.output("status test-chain --probe -o json");
-    status.assert_contains("some nodes still run in their original workloads");
+    status.assert_contains("NotMoved");
 
     let calls = plane().stub(&user.admin.namespace, "find");
     // The takeover times out, because the test pods run no containers and the new node never catches up.

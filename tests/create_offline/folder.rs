@@ -107,7 +107,7 @@ fn manifests_are_alone_in_a_folder_and_an_older_folder_gets_it() {
     std::fs::remove_file(place.path().join("out/.gitignore")).unwrap();
     let said = place.run("create demo --stack fabric --orgs 1 --output-dir out");
     assert_eq!(said.lines().count(), 4, "{said}");
-    assert!(files(&place.path().join("out")) == before);
+    assert_eq!(files(&place.path().join("out")), before);
     place
         .run("create demo --stack fabric --orgs 1 --output-dir out")
         .assert_contains("unchanged");

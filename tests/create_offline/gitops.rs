@@ -101,7 +101,7 @@ fn nodes_of_a_chain_that_runs_restart_one_after_the_other() {
     assert_eq!(waves(), ["", "", ""]);
     let before = files(&place.path().join("out/gitops"));
     place.run(line);
-    assert!(files(&place.path().join("out/gitops")) == before);
+    assert_eq!(files(&place.path().join("out/gitops")), before);
     place.run("apply demo --nodes 4 --output-dir out --no-secrets");
     assert_eq!(waves(), ["1", "2", "3", "4"]);
     let steps = documents(&place.path().join("out/gitops/flux/kustomizations.yaml"));

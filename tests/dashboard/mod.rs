@@ -245,8 +245,15 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     browser.wait(&format!("{height} !== {before}"));
 
     browser.wait("document.querySelector('#about').textContent.startsWith('goquorum ')");
+    for width in [1000, 1140, 1280] {
+        browser.look(width, 800, false);
+        browser.wait("[...document.querySelectorAll('th.wide')].every((column) => column.offsetWidth > 0 \
+            && column.getBoundingClientRect().right <= document.querySelector('section.nodes').getBoundingClientRect().right + 1)");
+    }
+    browser.evaluate("document.querySelector('#search').value = '1'.repeat(64); document.querySelector('#search').focus()");
+    browser.press("Enter");
     browser.wait(
-        "[...document.querySelectorAll('th.wide')].every((column) => column.offsetWidth > 0)",
+        "document.querySelector('#found').textContent.includes('expected a string that matches')",
     );
     browser.evaluate("document.querySelector('#search').value = '0x' + '1'.repeat(64); document.querySelector('#search').focus()");
     browser.press("Enter");

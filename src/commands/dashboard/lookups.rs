@@ -36,9 +36,7 @@ pub async fn answer_all(logs: NodeLogs, loaded: Loaded, mut requests: mpsc::Rece
         // Ignore the error if the page was closed in the meantime.
         let _ = request.reply.send(answer.to_string().into());
     };
-    requests
-        .for_each_concurrent(AT_ONCE, |request| reply(request))
-        .await;
+    requests.for_each_concurrent(AT_ONCE, reply).await;
 }
 
 async fn answer(

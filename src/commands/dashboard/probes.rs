@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chain_cluster::status::ChainStatus;
 use chain_commands::network_graph::observed_chain::ObservedChain;
-use chain_engine::status::Examination;
+use chain_engine::status::{Examination, id_of};
 use futures::FutureExt as _;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::Instant;
@@ -23,7 +23,7 @@ pub struct Probes {
     running: Option<JoinHandle<anyhow::Result<Examination>>>,
     last: Option<Examination>,
     ended_at: Option<Instant>,
-    /// The names of the nodes when the last probe started, and whether each was ready or stopped.
+    /// The names of the nodes when the last probe started, and whether each was ready and was queried.
     nodes: Vec<(String, bool, bool)>,
     /// Whether [`Self::repeat`] was called for these nodes.
     is_repeated: bool,
@@ -56,10 +56,14 @@ impl Probes {
             self.last = task.now_or_never().and_then(|joined| joined.ok()?.ok());
             self.ended_at = Some(Instant::now());
         }
-        let nodes = status
-            .nodes
-            .iter()
-            .map(|node| (node.name.clone(), node.is_ready, node.is_stopped));
+        let running = chain.stored().running().unwrap_or_default();
+        let nodes = status.nodes.iter().map(|node| {
+            (
+                node.name.clone(),
+                node.is_ready,
+                node.is_reachable() && running.contains(&id_of(node)),
+            )
+        });
         let nodes: Vec<_> = nodes.collect();
         let pause = if nodes == self.nodes {
             pause_for(2 * status.nodes.len(), PAUSE)

@@ -9,6 +9,7 @@ use chain_operate::operate::{OperationCall, hooks, run_operation};
 use chain_operate::secrets::Secrets;
 use serde_json::{Value, json};
 
+use crate::cli::arguments::arguments;
 use crate::ui::sanitize;
 
 const OPERATION: &str = "transaction";
@@ -16,12 +17,9 @@ const OPERATION: &str = "transaction";
 /// Returns what happened to the transaction. The dashboard reads no key and changes nothing, so it returns the command instead if the
 /// operation may do either.
 pub async fn transaction(chain: &ChainContext, id: &str) -> anyhow::Result<Value> {
-    anyhow::ensure!(
-        id.bytes().all(|byte| byte.is_ascii_alphanumeric()),
-        "a transaction ID has only letters and digits"
-    );
     let found = hooks(&chain.services, "").find(|(_, operation)| operation.name == OPERATION);
     let (service, operation) = found.context("this stack cannot look up a transaction")?;
+    let args = arguments(&operation.args, &[format!("id={id}")])?;
     if !operation.secrets.is_empty() || !operation.exec.is_empty() || operation.changes().is_some()
     {
         let command = suggest!("run", OPERATION, id, "--chain", chain.head.chain)
@@ -33,7 +31,7 @@ pub async fn transaction(chain: &ChainContext, id: &str) -> anyhow::Result<Value
         services: &chain.services,
         operation,
         subject: "chain",
-        args: json!({"id": id}),
+        args,
         files: Vec::new(),
         seed: random_seed(),
         secrets: Secrets::default(),

@@ -3,7 +3,7 @@
 use crate::ui::{Printer, sanitize};
 use chain_diagnostic::{Diagnose, diagnostic, with_causes};
 use chain_engine::event::operation::OperationEvent;
-use chain_operate::operate::{BEFORE_RESTART, GATE, READY};
+use chain_operate::operate::{AFTER_CHANGE, BEFORE_RESTART, GATE, READY};
 
 pub(super) fn show(event: OperationEvent<'_>, printer: &Printer) {
     match event {
@@ -11,10 +11,8 @@ pub(super) fn show(event: OperationEvent<'_>, printer: &Printer) {
             printer.note(format!("{}: {}", subject.name, sanitize::one_line(text)));
         }
         OperationEvent::Hook { hook, call, name } => printer.note(&match hook {
-            // Print no progress line for this hook, because it is called often and for many nodes. Only its answer is printed.
-            BEFORE_RESTART => return,
-            // This hook usually has nothing to wait for.
-            chain_operate::operate::AFTER_CHANGE => return,
+            // These hooks are called often, and usually have nothing to wait for. Only their answers are printed.
+            BEFORE_RESTART | AFTER_CHANGE => return,
             GATE => format!("waiting for {name} to catch up"),
             READY => format!("waiting for {name} to be ready"),
             "after-start" => format!("after-start: preparing {name}"),

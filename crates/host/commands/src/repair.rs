@@ -471,7 +471,7 @@ impl NodeRepair<'_> {
         }
         if lost_volumes::needs_repair(&self.chain.services, &self.node.kind) {
             edit_head(&self.chain.store, |head| {
-                head.mark_lost_volumes(&self.node.id, volumes.clone())
+                head.mark_lost_volumes(&self.node.id, volumes.clone());
             })
             .await?;
         }

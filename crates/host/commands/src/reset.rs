@@ -238,8 +238,8 @@ fn empty(head: &mut Head, chain: &ChainContext, outside: &BTreeSet<String>) {
         head.mark_repaired(&node.id);
     }
     head.edit_journal(|journal| {
-        let held: BTreeSet<String> = journal.nodes().cloned().collect();
-        journal.release(&held);
-        journal.awaiting_rollout = held;
+        let kept_down: BTreeSet<String> = journal.nodes().cloned().collect();
+        journal.release(&kept_down);
+        journal.awaiting_rollout = kept_down;
     });
 }

@@ -183,7 +183,7 @@ async fn move_nodes(
         if !request.dry_run {
             let found = Box::pin(leftovers::Leftovers::read(&stored)).await?;
             chain_engine::transaction::edit_head(&stored.store, |head| {
-                leftovers::Leftovers::record(&found, head)
+                leftovers::Leftovers::record(&found, head);
             })
             .await?;
         }

@@ -68,6 +68,7 @@ pub enum Code {
     Schedule,
     SpecOutdated,
     Storage,
+    TakeoverUnfinished,
     UpgradePending,
     ValueTaken,
     VolumeFull,

@@ -41,6 +41,7 @@ export async function openLog(chain, current, container) {
   const own = opened;
   const page = byId("log");
   page.replaceChildren("Loading…");
+  let end = 0;
   for (let node = current(); node; node = current()) {
     /** @type {Answer} */
     const answer =
@@ -50,14 +51,15 @@ export async function openLog(chain, current, container) {
     if (own !== opened) {
       return;
     }
-    const isPaused = isBeingRead(page);
-    if (!isPaused) {
-      show(page, answer);
-    }
+    const isPaused = isBeingRead(page, end);
     const command = `${chain.logsCommand} ${node.name} -c ${answer.container}`;
     const cut = answer.cut ? `These are the last ${answer.lines?.length} lines. For all of them, run: ${command}` : "";
     write(byId("log-cut"), cut);
     write(byId("log-title"), isPaused ? "Logs (paused while you scroll or select)" : "Logs");
+    if (!isPaused) {
+      show(page, answer);
+      end = page.scrollTop;
+    }
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     if (own !== opened) {
       return;
@@ -68,11 +70,12 @@ export async function openLog(chain, current, container) {
 /**
  * Returns whether the user has scrolled up or selected text.
  * @param {HTMLElement} page
+ * @param {number} end the position after the last update; the panel can have shrunk since then
  */
-function isBeingRead(page) {
+function isBeingRead(page, end) {
   const selection = getSelection();
   const isSelected = selection !== null && !selection.isCollapsed && selection.containsNode(page, true);
-  return isSelected || page.scrollHeight - page.scrollTop - page.clientHeight > 40;
+  return isSelected || page.scrollTop < Math.min(end, page.scrollHeight - page.clientHeight) - 20;
 }
 
 /**

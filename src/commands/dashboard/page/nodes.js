@@ -37,13 +37,24 @@ export function parts(node) {
 }
 
 /**
+ * The cluster addresses that lead to several nodes.
+ * @param {Chain} chain
+ */
+function sharedAddresses(chain) {
+  const users = Map.groupBy(chain.nodes.flatMap((node) => node.endpoints), (it) => it.inside);
+  return new Set([...users].filter(([, all]) => all.length > 1).map(([address]) => address));
+}
+
+/**
  * The endpoints to show in a node's row: one per port, and only the external endpoints if the node has any.
  * @param {ChainNode} node
+ * @param {Set<string>} shared addresses to omit, because they are not the node's own
  * @returns {string[]}
  */
-export function addresses(node) {
-  const external = node.endpoints.filter((it) => it.outside);
-  const all = external.length > 0 ? external : node.endpoints;
+export function addresses(node, shared) {
+  const own = node.endpoints.filter((it) => !shared.has(it.inside));
+  const external = own.filter((it) => it.outside);
+  const all = external.length > 0 ? external : own;
   const distinct = all.filter((it, at) => all.findIndex((other) => other.port === it.port) === at);
   return distinct.map((it) => `${it.port} ${it.outside ?? it.inside}`);
 }
@@ -86,8 +97,9 @@ function create(open) {
 /**
  * @param {HTMLTableRowElement} row
  * @param {ChainNode} node
+ * @param {Set<string>} shared
  */
-function update(row, node) {
+function update(row, node, shared) {
   const leads = node.ledgers.some((it) => it.leads);
   row.className = node.health;
   const [name, how, height, part, peers, restarts, host] = row.cells;
@@ -96,7 +108,7 @@ function update(row, node) {
   }
   name.firstElementChild?.setAttribute("class", `dot ${node.health}${leads ? " leads" : ""}`);
   if (name.lastElementChild) {
-    const all = addresses(node);
+    const all = addresses(node, shared);
     const shown = all.length > ADDRESSES ? [...all.slice(0, ADDRESSES - 1), `and ${all.length - ADDRESSES + 1} more`] : all;
     list(name.lastElementChild, shown, (it) => it, (it) => element("code", "", it), () => {});
   }
@@ -125,7 +137,8 @@ export function showNodes(chain, filter, open) {
   write(byId("nodes-title"), chain.nodes.length > chain.nodeCount ? "Nodes and add-ons" : "Nodes");
   toggle(byId("filter-label"), chain.nodes.length > MANY || filter !== "");
   const nodes = chain.nodes.filter((node) => matches(node, filter));
-  list(byId("nodes"), nodes, (node) => node.id, create(open), update);
+  const shared = sharedAddresses(chain);
+  list(byId("nodes"), nodes, (node) => node.id, create(open), (row, node) => update(row, node, shared));
   toggle(byId("no-nodes"), nodes.length === 0);
 }
 
@@ -158,11 +171,9 @@ export function showFacts(node, chain) {
     ([name]) => element("div", "", element("dt", "muted", name), element("dd")),
     (line, [, value]) => write(line.lastElementChild ?? line, value),
   );
+  const shared = sharedAddresses(chain);
   /** @param {import("./state.js").Endpoint} endpoint */
-  const label = ({ port, inside }) => {
-    const isShared = chain.nodes.some((other) => other.id !== node.id && other.endpoints.some((it) => it.inside === inside));
-    return isShared ? `${port} (shared with other nodes)` : port;
-  };
+  const label = ({ port, inside }) => (shared.has(inside) ? `${port} (shared with other nodes)` : port);
   toggle(byId("node-endpoints"), node.endpoints.length > 0);
   list(
     byId("endpoints"),

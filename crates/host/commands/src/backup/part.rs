@@ -68,7 +68,7 @@ mod tests {
             .read_to_end(&mut whole)
             .unwrap();
         assert!(whole == parts.concat());
-        assert!(packed.map(|part| decompress(&part).unwrap()) == parts);
+        assert_eq!(packed.map(|part| decompress(&part).unwrap()), parts);
     }
 
     #[test]

@@ -18,9 +18,26 @@ use chain_render::stopped::stopped;
 pub(super) async fn advise(
     chain: &ChainContext,
     status: &ChainStatus,
-    findings: &mut [Finding],
+    findings: &mut Vec<Finding>,
 ) -> Result<()> {
     let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
+    let unmoved: Vec<&str> = status
+        .nodes
+        .iter()
+        .filter(|node| node.is_unmoved())
+        .map(|node| node.name.as_str())
+        .collect();
+    if !unmoved.is_empty() {
+        let message = format!(
+            "these nodes still run in their original workloads: {}",
+            unmoved.join(", ")
+        );
+        let hint = text!(
+            "to continue the takeover, run: {}",
+            suggest!("take-over", name)
+        );
+        findings.push(Code::TakeoverUnfinished.warning(message).hint(hint));
+    }
     let starts = |finding: &Finding| finding.hints.iter().any(|hint| hint.suggests("start"));
     if findings.iter().any(starts) && Box::pin(chain.is_taking_over()).await? {
         for finding in findings.iter_mut().filter(|finding| starts(finding)) {

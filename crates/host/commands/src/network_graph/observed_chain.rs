@@ -80,10 +80,10 @@ impl ObservedChain {
         self
     }
 
-    /// Returns whether this chain has the same UID and revision as `head`, and so does not need to be reloaded.
+    /// Returns whether this chain was read with `head`, and so does not need to be reloaded. The revision is not enough, because a command
+    /// also records in `head` which nodes it keeps stopped.
     pub fn is_current(&self, head: &Head) -> bool {
-        let own = &self.stored.head;
-        own.uid == head.uid && own.revision == head.revision
+        self.stored.head == *head
     }
 
     /// Copies the observations from the previously loaded chain (`before`) to this newly loaded chain.

@@ -1,8 +1,9 @@
 //! Grows the PVCs in `nodeClaims`. The chain does not own them, so they are not among its objects.
 
 use anyhow::Result;
+use chain_cluster::status::repair_command;
 use chain_cluster::volume_usage::requested_size;
-use chain_diagnostic::diagnostic;
+use chain_diagnostic::{Suggestion, diagnostic, text};
 use chain_model::finding::Code;
 use chain_model::spec::ChainSpec;
 use chain_model::spec::names::quantity;
@@ -46,6 +47,12 @@ pub(super) async fn grow(plan: &Plan, progress: &Progress) -> Result<()> {
         if claim.is_none_or(|claim| quantity(&size) <= Some(requested_size(&claim))) {
             continue;
         }
+        if plan.request.options.dry_run {
+            progress.emit(crate::event::backup::BackupEvent::Step(&format!(
+                "{id} grows to {size} (dry run)"
+            )));
+            continue;
+        }
         match connection
             .merge_patch(
                 &kind,
@@ -62,8 +69,16 @@ pub(super) async fn grow(plan: &Plan, progress: &Progress) -> Result<()> {
                     "PVC {name} of {} cannot grow to {size}: {error}",
                     node.name
                 ));
-                let hint =
-                    "to move the node to a larger volume, delete that PVC and repair the node";
+                let remove = Suggestion::kubectl(["delete", "pvc", name, "--wait=false"])
+                    .in_namespace(&id.namespace);
+                let repair = repair_command(
+                    &node.name,
+                    &plan.request.resolved.chain,
+                    &plan.chain.clusters.of("")?.namespace,
+                );
+                let hint = text!(
+                    "to rebuild the node on a larger volume, run `{remove}`, and then `{repair}`"
+                );
                 progress.emit(ChangeEvent::PreflightWarning(&warning.hint(hint)));
             }
         }

@@ -31,6 +31,9 @@ pub async fn check_safety(plan: &Plan, progress: &Progress) -> Result<()> {
     let upgrade = Box::pin(check_versions(plan)).await?;
     Box::pin(quorum::check_quorum(plan, progress)).await?;
     Box::pin(restarts::check_planned_restarts(plan, progress)).await?;
+    if plan.request.options.dry_run {
+        Box::pin(super::moved_claims::grow(plan, progress)).await?;
+    }
     let ledger = Box::pin(before_apply::check_ledger(plan, progress)).await?;
     Box::pin(check_changed_options(plan, progress)).await?;
     // Ask the data-loss guard last, because it may prompt the user for confirmation.

@@ -307,11 +307,13 @@ mod tests {
         };
         assert_eq!(word(&locked("apply", 1001)), "under way");
         assert_eq!(word(&locked("apply", 1000)), "killed");
-        assert!(
-            locked("apply", 1).resume_command("n")[0].to_string() == "kubectl chain apply c -n n"
+        assert_eq!(
+            locked("apply", 1).resume_command("n")[0].to_string(),
+            "kubectl chain apply c -n n"
         );
-        assert!(
-            locked("delete", 1).resume_command("n")[0].to_string() == "kubectl chain delete c -n n"
+        assert_eq!(
+            locked("delete", 1).resume_command("n")[0].to_string(),
+            "kubectl chain delete c -n n"
         );
     }
 

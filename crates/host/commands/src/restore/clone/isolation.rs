@@ -1,4 +1,4 @@
-//! Proves that the cluster enforces a copy's NetworkPolicies. Without a network plugin that supports them, Kubernetes ignores them.
+//! Proves that the cluster enforces a copy's `NetworkPolicies`. Without a network plugin that supports them, Kubernetes ignores them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
