@@ -4,6 +4,7 @@
     clippy::expect_used,
     clippy::format_push_string,
     clippy::indexing_slicing,
+    clippy::manual_assert_eq,
     clippy::missing_panics_doc,
     clippy::panic,
     clippy::print_stderr,
