@@ -89,7 +89,7 @@ async fn the_page_has_what_the_nodes_say_and_nobody_else_reads_it() {
     assert_eq!(node["health"], "ready");
     assert_eq!(node["ledgers"][0]["part"], "validator");
     assert!(node["endpoints"][0]["inside"].is_string(), "{node}");
-    assert_eq!(chain["transactions"][0]["status"], "success");
+    chain["transactions"].to_string().assert_contains("success");
     chain["endpoints"][0]["url"]
         .to_string()
         .assert_contains(".svc:8545");
@@ -298,6 +298,21 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     browser.evaluate("document.querySelector('#nodes tr.stopped').click()");
     browser.wait("document.querySelector('#log').textContent === 'Stopped'");
     browser.wait("/kubectl chain start node[23] --chain tide/.test(document.querySelector('#node-hint').textContent)");
+
+    browser.press("Escape");
+    one.run("start node2 node3");
+    browser.wait("document.querySelector('#verdict').textContent.startsWith('Enough nodes') && !document.title.includes('Halted')");
+    browser.wait("!document.querySelector('#faults').textContent.includes('chain start')");
+    browser
+        .wait("document.querySelector('#transactions tr.failed')?.textContent.includes('failed')");
+
+    one.kubectl(
+        &["set", "image", "statefulset/tide-node3"],
+        "*=example/crashloop:1",
+    );
+    browser.wait(
+        "document.querySelector('#nodes tr.failed')?.textContent.includes('CrashLoopBackOff')",
+    );
 
     // The page shows a notice when the program exits.
     drop(page);

@@ -33,7 +33,7 @@ pub fn lead(pods: &Path, namespace: &str, number: u16, here: u16) {
 pub async fn ethereum(enodes: Vec<String>, validators: Vec<String>) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
-    let answer = move |method: &str| {
+    let answer = move |method: &str, params: &Value| {
         let height = age();
         match method {
             "eth_getBlockByNumber" => json!({
@@ -43,7 +43,9 @@ pub async fn ethereum(enodes: Vec<String>, validators: Vec<String>) -> u16 {
             }),
             "eth_getBlockTransactionCountByNumber" => json!("0x1"),
             "eth_getTransactionReceipt" => {
-                json!({"from": "0xa1", "to": "<b>0xb2</b>", "status": "0x1", "blockNumber": "0x2a", "gasUsed": "0x5208"})
+                // One in sixteen transactions reverts.
+                let reverts = params[0].as_str().is_some_and(|hash| hash.ends_with('7'));
+                json!({"from": "0xa1", "to": "<b>0xb2</b>", "status": if reverts { "0x0" } else { "0x1" }, "blockNumber": "0x2a", "gasUsed": "0x5208"})
             }
             "istanbul_getValidators" => json!(validators),
             "istanbul_getSignersFromBlock" => {
@@ -69,7 +71,7 @@ pub async fn ethereum(enodes: Vec<String>, validators: Vec<String>) -> u16 {
                         let calls: Vec<Value> = serde_json::from_slice(&body).unwrap_or_default();
                         let answers = calls.iter().map(|call| {
                             let method = call["method"].as_str().unwrap_or_default();
-                            json!({"jsonrpc": "2.0", "id": call["id"], "result": answer(method)})
+                            json!({"jsonrpc": "2.0", "id": call["id"], "result": answer(method, &call["params"])})
                         });
                         let answers: Value = answers.collect();
                         let body = Full::new(Bytes::from(answers.to_string()));

@@ -96,7 +96,6 @@ fn plain(kind: &ErrorKind, error: &ScanError) -> String {
         ErrorKind::ExpectedBlockSequenceEntry => "the indentation does not match the list above",
         ErrorKind::SimpleKeyExpected | ErrorKind::InvalidSimpleKey => "expected `: ` after the key",
         ErrorKind::UnclosedQuotedScalar => "missing closing quote",
-        ErrorKind::InvalidQuotedScalarIndent => "missing closing quote before this line",
         ErrorKind::UnclosedFlowCollection { open } => {
             return format!("`{open}` is not closed");
         }

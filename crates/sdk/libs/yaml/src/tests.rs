@@ -203,11 +203,7 @@ fn faults_name_their_place() {
             "a:\n  b: x: y\n",
             "line 2, column 7: a second `:` is not allowed here; quote values that contain `: `",
         ),
-        (
-            "a: 'x\nb: 1\n",
-            "line 2, column 1: missing closing quote before this line",
-        ),
-        ("a: 'x\n", "line 1, column 4: missing closing quote"),
+        ("a: 'x\nb: 1\n", "line 1, column 4: missing closing quote"),
     ] {
         assert_eq!(refused(text), message);
     }
