@@ -126,7 +126,11 @@ func publicKey(key *sm2.PrivateKey) []byte {
 
 func signCita(key *sm2.PrivateKey, transaction wire.Message) (wire.Message, error) {
 	hash, account := sm3.Sum(transaction), sm3.Sum(publicKey(key))
-	r, s, err := sm2.SignWithSM2(rand.Reader, &key.PrivateKey, nil, hash[:])
+	digest, err := sm2.CalculateSM2Hash(&key.PublicKey, hash[:], nil)
+	if err != nil {
+		return nil, err
+	}
+	r, s, err := sm2.Sign(rand.Reader, &key.PrivateKey, digest)
 	if err != nil {
 		return nil, err
 	}
