@@ -65,7 +65,7 @@ test-integration: setup-go plugins
 ## test-all            Run both suites with every injected failure instead of a sample, and with more generated scenarios
 .PHONY: test-all
 test-all:
-	@CHAIN_TEST_SAMPLE=all CHAIN_TEST_SEEDS=0-26,35,1000000-1000005,2000000-2000002,3000000-3000002,4000000-4000008,5000000-5000009 CHAIN_TEST_STEPS=20 $(MAKE) --no-print-directory --keep-going test test-integration
+	@CHAIN_TEST_SAMPLE=all CHAIN_TEST_SEEDS=0-26,35,1000000-1000007,1000030,2000000-2000002,3000000-3000002,4000000-4000008,5000000-5000009 CHAIN_TEST_STEPS=20 $(MAKE) --no-print-directory --keep-going test test-integration
 
 ## test-real           Run both test suites with real nodes; see docs/contributing/testing.md
 .PHONY: test-real

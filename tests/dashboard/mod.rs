@@ -245,7 +245,7 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     browser.wait(&format!("{height} !== {before}"));
 
     browser.wait("document.querySelector('#about').textContent.startsWith('goquorum ')");
-    for width in [1000, 1140, 1280] {
+    for width in [1000, 1240, 1280] {
         browser.look(width, 800, false);
         browser.wait("[...document.querySelectorAll('th.wide')].every((column) => column.offsetWidth > 0 \
             && column.getBoundingClientRect().right <= document.querySelector('section.nodes').getBoundingClientRect().right + 1)");

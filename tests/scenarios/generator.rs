@@ -433,8 +433,8 @@ fn selected() -> Vec<(String, Scenario)> {
             .collect();
     }
     let length = setting("STEPS").map_or(8, |steps| steps.parse().unwrap());
-    let seeds = setting("SEEDS")
-        .unwrap_or("35,1000007,1000030,1-2,5-7,2000000,3000000,4000000,5000000-5000001".to_owned());
+    let seeds =
+        setting("SEEDS").unwrap_or("35,1000030,1,6,2000000,3000000,4000000,5000000".to_owned());
     let seeds = seeds.split(',').flat_map(|range| {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         first.parse().unwrap()..=last.parse().unwrap()

@@ -8,7 +8,8 @@ use super::world::World;
 #[test]
 fn repair_recreates_the_key_secret_of_every_stack() {
     let chains = ["besu", "goquorum", "cita", "fabric", "qr-22a52ba"].map(Chain::find);
-    for chain in chains.into_iter().chain([&TEMPLATE]) {
+    let chains: Vec<_> = chains.into_iter().chain([&TEMPLATE]).collect();
+    for &chain in chain_rehearsal::sample(&chains, 3) {
         let node = chain.nodes.split(' ').next().unwrap();
         let mut world = World::new(chain);
         let output = world.expect(&format!("lose-key 999 {node}"), &[0, 0]);
