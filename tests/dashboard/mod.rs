@@ -301,6 +301,10 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
 
     browser.press("Escape");
     one.run("start node2 node3");
+    one.run("wait tide --for=condition=NodesReady");
+    let (pods, namespace) = (plane().pods_folder(), &one.admin.namespace);
+    let port = std::fs::read_to_string(pods.join(namespace).join("tide-node0-0/ports/8545"));
+    nodes::lead(&pods, namespace, 8545, port.unwrap().parse().unwrap());
     browser.wait("document.querySelector('#verdict').textContent.startsWith('Enough nodes') && !document.title.includes('Halted')");
     browser.wait("!document.querySelector('#faults').textContent.includes('chain start')");
     browser
@@ -309,6 +313,10 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     one.kubectl(
         &["set", "image", "statefulset/tide-node3"],
         "*=example/crashloop:1",
+    );
+    one.kubectl(
+        &["delete", "pod", "--ignore-not-found", "--wait=false"],
+        "tide-node3-0",
     );
     browser.wait(
         "document.querySelector('#nodes tr.failed')?.textContent.includes('CrashLoopBackOff')",
