@@ -77,8 +77,15 @@ impl Describe {
             text.nodes(chain);
             if let Some((home, head)) = stored {
                 // A user who may not list events still gets the other sections.
-                let recent =
-                    Box::pin(events::recent(context, home, head, MAX_EVENTS, &mut listed)).await;
+                let recent = Box::pin(events::recent(
+                    context,
+                    home,
+                    head,
+                    chain,
+                    MAX_EVENTS,
+                    &mut listed,
+                ))
+                .await;
                 match recent {
                     Ok(table) => text.table("Events", &table),
                     Err(error) => text.field("Events", &with_causes(error.as_ref()).to_string()),

@@ -13,6 +13,7 @@ use crate::cli::format::{Format, Formats};
 use crate::ui::{Table, age};
 use chain_cluster::events::{ChainEvent, NamespaceEvents};
 use chain_cluster::logs::find_nodes;
+use chain_cluster::status::ChainStatus;
 use chain_cluster::{
     ClusterError, ClusterStore, Clusters, Connection, list_other_namespaces, records,
 };
@@ -139,7 +140,10 @@ impl Events {
         let home = home_connection::find_in(&connection, found, name.as_deref(), &context.progress)
             .await?;
         let words = node_arguments::without_chain(&self.nodes, &home.head);
-        Watched::new(context, &home.connection, &home.head, words).await
+        let watched = Watched::new(context, &home.connection, &home.head).await?;
+        watched
+            .with_nodes(context, &home.connection, &home.head, words)
+            .await
     }
 }
 
@@ -148,31 +152,54 @@ pub(super) async fn recent(
     context: &Context,
     home: &Connection,
     head: &Head,
+    status: &ChainStatus,
     limit: usize,
     listed: &mut Listed,
 ) -> anyhow::Result<Table> {
-    let mut events = Watched::new(context, home, head, &[])
-        .await?
-        .read(listed)
-        .await?;
+    let mut watched = Watched::new(context, home, head).await?;
+    let names: BTreeMap<_, _> = status
+        .nodes
+        .iter()
+        .map(|node| ((&node.cluster, &node.workload), &node.name))
+        .collect();
+    let nodes = watched.inventory.iter().filter_map(|id| {
+        let name = names.get(&(&id.cluster, &id.name))?;
+        Some((
+            (id.cluster.clone(), id.namespace.clone(), id.name.clone()),
+            (*name).clone(),
+        ))
+    });
+    watched.nodes = nodes.collect();
+    let mut events = watched.read(listed).await?;
     let events = events.split_off(events.len().saturating_sub(limit));
     Ok(table(&events, chain_cluster::clock::now()))
 }
 
 impl Watched {
-    /// Finds the objects of a chain. `words` holds the command-line arguments, which select nodes or groups of nodes.
-    async fn new(
-        context: &Context,
-        home: &Connection,
-        head: &Head,
-        words: &[String],
-    ) -> anyhow::Result<Self> {
+    /// Finds the objects of a chain.
+    async fn new(context: &Context, home: &Connection, head: &Head) -> anyhow::Result<Self> {
         let clusters = connect_clusters(&context.engine, home, head).await?;
         let store = ClusterStore::new(home, &head.chain, &head.uid, &home.namespace);
         let mut inventory = Inventory::new();
         if head.revision > 0 {
             inventory = store.read_revision(head.revision).await?.inventory;
         }
+        Ok(Self {
+            clusters,
+            inventory,
+            nodes: BTreeMap::new(),
+            wanted: BTreeSet::new(),
+        })
+    }
+
+    /// Finds the nodes. `words` holds the command-line arguments, which select nodes or groups of nodes.
+    async fn with_nodes(
+        self,
+        context: &Context,
+        home: &Connection,
+        head: &Head,
+        words: &[String],
+    ) -> anyhow::Result<Self> {
         let mut names = Vec::new();
         for word in words {
             let below = head.pods_below(word);
@@ -210,10 +237,9 @@ impl Watched {
             );
         }
         Ok(Self {
-            clusters,
-            inventory,
             nodes,
             wanted: names.into_iter().collect(),
+            ..self
         })
     }
 

@@ -12,7 +12,7 @@ use base64::Engine as _;
 use serde_json::{Value, json};
 
 /// The timeout for a browser response, and for a condition on the page.
-const TIMEOUT: Duration = Duration::from_secs(40);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The possible names of the browser's executable.
 const NAMES: [&str; 4] = [

@@ -48,7 +48,7 @@ func manyChains(b bench) []figure {
 		b := b.withPlane()
 		defer b.stopPlane()
 		for index := range chains {
-			b.run(fmt.Sprintf("chain create c%d --stack quorum --consensus raft --nodes 1", index))
+			b.run(fmt.Sprintf("chain create c%d --stack quorum --consensus raft --consensus-fragile --nodes 1", index))
 		}
 		b.run("chain wait c" + fmt.Sprint(chains-1) + " --for=condition=NodesReady")
 		b.restControllers()
