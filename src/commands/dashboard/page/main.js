@@ -212,7 +212,8 @@ container.addEventListener("change", () => {
   }
 });
 filter.addEventListener("input", show);
-search.addEventListener("search", () => findTransaction(chosen()?.name ?? "", search));
+search.addEventListener("keydown", ({ key }) => key === "Enter" && findTransaction(chosen()?.name ?? "", search));
+search.addEventListener("input", () => toggle(byId("found"), false));
 addEventListener("hashchange", () => {
   dialog.close();
   search.value = "";
