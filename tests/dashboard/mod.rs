@@ -89,7 +89,9 @@ async fn the_page_has_what_the_nodes_say_and_nobody_else_reads_it() {
     assert_eq!(node["health"], "ready");
     assert_eq!(node["ledgers"][0]["part"], "validator");
     assert!(node["endpoints"][0]["inside"].is_string(), "{node}");
-    chain["transactions"].to_string().assert_contains("success");
+    let newest = &chain["transactions"][0];
+    let reverts = newest["id"].as_str().unwrap().ends_with('7');
+    assert_eq!(newest["status"], if reverts { "failed" } else { "success" });
     chain["endpoints"][0]["url"]
         .to_string()
         .assert_contains(".svc:8545");
@@ -297,7 +299,7 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     );
     browser.evaluate("document.querySelector('#nodes tr.stopped').click()");
     browser.wait("document.querySelector('#log').textContent === 'Stopped'");
-    browser.wait("/kubectl chain start node[23] --chain tide/.test(document.querySelector('#node-hint').textContent)");
+    browser.wait("/kubectl chain start node[23] --chain tide -n /.test(document.querySelector('#node-hint').textContent)");
 
     browser.press("Escape");
     one.run("start node2 node3");

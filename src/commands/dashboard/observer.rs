@@ -28,7 +28,7 @@ use chain_cluster::status::{ChainStatus, FaultTolerance, ScheduleStatus};
 use chain_commands::network_graph::observed_chain::ObservedChain;
 use chain_commands::network_graph::{Health, NetworkGraph, Observations, SeenTransaction};
 use chain_diagnostic::{suggest, text, with_causes};
-use chain_engine::finding::Code;
+use chain_engine::finding::{Code, Remedy};
 use chain_engine::network_view::Member;
 use chain_engine::status::id_of;
 use chain_engine::status::{CommitState, Commits, SeenChains, Selection, Survey};
@@ -312,9 +312,11 @@ impl<'a> Observer<'a> {
                 .iter_mut()
                 .filter(|node| node.health == Health::Stopped);
             for node in stopped.filter(|node| node.hints.is_empty()) {
-                let start = suggest!("start", node.name, "--chain", chain.name)
-                    .in_namespace(&chain.namespace);
-                node.hints.push(text!("{start}"));
+                let start = Remedy::Start {
+                    nodes: vec![node.name.clone()],
+                }
+                .command(&chain.name, &chain.namespace);
+                node.hints.extend(start.map(|start| text!("{start}")));
             }
             graph.fill_ring_with(node_count);
             chains.push(ShownChain {

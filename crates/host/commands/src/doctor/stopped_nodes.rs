@@ -21,6 +21,12 @@ pub(super) async fn advise(
     findings: &mut Vec<Finding>,
 ) -> Result<()> {
     let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
+    let resume = || {
+        text!(
+            "to continue the takeover, run: {}",
+            suggest!("take-over", name)
+        )
+    };
     let unmoved: Vec<&str> = status
         .nodes
         .iter()
@@ -32,11 +38,8 @@ pub(super) async fn advise(
             "these nodes still run in their original workloads: {}",
             unmoved.join(", ")
         );
-        let hint = text!(
-            "to continue the takeover, run: {}",
-            suggest!("take-over", name)
-        );
-        findings.push(Code::TakeoverUnfinished.warning(message).hint(hint));
+
+        findings.push(Code::TakeoverUnfinished.warning(message).hint(resume()));
     }
     let starts = |finding: &Finding| finding.hints.iter().any(|hint| hint.suggests("start"));
     if findings.iter().any(starts) && Box::pin(chain.is_taking_over()).await? {
@@ -45,10 +48,7 @@ pub(super) async fn advise(
                 "{}; this does not count the nodes that still run in their original workloads",
                 finding.message
             );
-            finding.hints = vec![text!(
-                "to continue the takeover, run: {}",
-                suggest!("take-over", name)
-            )];
+            finding.hints = vec![resume()];
             finding.remedy = Remedy::Manual;
         }
     }
