@@ -13,9 +13,10 @@ echo "$1" >>"$CHAIN_DATA/warned""#;
 fn start(home: &Path, besu: &str) -> Output {
     let program = |name: &str, body: &str| pod_shell::stub(home.join(name), body);
     program("getent", "[ \"$2\" = one ] && echo '10.0.0.1 STREAM one'");
+    // A Besu that exits at once lets the script signal the heap watcher while it is still forking. The watcher can then keep the output open.
     program(
         "besu",
-        &format!("gc=${{BESU_OPTS#*file=}}\ngc=${{gc%%:*}}\n{besu}"),
+        &format!("gc=${{BESU_OPTS#*file=}}\ngc=${{gc%%:*}}\nsleep 0.5\n{besu}"),
     );
     let list = json!(["one", "gone"].map(url)).to_string();
     for (name, text) in [
