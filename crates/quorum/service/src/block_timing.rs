@@ -12,6 +12,9 @@ use crate::transitions;
 /// The length of a round if the consensus has no request timeout.
 const DEFAULT_ROUND_MS: u64 = 10_000;
 
+/// The longest empty block period for which checks wait for the blocks of an idle chain.
+const MAX_AWAITED_IDLE_MS: u64 = 5000;
+
 /// The block timing that the client plugin reports, in milliseconds. It can differ from the consensus options, because a transition or an
 /// imported genesis file can set other values. Each field holds the largest value that any of them sets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,17 +108,29 @@ impl BlockTiming {
         self.idle_period_ms == Some(self.period_ms)
     }
 
+    /// Returns the time between the blocks that a check can wait for without sending a transaction. Returns `None` if an idle chain
+    /// produces no blocks, or delays them for long.
+    pub fn steady_period_ms(&self) -> Option<u64> {
+        self.idle_period_ms
+            .filter(|idle| self.is_regular() || *idle <= MAX_AWAITED_IDLE_MS)
+    }
+
+    /// Returns the longest time until a block follows a new transaction. While GoQuorum is delaying an empty block, it can need one round
+    /// to notice the transaction.
+    pub fn pending_period_ms(&self) -> u64 {
+        let delayed = self.period_ms.saturating_add(self.round_ms);
+        self.idle_period_ms
+            .map_or(self.period_ms, |idle| idle.min(delayed))
+    }
+
     /// Returns the longest time that a healthy chain may go without a new block. Returns `None` if no block is expected. Set `pending` to
     /// true if transactions are waiting. The parameter `down` is the number of stopped validators. The result includes one extra consensus
     /// round per stopped validator, and always at least one extra round.
     pub fn max_gap_ms(&self, pending: bool, down: usize) -> Option<u64> {
-        let period = match self.idle_period_ms {
-            // Allow one extra round. While GoQuorum is delaying an empty block, it can need that long to notice a new transaction.
-            Some(_) if pending && !self.is_regular() => {
-                self.period_ms.saturating_add(self.round_ms)
-            }
-            _ if pending => self.period_ms,
-            idle => idle?,
+        let period = if pending {
+            self.pending_period_ms()
+        } else {
+            self.idle_period_ms?
         };
         let rounds = (1_u64 << down.clamp(1, 16)) - 1;
         let margin = self.round_ms / 2;
@@ -146,6 +161,24 @@ mod tests {
         let regular = timing("qbft", &json!({}));
         let gaps = [0, 1, 2].map(|down| regular.max_gap_ms(false, down));
         assert_eq!(gaps, [Some(20_000), Some(20_000), Some(40_000)]);
+    }
+
+    #[test]
+    fn a_short_empty_block_period_keeps_the_checks_of_a_regular_chain() {
+        let regular = timing("qbft", &json!({}));
+        let short = BlockTiming {
+            period_ms: 1000,
+            ..regular
+        };
+        assert_eq!(short.steady_period_ms(), Some(5000));
+        for pending in [false, true] {
+            assert_eq!(short.max_gap_ms(pending, 1), Some(20_000));
+        }
+        let long = BlockTiming {
+            idle_period_ms: Some(60_000),
+            ..short
+        };
+        assert_eq!(long.steady_period_ms(), None);
     }
 
     #[test]

@@ -107,7 +107,7 @@ impl NetworkView {
             // it had when it connected.
             if !(member.votes || member.has_forked)
                 && signatures.is_current
-                && probe.timing.is_regular()
+                && probe.timing.steady_period_ms().is_some()
                 && peer.is_some_and(|peer| peer.is_behind)
             {
                 member.height = None;

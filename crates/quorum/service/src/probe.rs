@@ -308,7 +308,7 @@ impl ChainProbe {
         let age = runner.now_ms().saturating_sub(top.time_ms);
         let idle_gap = self.timing.max_gap_ms(false, down);
         let is_overdue = idle_gap.is_some_and(|gap| age > gap.saturating_add(CLOCK_SKEW_MS));
-        let always_due = self.timing.is_regular() || is_overdue;
+        let always_due = self.timing.steady_period_ms().is_some() || is_overdue;
         if gap > MAX_WATCH_MS && is_overdue {
             return Progress::Overdue(age);
         }

@@ -293,7 +293,9 @@ impl Vote {
         missing.retain(|member| !supporters.contains(&member.id));
         let cast = count - missing.len();
         // Allow time for every validator to propose one block. A vote becomes visible only in the next block that its validator proposes.
-        let turn_ms = self.probe.timing.period_ms.saturating_mul(count as u64 + 1);
+        let timing = self.probe.timing;
+        let period = timing.steady_period_ms().unwrap_or(timing.period_ms);
+        let turn_ms = period.saturating_mul(count as u64 + 1);
         let remaining_ms = self.deadline_ms.saturating_sub(runner.now_ms());
         let counted_by_ms = *self
             .counted_by_ms

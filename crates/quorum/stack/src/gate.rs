@@ -217,9 +217,10 @@ impl Gate<'_> {
         if probe.is_raft() {
             return (!raft_cluster::has_leader(&state.raft_members)).then_some(Missing::Leader);
         }
-        if !(timing.is_regular() || state.has_pending) || timing.period_ms > MAX_WATCH_MS {
-            return None;
-        }
+        let period = timing
+            .steady_period_ms()
+            .or(state.has_pending.then_some(timing.period_ms))
+            .filter(|period| *period <= MAX_WATCH_MS)?;
         if state.height == self.start_height {
             return Some(Missing::NewBlock);
         }
@@ -228,7 +229,7 @@ impl Gate<'_> {
         let must_propose = probe.has_rounds()
             && probe.takes_turns()
             && state.validators.iter().any(is_own)
-            && validators.saturating_mul(timing.period_ms) <= MAX_ROTATION_MS;
+            && validators.saturating_mul(period) <= MAX_ROTATION_MS;
         if !must_propose {
             return None;
         }

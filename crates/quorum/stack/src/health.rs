@@ -213,7 +213,7 @@ async fn commits(
         }
         // If no pending transaction is executable, check the progress again as if the pools were empty. Such transactions do not trigger a
         // block.
-        if waiting.is_empty() && !probe.timing.is_regular() {
+        if waiting.is_empty() && probe.timing.steady_period_ms().is_none() {
             for state in &mut states {
                 state.has_pending = false;
             }

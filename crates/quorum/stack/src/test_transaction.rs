@@ -199,15 +199,9 @@ impl Test {
                 .is_some_and(|now| now.height > node.height)
     }
 
-    /// Returns the longest expected time until a transaction commits. GoQuorum builds each block one period in advance. While GoQuorum is
-    /// delaying an empty block, it also needs more than one round to notice a new transaction.
+    /// Returns the longest expected time until a transaction commits. GoQuorum builds each block one period in advance.
     fn longest_latency_ms(&self) -> u64 {
-        let timing = self.probe.timing;
-        let delays = timing.idle_period_ms > Some(timing.period_ms);
-        timing
-            .period_ms
-            .saturating_add(if delays { timing.round_ms } else { 0 })
-            .saturating_mul(2)
+        self.probe.timing.pending_period_ms().saturating_mul(2)
     }
 
     fn short_timeout(&self) -> Diagnostic {

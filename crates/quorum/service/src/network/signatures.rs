@@ -69,10 +69,11 @@ impl Signatures {
             .timing
             .max_gap_ms(false, 1)
             .is_none_or(|gap| age > gap.saturating_add(CLOCK_SKEW_MS));
-        if is_halted || !probe.timing.is_regular() || probe.timing.period_ms > MAX_WATCH_MS {
+        let period = probe.timing.steady_period_ms();
+        let Some(period) = period.filter(|period| !is_halted && *period <= MAX_WATCH_MS) else {
             return;
-        }
-        let turn_ms = probe.timing.period_ms.saturating_mul(self.validators + 1);
+        };
+        let turn_ms = period.saturating_mul(self.validators + 1);
         let mut retry = Retry::new(runner, POLL_INTERVAL_MS, turn_ms.min(MAX_WATCH_MS));
         while !ids.iter().all(|id| self.is_fresh(id)) && retry.wait(&top.id, "").await {
             let Some(now) = probe.state(runner, &top.id).await else {
