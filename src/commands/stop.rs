@@ -162,6 +162,7 @@ impl Start {
 impl Selection {
     async fn read_chain(&self, context: &mut Context) -> anyhow::Result<ChainContext> {
         self.plugins.add_to(&mut context.engine.catalog)?;
+        context.engine.abridges_files = true;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
         context

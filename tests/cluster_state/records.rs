@@ -231,6 +231,7 @@ async fn revisions_in_parts_come_back_and_ten_are_kept() {
             small.clone()
         },
         inventory: Inventory::new(),
+        omitted: BTreeMap::new(),
     };
     for number in 1..=12 {
         store.write_revision(&revision(number, "a")).await.unwrap();

@@ -29,6 +29,9 @@ pub struct Engine {
     pub consent: crate::Consent,
     /// True if the engine runs a scheduled task. It then has only the permissions of that task's RBAC Role.
     pub is_scheduled: bool,
+    /// Whether chains are loaded without their large files, such as a genesis file. Only for commands that neither print these files
+    /// nor run an operation that the user names.
+    pub abridges_files: bool,
     /// The primary namespace and the name of the first chain that this engine has locked.
     pub locked_chain: OnceLock<(Connection, String)>,
     runtime: OnceLock<Runtime>,
@@ -47,6 +50,7 @@ impl Engine {
             acceptance: crate::acceptance::Acceptance::default(),
             consent: crate::Consent::default(),
             is_scheduled: false,
+            abridges_files: false,
             locked_chain: OnceLock::new(),
             runtime: OnceLock::new(),
             change_id: OnceLock::new(),

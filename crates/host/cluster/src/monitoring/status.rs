@@ -235,7 +235,8 @@ impl StatusReader<'_> {
             if head.revision == 0 {
                 return (None, None);
             }
-            let store = ClusterStore::new(self.connection, &head.chain, &head.uid, home);
+            let store =
+                ClusterStore::new(self.connection, &head.chain, &head.uid, home).abridging(true);
             let applied = if (1..head.revision).contains(&head.applied) {
                 store.read_revision(head.applied).await.ok()
             } else {

@@ -32,12 +32,15 @@ pub fn record_manifests(
     {
         annotations.insert(GITOPS.to_owned(), json!("true"));
     }
-    let (_, mut parts) = owner.public_objects(public)?;
-    for archive in folders {
+    let (_, public) = owner.public_objects(public)?;
+    let (mut parts, mut files) = (public.parts, public.files);
+    let mut of_revision = owner.revision_objects(revision)?;
+    files.append(&mut of_revision.files);
+    for archive in folders.iter().chain(files.values()) {
         parts.extend(owner.folder_objects(archive)?);
     }
     let mut all = vec![(String::new(), object)];
-    for mut part in parts.into_iter().chain(owner.revision_objects(revision)?) {
+    for mut part in parts.into_iter().chain(of_revision.parts) {
         if let Value::Object(map) = &mut part {
             map.remove("immutable");
         }

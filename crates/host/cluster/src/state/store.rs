@@ -6,9 +6,11 @@
 //! deleted when they are too old.
 
 pub(crate) mod chunked;
+mod large_files;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
+use std::sync::Arc;
 
 use futures::future::try_join;
 
@@ -25,6 +27,7 @@ use crate::preflight::claims::{ChainIdentity, find_claim_holder};
 use crate::request::Preconditions;
 use crate::state::home_references::ReferenceCache;
 use crate::{state::head_object, state::home_reference_object, state::vault_object};
+use chain_model::state::large_files::Separated;
 use chain_model::state::revision::{Summary, obsolete};
 use chain_model::state::store::{
     KEPT_REVISIONS, NewVault, check_vault, digest_of, from_json, verified,
@@ -50,6 +53,9 @@ pub struct ClusterStore {
     secret: ApiKind,
     /// The creation data of each node or organization, by its ID. The store records this data in the key Secrets.
     births: BTreeMap<String, String>,
+    is_abridging: bool,
+    /// The large files that this store and its clones have read, by digest.
+    large_files: Arc<tokio::sync::Mutex<BTreeMap<String, Vec<u8>>>>,
 }
 
 impl ClusterStore {
@@ -74,6 +80,8 @@ impl ClusterStore {
             config_map: core("ConfigMap", "configmaps"),
             secret: core("Secret", "secrets"),
             births: BTreeMap::new(),
+            is_abridging: false,
+            large_files: Arc::default(),
         }
     }
 
@@ -381,13 +389,33 @@ impl Store for ClusterStore {
     async fn read_public(&self, digest: &str) -> Result<PublicData, StoreError> {
         let chunked = self.public_parts(digest);
         let json = self.read_parts(&chunked).await?;
+        if json.starts_with(Separated::PREFIX) {
+            return Ok(self.with_files(&chunked.what, &json).await?.0);
+        }
         from_json(&chunked.what, &verified(&chunked.what, digest, json)?)
     }
 
     async fn write_public(&self, public: &PublicData) -> Result<String, StoreError> {
         let (digest, objects) = self.owner().public_objects(public)?;
-        let chunked = self.public_parts(&digest);
-        self.create_addressed(chunked.what, &objects).await?;
+        let what = self.public_parts(&digest).what;
+        if self.is_abridging {
+            let why = "it was read without its large files".to_owned();
+            return Err(StoreError::CannotStore { what, why });
+        }
+        if objects.files.is_empty() {
+            self.create_addressed(what, &objects.parts).await?;
+            return Ok(digest);
+        }
+        self.write_files(objects.files).await?;
+        // The same data may be stored with its files inside. Replace that record only if an interrupted command has left it incomplete.
+        let differing = self.create_parts(&what, &objects.parts).await?;
+        if differing.iter().any(Option::is_some) {
+            match self.read_public(&digest).await {
+                Err(StoreError::Missing { .. })
+                    if self.replace_parts(&what, &objects.parts, differing).await? => {}
+                stored => drop(stored?),
+            }
+        }
         Ok(digest)
     }
 
@@ -405,13 +433,21 @@ impl Store for ClusterStore {
     async fn read_revision(&self, number: u32) -> Result<Revision, StoreError> {
         let chunked = self.revision_parts(number);
         let json = self.read_parts(&chunked).await?;
+        if json.starts_with(Separated::PREFIX) {
+            let (revision, omitted) = self.with_files(&chunked.what, &json).await?;
+            return Ok(Revision {
+                omitted,
+                ..revision
+            });
+        }
         from_json(&chunked.what, &json)
     }
 
     async fn write_revision(&self, revision: &Revision) -> Result<(), StoreError> {
         let chunked = self.revision_parts(revision.number);
         let objects = self.owner().revision_objects(revision)?;
-        let differing = self.create_parts(&chunked.what, &objects).await?;
+        self.write_files(objects.files).await?;
+        let differing = self.create_parts(&chunked.what, &objects.parts).await?;
         if differing.iter().all(Option::is_none) {
             return Ok(());
         }
@@ -421,23 +457,15 @@ impl Store for ClusterStore {
             .load_head()
             .await?
             .map_or(0, |stored| stored.head.revision);
-        if known >= revision.number {
-            return Err(StoreError::RevisionTaken {
-                chain: self.chain.clone(),
-                number: revision.number,
-            });
+        if known < revision.number
+            && (self.replace_parts(&chunked.what, &objects.parts, differing)).await?
+        {
+            return Ok(());
         }
-        for (object, there) in objects.iter().zip(differing) {
-            let Some(there) = there else { continue };
-            self.delete_record(&there).await?;
-            if self.create_part(&chunked.what, object).await?.is_some() {
-                return Err(StoreError::RevisionTaken {
-                    chain: self.chain.clone(),
-                    number: revision.number,
-                });
-            }
-        }
-        Ok(())
+        Err(StoreError::RevisionTaken {
+            chain: self.chain.clone(),
+            number: revision.number,
+        })
     }
 
     async fn list_revisions(&self) -> Result<BTreeSet<u32>, StoreError> {
@@ -465,12 +493,18 @@ impl Store for ClusterStore {
             Some((number, summary))
         });
         let gone = obsolete(&summaries.collect(), current, KEPT_REVISIONS);
+        let folders_of = |object: &serde_json::Value| -> Vec<String> {
+            let digests = annotation(object, chunked::FOLDERS).split_terminator(',');
+            let folders = digests.map(|digest| self.owner().folder_parts(digest).prefix);
+            folders.collect()
+        };
         for object in revisions {
             match label(&object, REVISION).parse::<u32>() {
                 Ok(number) if gone.contains(&number) => old.push(object),
                 Ok(_) => {
                     let chunked = self.public_parts(annotation(&object, PUBLIC));
                     named.insert(chunked.prefix);
+                    named.extend(folders_of(&object));
                 }
                 Err(_) => {}
             }
@@ -485,8 +519,7 @@ impl Store for ClusterStore {
         };
         for object in &public {
             if named.contains(&prefix(object)) {
-                let folders = annotation(object, chunked::FOLDERS).split_terminator(',');
-                named.extend(folders.map(|digest| self.owner().folder_parts(digest).prefix));
+                named.extend(folders_of(object));
             }
         }
         public.retain(|object| !named.contains(&prefix(object)));

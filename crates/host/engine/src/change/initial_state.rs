@@ -61,7 +61,7 @@ impl ResolvedRequest {
         let primary = Connection::open(&engine.connect)
             .await?
             .in_namespace(namespace);
-        let store = ClusterStore::new(&primary, chain, "", namespace);
+        let store = ClusterStore::new(&primary, chain, "", namespace).abridging(self.is_abridged);
         let reading = tokio::spawn({
             let (primary, store) = (primary.clone(), store.clone());
             async move {

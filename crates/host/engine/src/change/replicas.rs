@@ -114,18 +114,26 @@ impl Engine {
         options: Options,
         progress: &Progress,
     ) -> Result<Plan> {
-        let mut file = chain.latest_file().await?;
         let changes_spec = stopped.is_some();
-        file.spec.stopped = stopped.or(file.spec.stopped);
         let options = Options {
             no_prune: true,
             ..options
         };
-        let mut request = self
-            .resolve_with(Request::new(file, options), true, progress)
-            .await?;
-        request.scaled = Some(nodes.clone());
-        let (mut plan, namespace) = Box::pin(Plan::read(request, self, progress)).await?;
+        let read = async |is_abridged: bool| {
+            let mut file = chain.latest_file_with(is_abridged).await?;
+            file.spec.stopped = stopped.clone().or(file.spec.stopped);
+            let mut request = self
+                .resolve_with(Request::new(file, options.clone()), true, progress)
+                .await?;
+            (request.scaled, request.is_abridged) = (Some(nodes.clone()), is_abridged);
+            Box::pin(Plan::read(request, self, progress)).await
+        };
+        let is_abridged = !chain.revision.omitted.is_empty();
+        let (mut plan, namespace) = match Box::pin(read(is_abridged)).await {
+            // The contract lets a plugin insist on the complete file when it renders the chain.
+            Err(_) if is_abridged => Box::pin(read(false)).await?,
+            first => first?,
+        };
         let changed = keep_replicas(&mut plan, nodes).await?;
         if changes_spec {
             plan.prepared.check_not_from_git()?;

@@ -160,6 +160,8 @@ pub struct ResolvedRequest {
     /// The IDs of the nodes to stop or start, if the request does nothing else. While rendering, any pause that the journal records
     /// for these nodes is ignored.
     pub(super) scaled: Option<BTreeSet<String>>,
+    /// Whether the spec and the stored records have abridged copies of large files. Only a request with `scaled` may set this.
+    pub(super) is_abridged: bool,
     /// The command and the user that the chain's history shows for the new revision.
     pub(super) command: RevisionCommand,
     pub(super) attempts: Attempts,
@@ -236,6 +238,7 @@ impl ResolvedRequest {
             consent: engine.consent.clone(),
             is_scheduled: engine.is_scheduled,
             scaled: None,
+            is_abridged: false,
             command: RevisionCommand {
                 id,
                 name,

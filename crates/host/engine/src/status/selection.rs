@@ -269,7 +269,7 @@ pub async fn has_labels(
     if head.revision == 0 {
         return Ok(selector.matches(&BTreeMap::new()));
     }
-    let store = ClusterStore::new(home, &head.chain, &head.uid, &home.namespace);
+    let store = ClusterStore::new(home, &head.chain, &head.uid, &home.namespace).abridging(true);
     let revision = store.read_revision(head.revision).await?;
     Ok(selector.matches(&metadata_of(home, head, &revision).await?.labels))
 }

@@ -226,7 +226,10 @@ impl ChainContext {
         }
         let store =
             ClusterStore::new(connection, &head.chain, &head.uid, &namespace).reaching(&clusters);
+        // The cleanup after an interrupted operation calls that operation again, which may need any file.
+        let store = store.abridging(engine.abridges_files && head.journal().undo.is_empty());
         let revision = store.read_revision(head.revision).await?;
+        let store = store.abridging(!revision.omitted.is_empty());
         let public = store.read_public(&revision.public).await?;
         let mut file =
             stored_spec::with_metadata(&head.chain, &revision, ObjectMetadata::default())?;
@@ -321,21 +324,34 @@ impl ChainContext {
         self.resolved.placeholders().map(warning).collect()
     }
 
-    /// Returns the chain file of the current revision.
+    /// Returns the complete chain file of the current revision.
     pub async fn file(&self) -> Result<ChainFile> {
-        let home = self.clusters.of("")?;
-        stored_spec::file_of(home, &self.head, &self.revision).await
+        self.file_at(&self.head, false).await
     }
 
-    /// Returns the chain file of the latest stored revision. That revision can be newer than `self.revision`, if the running command has
-    /// changed the chain since loading it.
+    /// Returns the complete chain file of the latest stored revision. That revision can be newer than `self.revision`, if the running
+    /// command has changed the chain since loading it.
     pub async fn latest_file(&self) -> Result<ChainFile> {
+        self.latest_file_with(false).await
+    }
+
+    /// Like [`Self::latest_file`]. If `is_abridged` is true, the chain file may have abridged copies of large files.
+    pub(crate) async fn latest_file_with(&self, is_abridged: bool) -> Result<ChainFile> {
         let latest = self.store.load_head().await?.map(|stored| stored.head);
-        let Some(head) = latest.filter(|head| head.revision != self.head.revision) else {
-            return self.file().await;
-        };
-        let revision = self.store.read_revision(head.revision).await?;
-        stored_spec::file_of(self.clusters.of("")?, &head, &revision).await
+        let latest = latest.filter(|head| head.revision != self.head.revision);
+        self.file_at(latest.as_ref().unwrap_or(&self.head), is_abridged)
+            .await
+    }
+
+    async fn file_at(&self, head: &Head, is_abridged: bool) -> Result<ChainFile> {
+        let home = self.clusters.of("")?;
+        if head.revision == self.head.revision && (is_abridged || self.revision.omitted.is_empty())
+        {
+            return stored_spec::file_of(home, head, &self.revision).await;
+        }
+        let store = self.store.clone().abridging(is_abridged);
+        let revision = store.read_revision(head.revision).await?;
+        stored_spec::file_of(home, head, &revision).await
     }
 
     /// Finds a subject of the given kind, such as a peer. `name` can be the subject's ID or its full name. It can also be `NAME.PARENT`,

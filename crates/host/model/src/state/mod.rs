@@ -13,6 +13,7 @@ pub mod head;
 pub mod home_reference;
 pub mod journal;
 pub mod labels;
+pub mod large_files;
 mod legacy;
 pub mod lock;
 pub mod marks;

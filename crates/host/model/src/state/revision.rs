@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::bundle::Party;
+use super::large_files::Omitted;
 use super::store::digest_of;
 
 /// Identifies a Kubernetes object by group, kind, namespace, name and cluster.
@@ -178,6 +179,9 @@ pub struct Revision {
     pub public: String,
     /// The objects that the revision applied.
     pub inventory: Inventory,
+    /// The large files of which this value has only abridged copies. Empty unless the reader has asked for abridged records.
+    #[serde(skip)]
+    pub omitted: Omitted,
 }
 
 impl Revision {

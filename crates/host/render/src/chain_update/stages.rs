@@ -1,7 +1,7 @@
 //! The stages of [`prepare`](super::prepare), in their order.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use chain_model::spec::Stopped;
@@ -455,6 +455,7 @@ impl<S: Store> Run<'_, S> {
             lock: resolved.lock.clone(),
             public: public_digest(&outcome.public)?,
             inventory,
+            omitted: BTreeMap::new(),
         };
         let changes_output = last.is_none_or(|last| {
             let metadata = |of: &Revision| of.metadata.clone().unwrap_or_default();

@@ -7,12 +7,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_model::object::list;
 use chain_model::spec::{ChainSpec, Nodes, Services};
+use chain_model::state::large_files::next_value;
 use chain_model::state::revision::{ConfiguredResult, PublicData, Revision};
 use chain_runtime::Note;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 
-use crate::options::bulk::{abridge, next_value};
+use crate::options::bulk::abridge;
 use crate::options::file::with_line_break;
 use crate::options::properties;
 use crate::resolve::Resolved;

@@ -63,6 +63,7 @@ fn revision(number: u32, by: &str, public: &str) -> Revision {
         lock: BTreeMap::new(),
         public: public.into(),
         inventory: Inventory::new(),
+        omitted: BTreeMap::new(),
     }
 }
 

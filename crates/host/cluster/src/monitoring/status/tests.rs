@@ -287,6 +287,7 @@ fn compared(head: &Head, stopped: Value, listed: &Listed) -> ChainStatus {
         lock: BTreeMap::new(),
         public: String::new(),
         inventory,
+        omitted: BTreeMap::new(),
     };
     let place = listed.place();
     let mut chain = ChainStatus::empty("c", "default");

@@ -1,8 +1,11 @@
 //! Stores records that may be too large for one object in several immutable `ConfigMap`s.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Value, json};
 
+use super::large_files::StoredForm;
 use super::{ClusterStore, backend};
 use crate::error::ClusterError;
 use crate::labels::{
@@ -11,6 +14,7 @@ use crate::labels::{
 };
 use crate::request::{ListQuery, Preconditions};
 use crate::state::parts::{self, PART_KEY};
+use chain_model::state::large_files::Omitted;
 use chain_model::state::store::{digest_of, to_json};
 use chain_model::state::{PublicData, Revision, StoreError};
 
@@ -19,8 +23,8 @@ const MAX_PARTS: usize = 100;
 /// The maximum number of parts that are read or written concurrently.
 const MAX_CONCURRENT: usize = 8;
 
-/// An annotation on the `ConfigMap`s that hold a chain's public data. It lists the abbreviated digests of the folders that the data refers
-/// to.
+/// An annotation on the `ConfigMap`s of a revision or of public data. It lists the abbreviated digests of the folders and large files that
+/// the record refers to.
 pub(super) const FOLDERS: &str = "chain.dev/folders";
 
 /// Returns the digest prefix that is used in object names.
@@ -36,6 +40,14 @@ pub(super) struct ChunkedObject<'a> {
     record: &'a str,
     /// The record's description for messages.
     pub(super) what: String,
+}
+
+/// What a revision or public data stores.
+pub(crate) struct RecordObjects {
+    /// The `ConfigMap`s of the record.
+    pub parts: Vec<Value>,
+    /// The record's large files by digest. They are stored like the archives of folders.
+    pub files: BTreeMap<String, Vec<u8>>,
 }
 
 /// The chain that owns a set of records.
@@ -80,31 +92,51 @@ impl RecordOwner<'_> {
     }
 
     /// Builds the `ConfigMap`s of a revision.
-    pub(crate) fn revision_objects(&self, revision: &Revision) -> Result<Vec<Value>, StoreError> {
+    pub(crate) fn revision_objects(
+        &self,
+        revision: &Revision,
+    ) -> Result<RecordObjects, StoreError> {
         let chunked = self.revision_parts(revision.number);
         let json = to_json(&chunked.what, revision)?;
-        let (number, summary) = (revision.number.to_string(), revision.summary());
-        let extra = [
+        let stored = StoredForm::of(&chunked.what, json, &revision.omitted)?;
+        let (number, summary) = (revision.number.to_string(), stored.summary(revision)?);
+        let extra = vec![
             (REVISION, number.as_str()),
             (PUBLIC, revision.public.as_str()),
             (COMMAND, summary.command.as_str()),
             (CONFIGURATION, summary.configuration.as_str()),
         ];
-        self.part_objects(&chunked, &json, &extra)
+        self.record_objects(&chunked, stored, &BTreeSet::new(), extra)
     }
 
     /// Returns the digest and the `ConfigMap`s of a chain's public data.
     pub(crate) fn public_objects(
         &self,
         public: &PublicData,
-    ) -> Result<(String, Vec<Value>), StoreError> {
+    ) -> Result<(String, RecordObjects), StoreError> {
         let json = to_json("the public data", public)?;
         let digest = digest_of(&json);
-        let folders = public.folders.iter().map(|digest| abbreviated(digest));
-        let folders = folders.collect::<Vec<_>>().join(",");
-        let extra = (!folders.is_empty()).then_some((FOLDERS, folders.as_str()));
-        let objects = self.part_objects(&self.public_parts(&digest), &json, extra.as_slice())?;
+        let chunked = self.public_parts(&digest);
+        let stored = StoredForm::of(&chunked.what, json, &Omitted::new())?;
+        let objects = self.record_objects(&chunked, stored, &public.folders, Vec::new())?;
         Ok((digest, objects))
+    }
+
+    fn record_objects(
+        &self,
+        chunked: &ChunkedObject<'_>,
+        stored: StoredForm,
+        folders: &BTreeSet<String>,
+        extra: Vec<(&str, &str)>,
+    ) -> Result<RecordObjects, StoreError> {
+        let digests = folders.union(&stored.digests);
+        let digests: Vec<&str> = digests.map(|digest| abbreviated(digest)).collect();
+        let (digests, mut extra) = (digests.join(","), extra);
+        extra.extend((!digests.is_empty()).then_some((FOLDERS, digests.as_str())));
+        Ok(RecordObjects {
+            parts: self.part_objects(chunked, &stored.json, &extra)?,
+            files: stored.files,
+        })
     }
 
     fn part_objects(
@@ -275,6 +307,24 @@ impl ClusterStore {
             .buffered(MAX_CONCURRENT)
             .try_collect()
             .await
+    }
+
+    /// Replaces the parts that [`ClusterStore::create_parts`] has found with different content. Returns false if another command has
+    /// written one of them meanwhile.
+    pub(super) async fn replace_parts(
+        &self,
+        what: &str,
+        objects: &[Value],
+        differing: Vec<Option<Value>>,
+    ) -> Result<bool, StoreError> {
+        for (object, there) in objects.iter().zip(differing) {
+            let Some(there) = there else { continue };
+            self.delete_record(&there).await?;
+            if self.create_part(what, object).await?.is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Creates the `ConfigMap`s of a content-addressed record. Their names contain the digest of the content.
