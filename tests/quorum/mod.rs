@@ -4,6 +4,7 @@
 mod addresses;
 mod another_client;
 mod besu;
+mod block_period;
 mod bootnodes;
 mod bundles;
 mod combinations;
@@ -11,6 +12,7 @@ mod console;
 mod convert;
 mod enough;
 mod forks;
+mod large_genesis;
 mod lost_volume;
 mod parties;
 mod take_over;

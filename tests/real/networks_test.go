@@ -151,8 +151,15 @@ func qbft(name, stack, clientImage string, blockPeriod, requestTimeout int) netw
 	}
 }
 
+// besu has the default timing: an empty block after 5 s, and rounds of 10 s.
 func besu() network {
-	n := qbft("besu", "evm", "hyperledger/besu:26.11.2", 2, 6)
+	n := qbft("besu", "evm", "hyperledger/besu:26.11.2", 5, 10)
+	withTiming := n.spec
+	n.spec = func(s settings) object {
+		spec := withTiming(s)
+		setOptions(spec, "consensus", object{})
+		return spec
+	}
 	n.scenarios = slices.Concat(
 		[]scenario{{name: "erc721", steps: deployERC721, seamless: true}},
 		n.scenarios,

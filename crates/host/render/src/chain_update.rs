@@ -40,7 +40,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::quorum::Group;
 use chain_runtime::recorded::{changed_builds, was_built_in};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use self::changed_options::{applied_options, changed_options};
 use self::head::new_head;
@@ -187,10 +187,16 @@ pub async fn prepare_from<S: Store>(
     let (resolved, answer) = run.close_old_defaults(resolved, &head, &mut notes)?;
     let resolved = &*resolved;
     let replacements = run.check_spec(resolved, &head, &public)?;
-    let members =
+    let mut members =
         Box::pin(run.update_members(resolved, &mut head, &mut public, &mut notes)).await?;
     let calling = run.call_plugins(resolved, &head, public, &members, notes);
     let (mut outcome, known) = Box::pin(calling).await?;
+    let decided = defaults::with_decided(resolved, &outcome.public);
+    if let Some(decided) = &decided {
+        let services = json!(decided.spec.services);
+        chain_model::object::set(&mut members.spec, &[], "services", services);
+    }
+    let resolved = decided.as_ref().unwrap_or(resolved);
 
     let mut changed_defaults = members.party_lines;
     for replacement in &replacements {

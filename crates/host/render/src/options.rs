@@ -53,6 +53,9 @@ fn fault(pointer: impl Into<String>, message: impl Into<String>) -> OptionFault 
 /// The schema keyword that holds an option's default from earlier releases. An existing chain that uses the old default keeps it.
 pub const PREVIOUS_DEFAULT: &str = "x-chain-previous-default";
 
+/// The schema keyword of a numeric option whose default the plugin decides when it configures the chain.
+pub const DECIDED: &str = "x-chain-decided";
+
 /// The key in an option's schema that lists its former names.
 pub const ALIASES: &str = "x-chain-aliases";
 

@@ -89,6 +89,9 @@ pub struct ClientSupport {
     /// client supports all roles.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub roles: Option<Vec<String>>,
+    /// Whether QBFT may default to blocks of one second, because the client delays empty blocks without delaying transactions.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub short_blocks: bool,
 }
 
 /// How the consensus identifies a node.
@@ -294,6 +297,7 @@ pub fn schema(role: &str, kind: &str) -> Value {
                 "enode": string("^enode://[0-9a-f]{128}@.+$", "URL that other nodes use to connect to the node"),
                 "consensus": words("consensus protocols that the client supports (default: any)"),
                 "roles": words("roles other than consensus that the client supports (default: all)"),
+                "shortBlocks": boolean("whether QBFT may default to blocks of one second, with an empty block every five seconds"),
                 "dataFolders": {
                     "type": "array", "items": {"type": "string"},
                     "description": "paths on the volume `data` with the blocks and the state, which `repair` discards after a fork",

@@ -8,13 +8,11 @@ use quorum_formats::genesis::consensus::EPOCH;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::bft::BLOCK_PERIOD;
 use crate::facts::{ConsensusFacts, ProposerPolicy, known};
 use crate::member::MILLIS_PER_SECOND;
 use crate::transitions::block_of;
 use crate::{CLIENT, Nodes};
-
-/// The default of the option `blockPeriod`, and of GoQuorum, in seconds.
-const BLOCK_PERIOD: u64 = 5;
 
 /// The default of the option `requestTimeout`, and of GoQuorum, in seconds.
 const REQUEST_TIMEOUT: u64 = 10;

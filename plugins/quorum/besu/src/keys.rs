@@ -2,13 +2,17 @@
 
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Item};
+use quorum_formats::besu_releases::Feature;
 use quorum_formats::enode::NodeId;
 use quorum_formats::node_key::NodeKey;
 use quorum_service::container::item;
 use quorum_service::external_key::ExternalKey;
 use quorum_service::fault::at as fault_at;
+use quorum_service::funded_account::{SHORT_BLOCKS_VERSION, has_keys_since, keys_version};
 use quorum_service::nodes::Nodes;
 use serde::Deserialize;
+
+use crate::options::Options;
 
 /// The name of the item that holds the node's private key.
 pub const NODE_KEY: &str = "nodekey";
@@ -25,6 +29,19 @@ pub struct ImportedKey {
     node_key: Option<String>,
 }
 
+/// Returns whether the node's chain defaults to short blocks. The node's keys record the answer, so that a chain whose state is rebuilt
+/// from its keys gets the same block period, also after an upgrade of Besu.
+///
+/// Before 26.5, an empty block period was experimental, and could delay transactions.
+pub fn has_short_blocks(at: &CallContext<'_>) -> Result<bool, Diagnostics> {
+    if at.kept(NODE_ID).is_some() {
+        return Ok(has_keys_since(SHORT_BLOCKS_VERSION, at));
+    }
+    let is_supported = Options::release_of(at)?
+        .is_some_and(|version| Feature::StableEmptyPeriod.is_in(Some(&version)));
+    Ok(is_supported && Options::of(at)?.genesis.is_none())
+}
+
 /// Returns the node's public key. For a new node, also returns the keys that the host must store.
 pub fn identity(
     nodes: &Nodes,
@@ -34,12 +51,8 @@ pub fn identity(
     if let Some(id) = at.kept_text(NODE_ID) {
         return Ok((Vec::new(), id.parse().map_err(fault_at(NODE_ID, ""))?));
     }
-    let public = |id: NodeId| {
-        vec![
-            item(NODE_ID, &id.to_string(), false),
-            quorum_service::funded_account::keys_version(),
-        ]
-    };
+    let version = keys_version(has_short_blocks(at)?);
+    let public = |id: NodeId| vec![item(NODE_ID, &id.to_string(), false), version];
     if let Some(key) = external {
         return Ok((public(key.id), key.id));
     }

@@ -178,6 +178,7 @@ impl Plugin for Besu {
             support: ClientSupport {
                 consensus: Some(SUPPORTED.map(str::to_owned).into()),
                 roles: Some([EXPLORER, MONITOR].map(str::to_owned).into()),
+                short_blocks: keys::has_short_blocks(at)?,
             },
             pace: ClientPace::of(at)?,
             schedule: NodeSchedule { fork_times },

@@ -82,7 +82,7 @@ fn create(
         item(KEYSTORE, &file, true),
         item(ACCOUNT, &identity.account, false),
         item(PASSWORD, &password.file(), true),
-        quorum_service::funded_account::keys_version(),
+        quorum_service::funded_account::keys_version(false),
     ];
     Ok((key_file.into_iter().chain(others).collect(), identity))
 }

@@ -25,7 +25,10 @@ impl Plugin for Qbft {
             ..member::descriptor(
                 KIND,
                 "consensus: QBFT, Byzantine fault tolerant with immediate finality; requires two thirds of the validators",
-                schema::of::<bft::Options>(),
+                schema::merge([
+                    schema::of::<bft::QbftPeriods>(),
+                    schema::of::<bft::Options>(),
+                ]),
             )
         }
     }

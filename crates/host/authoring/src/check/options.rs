@@ -43,6 +43,7 @@ const KEYS: &[&str] = &[
     exclusive::CLAIM_KEY,
     "x-chain-name-taken",
     PREVIOUS_DEFAULT,
+    chain_render::options::DECIDED,
     chain_render::profile::KEYWORD,
     access::KEYWORD,
     chain_render::parties::rules::KEYWORD,

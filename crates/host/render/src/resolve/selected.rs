@@ -8,7 +8,8 @@ use serde_json::{Map, Value};
 
 use super::{Resolved, ResolvedService};
 use crate::exclusive::place_of;
-use crate::options::{properties, validator};
+use crate::options::{PREVIOUS_DEFAULT, properties, validator};
+use chain_model::object::get;
 
 /// The schema keyword that lets the content of a file option select plugins. Its value maps each role to a list of selection rules.
 pub const SELECTS: &str = "x-chain-selects";
@@ -61,11 +62,9 @@ pub(crate) fn with_options(resolved: &Resolved) -> Option<Resolved> {
     let mut changed: Option<Resolved> = None;
     for service in &resolved.services {
         for (name, value) in options(&resolved.services, service) {
-            let default = service
-                .plugin
-                .descriptor
-                .options
-                .pointer(&format!("/properties/{name}/default"));
+            let schema = &service.plugin.descriptor.options;
+            let mut defaults = ["default", PREVIOUS_DEFAULT].into_iter();
+            let default = defaults.find_map(|key| get(schema, &["properties", &name, key]));
             let current = service.options.public.get(&name);
             if current.is_none() || (current == default && current != Some(&value)) {
                 let changed = changed.get_or_insert_with(|| resolved.clone());
