@@ -34,6 +34,7 @@ mod support {
     pub mod operator;
     pub mod pages;
     pub mod plane;
+    pub mod relay;
     pub mod sample;
     pub mod timing;
 }

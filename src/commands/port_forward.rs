@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -11,9 +12,11 @@ use tokio::net::{TcpListener, TcpStream};
 use super::Context;
 use crate::commands::node_pod::{self, ReachedPod};
 use crate::ui::Printer;
-use chain_cluster::forward::{ForwardStream, PodPort};
+use chain_cluster::Connection;
+use chain_cluster::forward::PodPort;
 use chain_cluster::labels::CHAIN;
 use chain_cluster::object_api::ApiKind;
+use chain_cluster::relay::PodTunnels;
 use chain_cluster::request::ListQuery;
 use chain_diagnostic::{diagnostic, suggest, text, with_causes};
 
@@ -75,13 +78,13 @@ impl PortForward {
         for (listener, remote) in listeners {
             let local = listener.local_addr()?;
             printer.line(format!("Forwarding from {local} -> {remote}"))?;
+            let (connection, pod) = (found.connection.clone(), &found.pod);
             let to = PodPort {
-                namespace: found.pod.namespace.clone(),
-                pod: found.pod.pod.clone(),
+                namespace: pod.namespace.clone(),
+                pod: pod.pod.clone(),
                 port: remote,
             };
-            let client = found.connection.client.clone();
-            tokio::spawn(accept(listener, client, to, printer.clone()));
+            tokio::spawn(accept(listener, connection, to, printer.clone()));
         }
         tokio::signal::ctrl_c()
             .await
@@ -244,10 +247,11 @@ async fn listen(address: &str, port: u16) -> anyhow::Result<Vec<TcpListener>> {
 }
 
 /// Accepts connections and forwards each to the pod.
-async fn accept(listener: TcpListener, client: kube::Client, to: PodPort, printer: Printer) {
+async fn accept(listener: TcpListener, connection: Connection, to: PodPort, printer: Printer) {
     let local = listener
         .local_addr()
         .map_or(to.port, |address| address.port());
+    let mut known: Option<Arc<PodTunnels>> = None;
     loop {
         let accepted: io::Result<(TcpStream, SocketAddr)> = listener.accept().await;
         let Ok((stream, _)) = accepted else {
@@ -255,20 +259,22 @@ async fn accept(listener: TcpListener, client: kube::Client, to: PodPort, printe
             tokio::time::sleep(std::time::Duration::from_millis(100)).await;
             continue;
         };
-        let (client, to, printer) = (client.clone(), to.clone(), printer.clone());
+        known.take_if(|tunnels| !tunnels.is_current());
+        let tunnels =
+            known.get_or_insert_with(|| Arc::new(connection.tunnels(&to.namespace, &to.pod)));
+        let (tunnels, printer) = (Arc::clone(tunnels), printer.clone());
         let _ = printer.line(format!("Handling connection for {local}"));
         tokio::spawn(async move {
-            if let Err(fault) = forward(stream, &client, &to).await {
+            if let Err(fault) = forward(stream, &tunnels, to.port).await {
                 printer.warning(with_causes(fault.as_ref()).message);
             }
         });
     }
 }
 
-async fn forward(local: TcpStream, client: &kube::Client, to: &PodPort) -> anyhow::Result<()> {
-    let stream = ForwardStream::open(client, to).await?;
-    let relayed = stream.relay(local, to).await;
-    relayed.with_context(|| format!("pod {}", to.pod))
+async fn forward(local: TcpStream, tunnels: &PodTunnels, port: u16) -> anyhow::Result<()> {
+    let relayed = tunnels.connect(port).await?.run(local).await;
+    relayed.with_context(|| format!("pod {}", tunnels.pod()))
 }
 
 #[cfg(test)]

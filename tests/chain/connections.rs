@@ -1,7 +1,5 @@
 //! Proxies, credential plugins, an API server that does not respond, and readable errors of streams.
 
-mod relay;
-
 use std::io::{BufRead as _, BufReader, Read};
 use std::process::{Child, Stdio};
 use std::sync::mpsc;
@@ -10,8 +8,8 @@ use std::time::{Duration, Instant};
 use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
 
-use self::relay::{Handshake, Relay};
 use super::*;
+use crate::support::relay::{Handshake, Relay};
 
 /// A name that only the test's proxy can reach.
 const REMOTE: &str = "api.example.test";

@@ -39,6 +39,7 @@ mod stored_plugins;
 mod targets;
 mod template_stacks;
 mod touch;
+mod tunnels;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -57,6 +57,21 @@ impl Operator {
         self
     }
 
+    /// Returns a user of the same namespace who reaches the API server under another URL, such as that of a relay.
+    pub fn through(&self, server: &str) -> Self {
+        let text = std::fs::read_to_string(&self.kubeconfig).unwrap();
+        let mut config: Value = serde_yaml::from_str(&text).unwrap();
+        config["clusters"][0]["cluster"]["server"] = server.into();
+        let home = tempfile::tempdir().unwrap();
+        let kubeconfig = home.path().join("kubeconfig");
+        std::fs::write(&kubeconfig, config.to_string()).unwrap();
+        Self {
+            admin: self.admin.clone(),
+            kubeconfig,
+            home,
+        }
+    }
+
     /// Builds the command `kubectl chain LINE`.
     pub fn command(&self, line: &str) -> Command {
         let (own, nested) = line.split_at(line.find(" -- ").unwrap_or(line.len()));

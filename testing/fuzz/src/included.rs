@@ -22,6 +22,8 @@ pub(crate) mod no_proxy;
 pub(crate) mod pattern;
 #[path = "../../../crates/host/registry/src/reference.rs"]
 pub(crate) mod reference;
+#[path = "../../../crates/host/cluster/src/pods/relay/frame.rs"]
+pub(crate) mod spdy;
 
 #[path = "../../../crates/cita-cloud/formats/src"]
 pub(crate) mod cita_cloud {

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use crate::included::jsonpath::Template;
 use crate::included::no_proxy::is_direct;
+use crate::included::spdy;
 use crate::{Parser, check_text, text_seeds};
 
 /// Checks that a `JSONPath` template prints any string literal unchanged, and keeps the text around the literal.
@@ -50,5 +51,27 @@ pub const NO_PROXY: Parser = Parser {
             });
             matches.contains(&true)
         })
+    },
+};
+
+/// The frames of port forwarding. A frame that is built from a parsed frame parses to the same value.
+pub const SPDY_FRAME: Parser = Parser {
+    seeds: || vec![spdy::data(3, b"data"), spdy::reset(1), spdy::ping(2)],
+    check: |input| {
+        let Some(frame) = spdy::Frame::parse(input) else {
+            return false;
+        };
+        let built = match frame {
+            spdy::Frame::Data {
+                stream,
+                data,
+                is_last,
+            } if is_last == data.is_empty() => spdy::data(stream, data),
+            spdy::Frame::Reset(stream) => spdy::reset(stream),
+            spdy::Frame::Ping(id) => spdy::ping(id),
+            _ => return true,
+        };
+        assert_eq!(spdy::Frame::parse(&built), Some(frame));
+        true
     },
 };

@@ -27,7 +27,7 @@ pub use fabric::{
 pub use host::{
     AUTH_CHALLENGE, GLOB, IMAGE_REFERENCE, KUBERNETES_QUANTITY, LINK_HEADER, OCI_REFERENCE,
 };
-pub use kubectl::{JSONPATH, NO_PROXY};
+pub use kubectl::{JSONPATH, NO_PROXY, SPDY_FRAME};
 pub use quorum::{CLIENT_VERSION, ENODE, ETHEREUM_QUANTITY, EXTRA_DATA, RLP};
 pub use sqlite::SQLITE;
 pub use syncthing::DEVICE_ID;

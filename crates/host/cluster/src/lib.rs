@@ -22,7 +22,7 @@ pub use network::{addresses, assigned_ports, network_policy, routes};
 pub use objects::{
     apply, compare, delete, difference, labels, live, live_files, predecessor, prune, stop_order,
 };
-pub use pods::{attach, copy, exec, forward, logs};
+pub use pods::{attach, copy, exec, forward, logs, relay};
 pub use state::{lost_record, store, vaults};
 pub use volumes::{checkpoint, snapshots, volume_pod, volume_stream, volume_usage};
 pub use {pods::crash_logs, state::mounted_keys};

@@ -6,6 +6,6 @@ pub mod crash_logs;
 pub mod exec;
 pub mod forward;
 pub mod logs;
-pub(crate) mod relay;
+pub mod relay;
 pub(crate) mod tar;
 pub(crate) mod tar_process;

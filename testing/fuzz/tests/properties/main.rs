@@ -51,6 +51,7 @@ fuzzed! {
     prometheus: PROMETHEUS,
     revocation_list: REVOCATION_LIST,
     rlp: RLP,
+    spdy_frame: SPDY_FRAME,
     sqlite: SQLITE,
     yaml: YAML,
     yaml_repair: YAML_REPAIR,

@@ -150,6 +150,11 @@ pub fn is_terminating(object: &Value) -> bool {
     !meta(object, "deletionTimestamp").is_empty()
 }
 
+/// Returns whether a pod is ready and is not terminating.
+pub fn is_ready(pod: &Value) -> bool {
+    crate::scheduling::condition(pod, "Ready", "status") == "True" && !is_terminating(pod)
+}
+
 /// Returns whether an object is labeled with this chain UID.
 pub fn is_of_chain(object: &Value, uid: &str) -> bool {
     !uid.is_empty() && label(object, UID) == uid

@@ -90,6 +90,9 @@ pub enum ForwardError {
         /// The size limit in bytes.
         limit: usize,
     },
+    /// A local client has stopped reading, and has blocked other connections.
+    #[error("closed a connection whose client read nothing for {} s while other connections waited", .0.as_secs())]
+    Unread(Duration),
     /// The request timed out.
     #[error("no response within {} s", after.as_secs_f32())]
     Timeout { after: Duration },
@@ -103,7 +106,7 @@ impl ForwardError {
             Self::Port { .. } => "refused",
             Self::Certificates { .. } | Self::Request(_) => "invalid",
             Self::Handshake(_) => "tls",
-            Self::Http(_) => "broken",
+            Self::Http(_) | Self::Unread(_) => "broken",
             Self::Truncated { .. } => "truncated",
             Self::Timeout { .. } => "timeout",
         }

@@ -5,16 +5,19 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use chain_plugin_sdk::connect::Endpoint;
 use futures::stream::{self, StreamExt as _};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::ConnectError;
-use chain_cluster::forward::{ForwardStream, PodPort};
+use chain_cluster::forward::ForwardError;
+use chain_cluster::relay::{PodTunnels, Relay};
 use chain_engine::Progress;
 use chain_engine::event::commands::ConnectEvent;
 use chain_engine::stored::ChainContext;
@@ -28,6 +31,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 pub struct Forwarder<'a> {
     chain: &'a ChainContext,
     routes: Vec<Route<'a>>,
+    /// The tunnels to each node's ready pod, by node ID. They remain until that pod changes.
+    tunnels: BTreeMap<&'a str, Mutex<Option<Arc<PodTunnels>>>>,
     timeout: Duration,
 }
 
@@ -92,9 +97,11 @@ impl<'a> Forwarder<'a> {
                 is_waiting: Cell::new(false),
             });
         }
+        let tunnels = chain.nodes().map(|node| (&*node.id, Mutex::default()));
         Ok(Self {
             chain,
             routes,
+            tunnels: tunnels.collect(),
             timeout,
         })
     }
@@ -135,7 +142,7 @@ impl<'a> Forwarder<'a> {
     ) -> Result<()> {
         let endpoint = &route.endpoint.name;
         let started = Instant::now();
-        let (index, stream, to) = loop {
+        let (index, relay, pod) = loop {
             if let Some(opened) = self.open_stream(route).await? {
                 break opened;
             }
@@ -159,25 +166,22 @@ impl<'a> Forwarder<'a> {
             let node = &node.name;
             progress.emit(ConnectEvent::Switched { endpoint, node });
         }
-        let relayed = stream.relay(local, &to).await;
-        if relayed.is_err() {
+        let relayed = relay.run(local).await;
+        if matches!(relayed, Err(ForwardError::Port { .. })) {
             // The connection has failed, so try the next node first for later connections. This node's process may have exited,
             // although its pod is still marked as ready.
             route.preferred.set(index + 1);
         }
-        relayed.context(format!("pod {}", to.pod))
+        relayed.context(format!("pod {pod}"))
     }
 
     /// Opens a stream to the first ready node, and returns it with the node's index. Returns `None` if no node is ready.
-    async fn open_stream(
-        &self,
-        route: &Route<'_>,
-    ) -> Result<Option<(usize, ForwardStream, PodPort)>> {
+    async fn open_stream(&self, route: &Route<'_>) -> Result<Option<(usize, Relay, String)>> {
         let mut failure = None;
         let nodes = route.nodes.iter().enumerate().cycle();
         for (index, node) in nodes.skip(route.preferred.get()).take(route.nodes.len()) {
             match self.open_stream_to(node, route.endpoint.port).await {
-                Ok(Some((stream, to))) => return Ok(Some((index, stream, to))),
+                Ok(Some((relay, pod))) => return Ok(Some((index, relay, pod))),
                 Ok(None) => {}
                 Err(error) => failure = Some(error),
             }
@@ -185,26 +189,32 @@ impl<'a> Forwarder<'a> {
         failure.map_or(Ok(None), Err)
     }
 
-    async fn open_stream_to(
-        &self,
-        node: &Subject,
-        port: u16,
-    ) -> Result<Option<(ForwardStream, PodPort)>> {
-        let connection = self.chain.clusters.of(&node.cluster)?;
-        let Some(pod) = ready_pod(connection, &self.chain.head.chain, node).await? else {
+    async fn open_stream_to(&self, node: &Subject, port: u16) -> Result<Option<(Relay, String)>> {
+        let Some(tunnels) = self.tunnels_to(node).await? else {
             return Ok(None);
         };
-        let namespace = node.namespace.clone();
-        let to = PodPort {
-            namespace,
-            pod,
-            port,
-        };
-        match ForwardStream::open(&connection.client, &to).await {
+        match tunnels.connect(port).await {
             // Treat the node as not ready, because its pod was deleted a moment ago.
             Err(error) if error.kind() == "not-found" => Ok(None),
-            opened => Ok(Some((opened.context(format!("node {}", node.name))?, to))),
+            opened => {
+                let relay = opened.context(format!("node {}", node.name))?;
+                Ok(Some((relay, tunnels.pod().to_owned())))
+            }
         }
+    }
+
+    /// Returns the tunnels to a node's pod, or `None` if the node has no ready pod.
+    async fn tunnels_to(&self, node: &Subject) -> Result<Option<Arc<PodTunnels>>> {
+        let Some(known) = self.tunnels.get(&*node.id) else {
+            return Ok(None);
+        };
+        let mut known = known.lock().await;
+        if !known.as_deref().is_some_and(PodTunnels::is_current) {
+            let connection = self.chain.clusters.of(&node.cluster)?;
+            let pod = ready_pod(connection, &self.chain.head.chain, node).await?;
+            *known = pod.map(|pod| Arc::new(connection.tunnels(&node.namespace, &pod)));
+        }
+        Ok(known.clone())
     }
 }
 
@@ -219,11 +229,7 @@ async fn listen(port: u16) -> io::Result<(u16, Vec<TcpListener>)> {
 async fn accept(listener: &TcpListener) -> TcpStream {
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => {
-                // Ignore errors. Without `TCP_NODELAY`, small requests are only slower.
-                let _ = stream.set_nodelay(true);
-                return stream;
-            }
+            Ok((stream, _)) => return stream,
             // Accepting can fail temporarily, for example if too many files are open. Wait for other connections to close.
             Err(_) => sleep(RETRY_DELAY).await,
         }

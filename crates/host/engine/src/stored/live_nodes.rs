@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use chain_cluster::labels::{label, meta};
-use chain_cluster::live::{LiveObjects, is_of_chain, is_terminating};
+use chain_cluster::live::{LiveObjects, is_of_chain, is_ready, is_terminating};
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::outage::{self, Outage};
-use chain_cluster::scheduling::{claims, condition};
+use chain_cluster::scheduling::claims;
 use chain_cluster::{ClusterError, Connection};
 use chain_model::state::labels::{KIND, NODE};
 use chain_runtime::contract::Subject;
@@ -35,10 +35,6 @@ impl LiveNode<'_> {
     pub fn is_ready(&self) -> bool {
         is_ready(&self.pod)
     }
-}
-
-pub(crate) fn is_ready(pod: &Value) -> bool {
-    condition(pod, "Ready", "status") == "True" && !is_terminating(pod)
 }
 
 /// Reads the pod and the PVCs of each selected node. Sends two list requests per namespace: one for pods and one for PVCs.

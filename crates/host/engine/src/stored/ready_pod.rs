@@ -1,12 +1,11 @@
 //! Finds the ready pod of a node.
 
 use chain_cluster::labels::{CHAIN, WORKLOAD, meta};
+use chain_cluster::live::is_ready;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::ListQuery;
 use chain_cluster::{ClusterError, Connection};
 use chain_runtime::contract::Subject;
-
-use crate::stored::live_nodes::is_ready;
 
 /// Returns the name of the node's pod, if the pod is ready and is not terminating.
 pub async fn ready_pod(

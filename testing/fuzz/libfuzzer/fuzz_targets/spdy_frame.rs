@@ -1,0 +1,3 @@
+#![no_main]
+
+parser_fuzz::target!(SPDY_FRAME);
