@@ -53,6 +53,13 @@ async fn an_addon_comes_and_goes_without_changing_a_node() {
     files.assert_contains("rate=7r/s");
     let services = specs(&user, "", "Service").await;
     assert_eq!(services["demo-partner"]["ports"][0]["port"], 8080);
+    let policies = specs(&user, "networking.k8s.io", "NetworkPolicy").await;
+    let of_clients = &policies["demo-gateway-addon"]["ingress"][0];
+    assert_eq!(
+        (&of_clients["from"][0], &of_clients["ports"][0]["port"]),
+        (&json!({"podSelector": {}}), &json!(8080)),
+        "only the chain's namespace reaches an add-on that is not published"
+    );
 
     let (_, script, warnings) = user.output("connect demo -o env");
     script.assert_contains("export ETH_RPC_URL=");

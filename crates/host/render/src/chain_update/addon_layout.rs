@@ -1,6 +1,6 @@
 //! Adds the add-ons to `ChainLayout`, the chain description from which the `manifest` module builds Kubernetes objects.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::connect::Answer;
@@ -67,6 +67,10 @@ pub(crate) fn add(
                 .addon(name)
                 .map(|entry| entry.expose.clone())
                 .unwrap_or_default(),
+            clients_from: (resolved.stack.options.public.get("clientsFrom"))
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+                .to_owned(),
             options: addon.options.public.clone().into(),
             has_sidecars,
             permissions: permissions(addon, has_sidecars, uses_node_volumes),

@@ -4,7 +4,7 @@ pub mod isolation;
 mod policies;
 mod routes;
 
-use chain_model::object::{Object, get, push, set};
+use chain_model::object::{Object, get, push, set, text};
 use chain_plugin_sdk::descriptor::Port;
 use serde_json::{Value, json};
 
@@ -28,6 +28,18 @@ pub fn add<'a>(
         let plugins = origin.plugins.get(&object.id());
         plugins.is_some_and(|all| all.contains(addon.plugin.as_str()))
     };
+    let is_published = |addon: &&AddonLayout| {
+        let publishes = |kind: &str| !["", "ClusterIP"].contains(&kind);
+        let mut own = objects.iter().filter(|object| is_of(object, addon));
+        addon.expose.kind.as_deref().is_some_and(publishes)
+            || own.any(|object| {
+                routes::is_route(object)
+                    || (object.kind() == "Service"
+                        && publishes(text(&object.value, &["spec", "type"])))
+            })
+    };
+    let published = layout.addons.iter().filter(is_published);
+    let published: policies::Published<'_> = published.map(|addon| &*addon.name).collect();
     let mut limits_egress = false;
     for object in objects.iter_mut() {
         let has_selector = matches!(
@@ -39,7 +51,7 @@ pub fn add<'a>(
         }
         exclude_addon_pods(layout, object);
         if object.kind() == "NetworkPolicy" && object.cluster.is_empty() {
-            limits_egress |= policies::admit_addons(layout, &mut object.value);
+            limits_egress |= policies::admit_addons(layout, &published, &mut object.value);
         }
     }
     for addon in &layout.addons {
@@ -51,7 +63,7 @@ pub fn add<'a>(
                 continue;
             };
             let ports = addon.ports_of(&subject.kind);
-            let policy = policies::of_pod(layout, addon, name, ports, limits_egress);
+            let policy = policies::of_pod(layout, addon, name, ports, &published, limits_egress);
             let bodies = services(layout, addon, subject, name)
                 .into_iter()
                 .chain([policy]);

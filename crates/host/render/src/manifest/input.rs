@@ -223,6 +223,8 @@ pub struct AddonLayout {
     pub node_ports: BTreeSet<u16>,
     /// The external access settings for the add-on's client ports.
     pub expose: chain_model::spec::addon::AddonExpose,
+    /// The value of the stack's option `clientsFrom`, or "" if the stack has no such option.
+    pub clients_from: String,
     /// The add-on's public options. Its Jobs run again when the options change.
     pub options: Value,
     /// Whether the add-on changes the pods of nodes.

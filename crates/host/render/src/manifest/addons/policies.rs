@@ -3,6 +3,8 @@
 //! A policy isolates every pod that it selects. The host therefore never creates a policy for nodes: it only adds rules to the
 //! policies that the stack has rendered.
 
+use std::collections::BTreeSet;
+
 use chain_model::addon::{ADDON, LABEL};
 use chain_model::object::{list, push, set};
 use chain_plugin_sdk::descriptor::Port;
@@ -11,6 +13,9 @@ use serde_json::{Value, json};
 use super::protocol;
 use crate::manifest::input::{AddonLayout, ChainLayout};
 use crate::manifest::labels;
+
+/// The names of the add-ons to which a Service, an Ingress or a route leads from outside the cluster.
+pub(super) type Published<'a> = BTreeSet<&'a str>;
 
 /// Returns a network policy peer that matches all pods of the chain. It matches every namespace, because a chain may use several
 /// namespaces.
@@ -25,8 +30,19 @@ fn addon_pods(layout: &ChainLayout, addon: &AddonLayout) -> Value {
     })
 }
 
-/// Returns the ingress rules that open client ports to everyone, and all other ports to `trusted`.
-fn ingress(ports: &[Port], trusted: &[Value]) -> Vec<Value> {
+/// Returns the pods that may use an add-on's client ports, or `None` for everyone. An add-on can forward requests to the nodes, so it
+/// admits the same clients as they do, unless it is `published`.
+fn clients(layout: &ChainLayout, addon: &AddonLayout, published: &Published<'_>) -> Option<Value> {
+    match addon.clients_from.as_str() {
+        _ if published.contains(addon.name.as_str()) => None,
+        "auto" | "namespace" => Some(json!({"podSelector": {}})),
+        "chain" => Some(json!({"podSelector": {"matchLabels": {labels::CHAIN: layout.chain}}})),
+        _ => None,
+    }
+}
+
+/// Returns the ingress rules that open client ports to `clients`, and all ports to `trusted`.
+fn ingress(ports: &[Port], clients: Option<Value>, trusted: &Value) -> Vec<Value> {
     let select = |for_clients: bool| -> Vec<Value> {
         let ports = ports
             .iter()
@@ -36,8 +52,11 @@ fn ingress(ports: &[Port], trusted: &[Value]) -> Vec<Value> {
             .collect()
     };
     let rules = [
-        json!({"ports": select(true)}),
-        json!({"from": trusted, "ports": select(false)}),
+        clients.map_or_else(
+            || json!({"ports": select(true)}),
+            |clients| json!({"from": [clients, trusted], "ports": select(true)}),
+        ),
+        json!({"from": [trusted], "ports": select(false)}),
     ];
     // Drop rules without ports, because such a rule would open all ports.
     rules
@@ -48,7 +67,11 @@ fn ingress(ports: &[Port], trusted: &[Value]) -> Vec<Value> {
 
 /// Adds rules to one of the stack's network policies, to allow the traffic that add-ons need. Returns whether the policy restricts
 /// egress.
-pub(super) fn admit_addons(layout: &ChainLayout, policy: &mut Value) -> bool {
+pub(super) fn admit_addons(
+    layout: &ChainLayout,
+    published: &Published<'_>,
+    policy: &mut Value,
+) -> bool {
     let types = list(policy, &["spec", "policyTypes"]);
     let (limits_ingress, limits_egress) = if types.is_empty() {
         (true, !list(policy, &["spec", "egress"]).is_empty())
@@ -69,7 +92,8 @@ pub(super) fn admit_addons(layout: &ChainLayout, policy: &mut Value) -> bool {
             rules.push(json!({"from": own, "ports": ports}));
         }
         if addon.has_sidecars {
-            rules.extend(ingress(addon.ports_of(ADDON), &[chain_pods(layout)]));
+            let clients = clients(layout, addon, published);
+            rules.extend(ingress(addon.ports_of(ADDON), clients, &chain_pods(layout)));
         }
         for rule in rules.into_iter().filter(|_| limits_ingress) {
             push(policy, &["spec"], "ingress", rule);
@@ -88,6 +112,7 @@ pub(super) fn of_pod(
     addon: &AddonLayout,
     name: &str,
     ports: &[Port],
+    published: &Published<'_>,
     limits_egress: bool,
 ) -> Value {
     let trusted = if addon.has_sidecars {
@@ -112,7 +137,8 @@ pub(super) fn of_pod(
             {"ipBlock": {"cidr": "fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128"}},
         ]}),
     ];
-    for rule in ingress(ports, &[trusted]).into_iter().chain(istio) {
+    let clients = clients(layout, addon, published);
+    for rule in ingress(ports, clients, &trusted).into_iter().chain(istio) {
         push(&mut policy, &["spec"], "ingress", rule);
     }
     if limits_egress {

@@ -9,12 +9,15 @@ use crate::manifest::allow_list::Origin;
 /// The host and the path of a route. An empty host matches all hosts. The path is `None` unless it is a literal path.
 type Address<'a> = (&'a str, Option<&'a str>);
 
+/// Returns whether an object is an Ingress or a route.
+pub(super) fn is_route(object: &Object) -> bool {
+    object.kind() == "Ingress" || object.kind().ends_with("Route")
+}
+
 /// Checks the Ingresses and routes of add-ons. Refuses an address that another plugin already serves. Also refuses annotations that would
 /// make an ingress controller serve additional addresses.
 pub(super) fn check(origin: &Origin<'_>, objects: &[Object]) -> Vec<Problem> {
-    let routes = objects
-        .iter()
-        .filter(|object| object.kind() == "Ingress" || object.kind().ends_with("Route"));
+    let routes = objects.iter().filter(|object| is_route(object));
     let routes: Vec<_> = routes
         .map(|route| (route, origin.addon_plugin(&route.id()), addresses(route)))
         .collect();
