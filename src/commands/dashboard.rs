@@ -5,6 +5,7 @@ mod endpoints;
 mod events;
 mod guard;
 mod halt;
+mod heartbeat;
 mod lookups;
 mod node_log;
 mod observer;

@@ -10,11 +10,13 @@ use chain_rehearsal::TextAssertions as _;
 use dashboard::{Dashboard, show};
 use operator::Operator;
 use plane::plane;
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::support::dashboard;
 use crate::support::operator;
 use crate::support::plane;
+use crate::support::relay::{Handshake, Relay};
 
 /// Sends a GET request, and returns the status code and the body.
 fn get(url: &str, headers: &str) -> (u16, String) {
@@ -52,9 +54,15 @@ fn state(page: &Dashboard, is_there: impl Fn(&Value) -> bool) -> Value {
 
 /// Creates a chain of four validators with mock nodes that answer queries.
 async fn quorum(test: &str) -> Operator {
+    ethereum(test, "quorum").await
+}
+
+async fn ethereum(test: &str, stack: &str) -> Operator {
     let pods = plane().pods_folder();
     let one = Operator::new(plane(), test).await;
-    one.run("create tide --stack quorum --consensus qbft --nodes 4 --expose-type ClusterIP --wait");
+    one.run(&format!(
+        "create tide --stack {stack} --consensus qbft --nodes 4 --expose-type ClusterIP --wait"
+    ));
     let told: Value =
         serde_yaml::from_str(&one.run("export tide --party here --reach cluster")).unwrap();
     let subjects = told["spec"]["subjects"].as_array().unwrap().iter();
@@ -331,6 +339,35 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
         browser.evaluate("document.querySelector('#verdict').textContent"),
         ""
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_page_of_a_besu_chain_is_not_healthy_while_its_data_is_stale() {
+    let one = ethereum("stale", "evm").await;
+    let server = Relay::start(&one.admin.server, Handshake::None).await;
+    let page = Dashboard::start(&one.through(&format!("https://127.0.0.1:{}", server.port)));
+    let mut browser = show(&page, "besu");
+    browser.wait("document.querySelector('#about').textContent.startsWith('besu ')");
+    let healthy = "document.querySelector('#verdict').textContent.startsWith('Enough nodes') && document.querySelector('#notice').hidden";
+    let stale = |notice: &str| {
+        format!(
+            "document.querySelector('#verdict').textContent === '' && !document.querySelector('#notice').hidden \
+             && /{notice}/.test(document.querySelector('#notice').textContent)"
+        )
+    };
+    browser.wait(healthy);
+
+    server.set_paused(true);
+    browser.wait(&stale("API server"));
+    server.set_paused(false);
+    browser.wait(healthy);
+
+    // The page's request hangs.
+    page.signal(Signal::STOP);
+    browser.wait(&stale("out of date"));
+    page.signal(Signal::CONT);
+    browser.wait(healthy);
+    browser.wait("!document.querySelector('#more-transactions').hidden");
 }
 
 #[tokio::test(flavor = "multi_thread")]

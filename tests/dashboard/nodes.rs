@@ -39,6 +39,7 @@ pub async fn ethereum(enodes: Vec<String>, validators: Vec<String>) -> u16 {
             "eth_getBlockByNumber" => json!({
                 "number": format!("{height:#x}"), "difficulty": "0x1",
                 "timestamp": format!("{:#x}", height + 1_700_000_000),
+                "miner": validators[usize::try_from(height).unwrap() % validators.len()],
                 "transactions": [format!("0x{height:064x}")],
             }),
             "eth_getBlockTransactionCountByNumber" => json!("0x1"),
@@ -47,7 +48,7 @@ pub async fn ethereum(enodes: Vec<String>, validators: Vec<String>) -> u16 {
                 let reverts = params[0].as_str().is_some_and(|hash| hash.ends_with('7'));
                 json!({"from": "0xa1", "to": "<b>0xb2</b>", "status": if reverts { "0x0" } else { "0x1" }, "blockNumber": "0x2a", "gasUsed": "0x5208"})
             }
-            "istanbul_getValidators" => json!(validators),
+            "istanbul_getValidators" | "qbft_getValidatorsByBlockNumber" => json!(validators),
             "istanbul_getSignersFromBlock" => {
                 let turn = usize::try_from(height).unwrap() % validators.len();
                 json!({"author": validators[turn]})

@@ -4,6 +4,8 @@ use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
 
+use rustix::process::{Pid, Signal, kill_process};
+
 use super::browser::Browser;
 use super::operator::Operator;
 
@@ -28,6 +30,11 @@ impl Drop for Dashboard {
 }
 
 impl Dashboard {
+    /// Sends a signal to the process.
+    pub fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.process), signal).unwrap();
+    }
+
     /// Starts the command and reads its URL.
     pub fn start(one: &Operator) -> Self {
         let mut command = one.program();

@@ -17,6 +17,7 @@ use super::board::{Board, Snapshot};
 use super::endpoints::{self, ShownEndpoint};
 use super::events::{Events, ShownEvent};
 use super::halt::Halt;
+use super::heartbeat;
 use super::lookups::Loaded;
 use super::node_log::Homes;
 use super::probes::Probes;
@@ -41,7 +42,7 @@ const LONGEST_AGE: Duration = Duration::from_secs(30);
 /// The minimum interval between two status reads.
 const SHORTEST_AGE: Duration = Duration::from_secs(1);
 
-/// The minimum interval between two status reads, as a multiple of the last read's duration.
+/// The minimum interval between two status reads, as a multiple of the last read's duration, up to [`LONGEST_AGE`].
 const SHARE: u32 = 25;
 
 /// The delay before retrying nodes that could not be queried.
@@ -157,11 +158,24 @@ impl<'a> Observer<'a> {
     pub async fn run(self) {
         // The probes are local tasks.
         tokio::task::LocalSet::new()
-            .run_until(Box::pin(self.observe()))
+            .run_until(Box::pin(self.observe_through_outages()))
             .await;
     }
 
-    async fn observe(mut self) {
+    async fn observe_through_outages(mut self) {
+        let (connection, board) = (self.connection.clone(), Arc::clone(&self.board));
+        loop {
+            self.problem = tokio::select! {
+                () = self.observe() => None,
+                problem = heartbeat::outage(&connection, &board) => Some(problem),
+            };
+            self.show();
+            heartbeat::recovery(&connection, &board).await;
+            (self.changed, self.next_status) = (true, Instant::now());
+        }
+    }
+
+    async fn observe(&mut self) {
         let mut changes = watch_changes(&self.connection);
         loop {
             self.board.viewer().await;
@@ -240,7 +254,8 @@ impl<'a> Observer<'a> {
         }
         self.read_at = Instant::now();
         let took = self.read_at - begun;
-        self.next_status = self.read_at + SHORTEST_AGE.max(took.saturating_mul(SHARE));
+        self.next_status =
+            self.read_at + took.saturating_mul(SHARE).clamp(SHORTEST_AGE, LONGEST_AGE);
     }
 
     async fn ask_nodes(&mut self) {
