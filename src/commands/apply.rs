@@ -44,7 +44,7 @@ pub struct Apply {
     /// Return to the previous configuration if nodes fail; implies --wait
     #[arg(help_heading = "Options", long, conflicts_with = "output_dir")]
     pub rollback_on_failure: bool,
-    /// Close or keep what an earlier release opened by default
+    /// Close or keep the settings that a new chain has closed
     #[arg(help_heading = "Options", long, value_enum, value_name = "ANSWER")]
     pub old_defaults: Option<Answer>,
     #[command(flatten)]

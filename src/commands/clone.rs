@@ -18,11 +18,11 @@ use crate::ui::table::Table;
 /// Make an isolated copy of a chain, with its data
 ///
 /// Try an upgrade, a fork or a chaincode on the copy first. It has the same name
-/// in other namespaces, and every command works on it. The original keeps
-/// committing while it is backed up to a temporary file.
+/// in other namespaces. The original keeps committing while it is backed up to a
+/// temporary file.
 ///
-/// Network policies keep all traffic within the copy. The command tests them before
-/// any node starts. The copy has no schedules and no external addresses.
+/// Network policies keep the copy from reaching the original. The command tests them
+/// before any node starts. The copy has no schedules and no external addresses.
 ///
 /// A Besu copy gets new keys, new funded accounts and a new chain ID. Copies of
 /// other stacks hold the original's keys.
@@ -64,7 +64,7 @@ pub struct CloneChain {
 /// The flags that `clone` and the rehearsal of a restore share.
 #[derive(Debug, Clone, Args)]
 pub struct CopyArgs {
-    /// Storage class for all volumes of the copy (default: their original classes)
+    /// StorageClass for all volumes of the copy (default: their original classes)
     #[arg(long, value_name = "NAME")]
     storage_class: Option<String>,
     /// Image with sh and tar for copying data to volumes (default: each node's image)

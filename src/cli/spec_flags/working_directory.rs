@@ -7,7 +7,7 @@ use chain_plugin_sdk::folder::KindPaths;
 use serde_json::Value;
 
 /// Resolves a path from a flag. If the path exists in the working directory, returns it as an absolute path. If it does not exist there,
-/// leaves it relative to the chain file's folder (`folder`), because earlier releases looked for it in that folder.
+/// leaves it relative to the chain file's folder (`folder`).
 pub(super) fn locate(path: &str, folder: &Path) -> Value {
     let is_local = !folder.as_os_str().is_empty() && path != "-" && Path::new(path).exists();
     let absolute = std::path::absolute(path).ok().filter(|_| is_local);

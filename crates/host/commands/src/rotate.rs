@@ -343,7 +343,7 @@ impl Steps<'_> {
     }
 
     /// Starts the node with its new configuration. Also removes the node from the spec's list of stopped nodes. The user may have added it
-    /// to that list, and so did rotations in version 0.2.0 of this program.
+    /// to that list.
     async fn start(&self) -> Result<()> {
         let nodes = with_descendants(self.chain, &self.subject.id)?;
         let releasing = edit_journal(&self.chain.store, |journal| {

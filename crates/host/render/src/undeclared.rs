@@ -1,6 +1,6 @@
 //! Finds actions of a third-party plugin that the user has not approved, such as running an undeclared image or creating an Ingress.
 //!
-//! Earlier releases required no permission for these actions. A missing permission is therefore only a warning, which is shown before
+//! The contract requires no permission for these actions. A missing permission is therefore only a warning, which is shown before
 //! anything is written.
 
 use std::collections::{BTreeMap, BTreeSet};

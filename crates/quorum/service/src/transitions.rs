@@ -157,8 +157,7 @@ pub fn schema() -> Value {
     })
 }
 
-/// Parses the transitions in a client's options, sorted by activation block or time. Returns `None` if the option is not set, so that a
-/// chain without the option renders the same output as before.
+/// Parses the transitions in a client's options, sorted by activation block or time. Returns `None` if the option is not set.
 pub fn read(options: &Value) -> Result<Option<Vec<Transition>>, Diagnostics> {
     if options.is_null() {
         return Ok(None);

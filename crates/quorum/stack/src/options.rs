@@ -72,7 +72,7 @@ pub struct Options {
     /// names of the clients that get an API key; removing a name revokes its key (default: app, if JSON-RPC is published)
     #[schemars(length(max = 32), inner(pattern("^[a-z]([a-z0-9-]{0,30}[a-z0-9])?$")))]
     pub rpc_clients: Option<Vec<String>>,
-    /// allow only traffic between nodes, to DNS, and to the client-facing ports; external peers and bootnodes stay reachable
+    /// allow only traffic between nodes, to DNS, and from the clients that `clientsFrom` admits; external peers and bootnodes stay reachable
     #[default = true]
     pub network_policy: bool,
     /// who may reach JSON-RPC and the other client ports; `auto` admits the namespace, and anyone on the published ports

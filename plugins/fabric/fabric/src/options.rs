@@ -98,7 +98,7 @@ pub struct Options {
     #[default = "syschannel"]
     #[schemars(length(min = 1), extend("x-chain-fixed" = true))]
     pub system_channel: String,
-    /// allow only the chain's pods to connect to its nodes
+    /// allow only the chain's pods, and pods with the label `fabric/client=true`, to connect to its nodes
     pub network_policy: bool,
     /// let every pod reach the operations endpoints, chaincode servers and other ports without authentication
     #[schemars(extend("x-chain-previous-default" = true))]

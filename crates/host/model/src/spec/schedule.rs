@@ -82,7 +82,7 @@ pub struct Schedule {
     pub deadline_minutes: u32,
     /// image of this program; defaults to the image of its release
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(example = &"mirror.example/kubectl-chain:v0.2.0")]
+    #[schemars(example = &"mirror.example/kubectl-chain:v0.6.0")]
     pub image: Option<String>,
     /// resource requests and limits of the container
     #[serde(skip_serializing_if = "Value::is_null")]
