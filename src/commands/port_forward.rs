@@ -16,7 +16,7 @@ use chain_cluster::Connection;
 use chain_cluster::forward::PodPort;
 use chain_cluster::labels::CHAIN;
 use chain_cluster::object_api::ApiKind;
-use chain_cluster::relay::PodTunnels;
+use chain_cluster::relay::{self, PodTunnels};
 use chain_cluster::request::ListQuery;
 use chain_diagnostic::{diagnostic, suggest, text, with_causes};
 
@@ -70,7 +70,7 @@ impl PortForward {
         let mut listeners = Vec::new();
         for port in forwarded {
             for address in &self.address {
-                let bound = listen(address, port.local).await?;
+                let bound = listen(address, port.local)?;
                 listeners.extend(bound.into_iter().map(|listener| (listener, port.remote)));
             }
         }
@@ -224,22 +224,22 @@ fn number(value: &Value) -> Option<u16> {
 }
 
 /// Listens on a local address. `localhost` binds both IPv4 and IPv6, and succeeds if either works.
-async fn listen(address: &str, port: u16) -> anyhow::Result<Vec<TcpListener>> {
+fn listen(address: &str, port: u16) -> anyhow::Result<Vec<TcpListener>> {
     let failed = || format!("cannot listen on port {port} of {address}");
     if address != "localhost" {
         let ip: IpAddr = address
             .parse()
             .with_context(|| format!("--address {address}: expected localhost or an IP address"))?;
-        let bound = TcpListener::bind(SocketAddr::new(ip, port)).await;
+        let bound = relay::listen(SocketAddr::new(ip, port));
         return Ok(vec![bound.with_context(failed)?]);
     }
-    let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
+    let first = relay::listen((Ipv4Addr::LOCALHOST, port));
     // If the system chose the port, use the same port for IPv6.
     let port = match &first {
         Ok(bound) => bound.local_addr()?.port(),
         Err(_) => port,
     };
-    let second = TcpListener::bind((Ipv6Addr::LOCALHOST, port)).await;
+    let second = relay::listen((Ipv6Addr::LOCALHOST, port));
     match (first, second) {
         (Err(why), Err(_)) => Err(why).with_context(failed),
         (first, second) => Ok(first.into_iter().chain(second).collect()),
@@ -314,12 +314,12 @@ mod tests {
 
     #[tokio::test]
     async fn both_loopback_addresses_have_the_same_port() {
-        let bound = listen("localhost", 0).await.unwrap();
+        let bound = listen("localhost", 0).unwrap();
         let ports: Vec<u16> = bound
             .iter()
             .map(|listener| listener.local_addr().unwrap().port())
             .collect();
         assert!(ports.iter().all(|port| *port == ports[0] && *port > 0));
-        assert!(listen("example.org", 0).await.is_err());
+        assert!(listen("example.org", 0).is_err());
     }
 }

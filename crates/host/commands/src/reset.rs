@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use chain_cluster::Connection;
 use chain_cluster::labels::meta;
 use chain_cluster::request::Preconditions;
 use chain_cluster::volume_pod::{node_pod, wait_stopped};
@@ -108,12 +109,17 @@ pub async fn run(
             stops_at_once: true,
             ..options.clone()
         };
-        let (quiet, stopping) = (
-            Progress::default(),
-            try_join_all(nodes.iter().map(|node| stop_quickly(&chain, node, timeout))),
-        );
-        let pausing = Box::pin(engine.pause(&chain, &ids, None, pausing, &quiet));
-        if let Err(error) = interrupt.during(try_join(pausing, stopping)).await {
+        let stopping = async {
+            let quiet = Progress::default();
+            let pausing = Box::pin(engine.pause(&chain, &ids, None, pausing, &quiet));
+            let deleting = try_join_all(nodes.iter().map(|node| delete_pod(&chain, node)));
+            let ((), workloads) = try_join(pausing, deleting).await?;
+            // Wait only now, because a workload that is not paused yet replaces its pod.
+            let waits = (workloads.iter())
+                .map(|(connection, workload)| wait_stopped(connection, workload, timeout));
+            anyhow::Ok(try_join_all(waits).await?)
+        };
+        if let Err(error) = interrupt.during(Box::pin(stopping)).await {
             let resuming = async {
                 engine
                     .clean_up(&chain.reload(engine).await?, &BTreeSet::new(), progress)
@@ -187,26 +193,24 @@ fn step(chain: &ChainContext, nodes: &[&Subject]) -> Result<Step> {
     })
 }
 
-/// Shortens the grace period of a node's pod as soon as the pod is stopping, because its data no longer matters.
-async fn stop_quickly(chain: &ChainContext, node: &Subject, timeout: Duration) -> Result<()> {
+/// Deletes a node's pod with a short grace period, because its data no longer matters. Returns the node's workload.
+///
+/// The deletion must precede that of the workload's controller, because the kubelet finishes a `preStop` delay that it has begun.
+async fn delete_pod(chain: &ChainContext, node: &Subject) -> Result<(Connection, Value)> {
     let (connection, workload) = volumes::workload(chain, node).await?;
-    while let Some(pod) = node_pod(&connection, &workload).await? {
-        if !meta(&pod, "deletionTimestamp").is_empty() {
-            let kind = connection.kind_of("v1", "Pod").await?;
-            connection
-                .delete_within(
-                    &kind,
-                    &node.namespace,
-                    meta(&pod, "name"),
-                    &Preconditions::default(),
-                    Some(1),
-                )
-                .await?;
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
+    if let Some(pod) = node_pod(&connection, &workload).await? {
+        let (kind, name) = (connection.kind_of("v1", "Pod").await?, meta(&pod, "name"));
+        connection
+            .delete_within(
+                &kind,
+                &node.namespace,
+                name,
+                &Preconditions::default(),
+                Some(1),
+            )
+            .await?;
     }
-    Ok(wait_stopped(&connection, &workload, timeout).await?)
+    Ok((connection, workload))
 }
 
 /// Makes the state record describe a chain that was just created with its current nodes and keys.

@@ -6,6 +6,8 @@
 mod frame;
 mod tunnel;
 
+use std::io;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -14,7 +16,7 @@ use futures::StreamExt as _;
 use http::header::{CONNECTION, UPGRADE};
 use hyper_util::rt::TokioIo;
 use kube::runtime::watcher::Event;
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -34,6 +36,19 @@ const MAX_TUNNELS: usize = 16;
 const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the kubelet may take to accept a connection in a tunnel. A tunnel can break silently, for example while a laptop sleeps.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Listens for local connections. Unlike `TcpListener::bind`, it queues a burst of more than 128, whose clients would retry after a second.
+pub fn listen(address: impl Into<SocketAddr>) -> io::Result<TcpListener> {
+    let address = address.into();
+    let socket = match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+    };
+    // On Windows, this option would let another program take over the port.
+    socket.set_reuseaddr(cfg!(unix))?;
+    socket.bind(address)?;
+    socket.listen(4096)
+}
 
 /// A tunnel that is open or being opened. Each connection that uses it holds a reference. It is `None` if it could not be opened.
 type Slot = Arc<OnceCell<Option<Arc<Tunnel>>>>;

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 
 use super::ConnectError;
 use chain_cluster::forward::ForwardError;
-use chain_cluster::relay::{PodTunnels, Relay};
+use chain_cluster::relay::{self, PodTunnels, Relay};
 use chain_engine::Progress;
 use chain_engine::event::commands::ConnectEvent;
 use chain_engine::stored::ChainContext;
@@ -79,9 +79,9 @@ impl<'a> Forwarder<'a> {
             .into_iter()
             .filter(|endpoint| !endpoint.nodes.is_empty())
         {
-            let (port, listeners) = match listen(endpoint.local_port).await {
+            let (port, listeners) = match listen(endpoint.local_port) {
                 Ok(opened) => opened,
-                Err(_) => listen(0).await.context("cannot open a local port")?,
+                Err(_) => listen(0).context("cannot open a local port")?,
             };
             if port != endpoint.local_port {
                 let endpoint = &endpoint;
@@ -219,10 +219,10 @@ impl<'a> Forwarder<'a> {
 }
 
 /// Listens on a port of 127.0.0.1, and if possible on the same port of `::1`, which some clients use for `localhost`.
-async fn listen(port: u16) -> io::Result<(u16, Vec<TcpListener>)> {
-    let required = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
+fn listen(port: u16) -> io::Result<(u16, Vec<TcpListener>)> {
+    let required = relay::listen((Ipv4Addr::LOCALHOST, port))?;
     let port = required.local_addr()?.port();
-    let optional = TcpListener::bind((Ipv6Addr::LOCALHOST, port)).await;
+    let optional = relay::listen((Ipv6Addr::LOCALHOST, port));
     Ok((port, std::iter::once(required).chain(optional).collect()))
 }
 
