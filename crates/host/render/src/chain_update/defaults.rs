@@ -14,19 +14,19 @@ use chain_model::state::{PublicData, Revision};
 /// that the user omits.
 ///
 /// If the last revision stored the old default, this function sets the option to that value. If the last revision lacks the option, the
-/// plugin also receives the old default, but the spec does not record it. An option with [`DECIDED`] keeps any stored value.
+/// plugin also receives the old default, but the spec does not record it. An option with [`DECIDED`] keeps any stored value, also
+/// if the user replaces the plugin.
 ///
 /// Returns the updated copy of `resolved`, or `None` if no option is affected.
 pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
-    let stack = std::iter::once((&resolved.stack, Some(&last.spec)));
-    let services = resolved
-        .services
-        .iter()
-        .filter(|service| replaced_plugin(last, service).is_none());
-    let services = services.map(|service| (service, recorded_entry(last, service)));
+    let stack = std::iter::once((&resolved.stack, Some(&last.spec), false));
+    let services = resolved.services.iter().map(|service| {
+        let is_replaced = replaced_plugin(last, service).is_some();
+        (service, recorded_entry(last, service), is_replaced)
+    });
     let mut kept: Vec<(String, &Value)> = Vec::new();
     let mut newer: Vec<(String, &Value)> = Vec::new();
-    for (service, recorded) in stack.chain(services) {
+    for (service, recorded, is_replaced) in stack.chain(services) {
         for (name, schema) in properties(&service.plugin.descriptor.options) {
             let Some(recorded) = recorded.filter(|_| !service.options.given.contains(name)) else {
                 continue;
@@ -34,7 +34,7 @@ pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
             let place = || place_of(service, name);
             match (
                 get(recorded, &["options", name]),
-                schema.get(PREVIOUS_DEFAULT),
+                schema.get(PREVIOUS_DEFAULT).filter(|_| !is_replaced),
             ) {
                 (Some(value), previous) if Some(value) == previous || is_decided(schema) => {
                     kept.push((place(), value));
