@@ -50,6 +50,8 @@ enum Event {
 struct Inbox {
     events: mpsc::Sender<Event>,
     has_blocked: Arc<AtomicBool>,
+    /// Whether the client has closed its direction. Such a client has usually left, although the kubelet keeps its connection for a second.
+    is_closing: bool,
 }
 
 struct Connections {
@@ -82,6 +84,20 @@ impl Shared {
         }
     }
 
+    fn has_other_client(&self, id: u32) -> bool {
+        let connections = self.connections();
+        let mut open = connections.open.iter();
+        open.any(|(other, inbox)| *other != id && !inbox.is_closing)
+    }
+
+    /// Tells the kubelet that the client sends no more data.
+    fn end_upload(&self, id: u32) {
+        if let Some(inbox) = self.connections().open.get_mut(&id) {
+            inbox.is_closing = true;
+        }
+        self.send(frame::data(id + 2, &[]));
+    }
+
     /// Passes an event to the connection with this stream. Waits while that connection's queue is full.
     async fn deliver(&self, stream: u32, of_data: Option<Event>, of_error: Option<Event>) {
         let id = stream & !2;
@@ -93,7 +109,7 @@ impl Shared {
             match timeout(MAX_BLOCKING, inbox.events.reserve()).await {
                 Ok(Ok(permit)) => return permit.send(event),
                 Ok(Err(_)) => return,
-                Err(_) if self.connections().open.len() <= 1 => {}
+                Err(_) if !self.has_other_client(id) => {}
                 Err(_) => {
                     inbox.has_blocked.store(true, Ordering::Relaxed);
                     return self.close(id);
@@ -225,6 +241,7 @@ impl Tunnel {
         let inbox = Inbox {
             events: sender,
             has_blocked: Arc::clone(&has_blocked),
+            is_closing: false,
         };
         connections.open.insert(id, inbox);
         self.shared.send(frames);
@@ -270,7 +287,7 @@ impl TunnelStream {
                 let _ = tunnel.shared.outgoing.send((data, permit));
                 buffer.clear();
             }
-            tunnel.shared.send(frame::data(id + 2, &[]));
+            tunnel.shared.end_upload(*id);
             drop(usage);
             std::future::pending().await
         };
@@ -316,5 +333,30 @@ impl TunnelStream {
             let _ = timeout(MAX_BLOCKING, tokio::io::copy(&mut local, &mut sink)).await;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Floods one connection of a tunnel that also has an idle connection. Returns whether the flooded connection was closed.
+    async fn closes_stalled_client(is_other_closing: bool) -> bool {
+        let (ours, mut kubelet) = tokio::io::duplex(1 << 16);
+        let tunnel = Arc::new(Tunnel::new(ours));
+        let (other, stalled) = (tunnel.request(80).unwrap(), tunnel.request(80).unwrap());
+        if is_other_closing {
+            tunnel.shared.end_upload(other.handle.1);
+        }
+        let flood = frame::data(stalled.handle.1 + 2, b"x").repeat(QUEUED_FRAMES + 1);
+        kubelet.write_all(&flood).await.unwrap();
+        tokio::time::sleep(2 * MAX_BLOCKING).await;
+        stalled.has_blocked.load(Ordering::Relaxed)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stalled_client_is_closed_only_for_a_client_that_is_still_connected() {
+        assert!(closes_stalled_client(false).await);
+        assert!(!closes_stalled_client(true).await);
     }
 }
