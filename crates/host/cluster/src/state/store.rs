@@ -406,7 +406,7 @@ impl Store for ClusterStore {
             self.create_addressed(what, &objects.parts).await?;
             return Ok(digest);
         }
-        self.write_files(objects.files).await?;
+        self.write_large_files(objects.files).await?;
         // The same data may be stored with its files inside. Replace that record only if an interrupted command has left it incomplete.
         let differing = self.create_parts(&what, &objects.parts).await?;
         if differing.iter().any(Option::is_some) {
@@ -446,7 +446,7 @@ impl Store for ClusterStore {
     async fn write_revision(&self, revision: &Revision) -> Result<(), StoreError> {
         let chunked = self.revision_parts(revision.number);
         let objects = self.owner().revision_objects(revision)?;
-        self.write_files(objects.files).await?;
+        self.write_large_files(objects.files).await?;
         let differing = self.create_parts(&chunked.what, &objects.parts).await?;
         if differing.iter().all(Option::is_none) {
             return Ok(());

@@ -99,7 +99,7 @@ impl ClusterStore {
     }
 
     /// Writes each file that is not completely stored yet.
-    pub(super) async fn write_files(
+    pub(super) async fn write_large_files(
         &self,
         files: BTreeMap<String, Vec<u8>>,
     ) -> Result<(), StoreError> {
