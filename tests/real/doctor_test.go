@@ -14,7 +14,7 @@ import (
 // maxRemedies is how many commands `doctor` may need to make a chain healthy.
 const maxRemedies = 6
 
-var remedyPattern = regexp.MustCompile("kubectl chain ((?:apply|repair|restart|rotate|run|start) [^;`\n]+)")
+var remedyPattern = regexp.MustCompile("kubectl chain ((?:apply|repair|restart|rotate|run|start|doctor [^ ]+ --fix) [^;`\n]+)")
 
 type finding struct{ Code, Severity, Message, Remedy string }
 
