@@ -25,6 +25,8 @@ const (
 	directLimit, proxyLimit, overloadLimit = 1.05, 1.15, 1.5
 	// fabricLimit allows for the additional blocks of the default batch timeout, which is shorter than that of the reference.
 	fabricLimit = 1.15
+	// besuAllowance is added to the limits of Besu, whose default makes twice as many blocks as the reference.
+	besuAllowance = 0.25
 )
 
 func init() {
@@ -154,7 +156,8 @@ func (n loadNetwork) compareWithReference(r *run) client.Throughput {
 		method := map[string]string{"besu": "net_enode", "goquorum-qbft": "eth_coinbase"}[n.protocol]
 		direct, err := r.cluster.BehindProxy(interrupted, service.endpoint, method)
 		r.check(err)
-		paths = []loadPath{{", `CHAIN-rpc`", service, proxyLimit}, {"", burstTarget{r, direct}, directLimit}}
+		allowance := map[string]float64{"besu": besuAllowance}[n.protocol]
+		paths = []loadPath{{", `CHAIN-rpc`", service, proxyLimit + allowance}, {"", burstTarget{r, direct}, directLimit + allowance}}
 	}
 	n.warmUp(service)
 	n.warmUp(theirs)

@@ -47,6 +47,9 @@ func TestSpeed(t *testing.T) {
 	}
 	for _, n := range loadNetworks() {
 		measure(n.name, n.name, scenario{name: "speed", steps: n.compare})
+		if n.protocol == "besu" {
+			measure("receipt", n.name, scenario{name: "speed", create: n.timeQuietChain, steps: func(*run) {}})
+		}
 	}
 }
 

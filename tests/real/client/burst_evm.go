@@ -49,15 +49,18 @@ func (c *evmConnection) prepare(account string, nonce uint64, data []byte) (stri
 	}
 }
 
+// nextBlock reads all new blocks at once, because an overloaded node can take longer for a request than for a block.
 func (c *evmConnection) nextBlock(ctx context.Context) (ids []string, err error) {
 	err = Eventually(ctx, 2*burstTimeout, 100*time.Millisecond, func() error {
-		block, err := call[*Block](ctx, c.address, "eth_getBlockByNumber", fmt.Sprintf("%#x", c.height+1), false)
-		if block == nil {
+		height, err := quantity(ctx, c.address, "eth_blockNumber")
+		if height <= c.height {
 			return errors.Join(fmt.Errorf("block %d is missing", c.height+1), err)
 		}
-		c.height++
-		ids = block.Transactions
-		return nil
+		blocks, err := readBlocks(ctx, c.address, c.height+1, height)
+		for _, block := range blocks {
+			c.height, ids = height, append(ids, block.Transactions...)
+		}
+		return err
 	})
 	return ids, err
 }

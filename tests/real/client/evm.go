@@ -63,10 +63,15 @@ func (e *evm) Blocks(ctx context.Context, pod Pod) ([]Block, error) {
 	if err != nil {
 		return nil, err
 	}
-	blocks := make([]Block, height+1)
+	return readBlocks(ctx, address, 0, height)
+}
+
+// readBlocks returns the blocks from first to last.
+func readBlocks(ctx context.Context, address string, first, last uint64) ([]Block, error) {
+	blocks := make([]Block, last+1-first)
 	requests := make([]request, len(blocks))
 	for number := range requests {
-		requests[number] = request{"2.0", number, "eth_getBlockByNumber", []any{fmt.Sprintf("%#x", number), false}}
+		requests[number] = request{"2.0", number, "eth_getBlockByNumber", []any{fmt.Sprintf("%#x", first+uint64(number)), false}}
 	}
 	for batch := range slices.Chunk(requests, 200) {
 		var replies []response[Block]
@@ -78,7 +83,7 @@ func (e *evm) Blocks(ctx context.Context, pod Pod) ([]Block, error) {
 		}
 	}
 	if number := slices.IndexFunc(blocks, func(block Block) bool { return block.Hash == "" }); number >= 0 {
-		return nil, fmt.Errorf("block %d of %d is missing", number, height)
+		return nil, fmt.Errorf("block %d of %d is missing", first+uint64(number), last)
 	}
 	return blocks, nil
 }
