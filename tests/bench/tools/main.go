@@ -19,11 +19,12 @@ type group struct {
 
 var groups = []group{
 	{"start", start}, {"plugins", plugins}, {"growth", growth}, {"quorum", quorum}, {"fabric", fabric},
-	{"templates", templates}, {"addon", addon}, {"folders", folders}, {"apply", apply}, {"create", create}, {"status", status}, {"scale", scale}, {"chains", manyChains}, {"size", size},
+	{"templates", templates}, {"addon", addon}, {"folders", folders}, {"apply", apply}, {"create", create}, {"status", status}, {"scale", scale}, {"chains", manyChains},
+	{"connect", connect}, {"genesis", largeGenesis}, {"size", size},
 	onRealNodes("besu"), onRealNodes("goquorum-qbft"), onRealNodes("fabric-2.5", "node"), onRealNodes("fabric-bft", "node"),
 	onRealNodes("backup", "age", "age-keygen"), onRealNodes("backup-minimal"), onRealNodes("backup-member"),
 	onRealNodes("old-besu"), onRealNodes("old-goquorum"), onRealNodes("old-fabric", "node", "ledgerutil"), onRealNodes("old-couchdb", "node"),
-	onRealNodes("load-evm"), onRealNodes("load-quorum"), onRealNodes("load-fabric", "node"),
+	onRealNodes("receipt"), onRealNodes("load-evm"), onRealNodes("load-quorum"), onRealNodes("load-fabric", "node"),
 }
 
 // attempts is the maximum number of measurements of a group that is worse than the reference. A
