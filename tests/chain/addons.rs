@@ -97,6 +97,13 @@ async fn an_addon_comes_and_goes_without_changing_a_node() {
     assert!(!user.run("get demo -o yaml").contains("addons"));
     user.run(&format!("apply demo --addon {GATEWAY}"));
     assert_eq!(key(), first_key);
+
+    user.run("apply demo --network-policy=false");
+    let policies = specs(&user, "networking.k8s.io", "NetworkPolicy").await;
+    assert_eq!(
+        policies["demo-gateway-addon"]["ingress"][0],
+        json!({"ports": [{"port": 8080, "protocol": "TCP"}]})
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

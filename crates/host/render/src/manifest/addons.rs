@@ -38,8 +38,11 @@ pub fn add<'a>(
                         && publishes(text(&object.value, &["spec", "type"])))
             })
     };
-    let published = layout.addons.iter().filter(is_published);
-    let published: policies::Published<'_> = published.map(|addon| &*addon.name).collect();
+    let are_nodes_open = objects
+        .iter()
+        .all(|object| object.kind() != "NetworkPolicy");
+    let open = (layout.addons.iter()).filter(|addon| are_nodes_open || is_published(addon));
+    let open: policies::Open<'_> = open.map(|addon| &*addon.name).collect();
     let mut limits_egress = false;
     for object in objects.iter_mut() {
         let has_selector = matches!(
@@ -51,7 +54,7 @@ pub fn add<'a>(
         }
         exclude_addon_pods(layout, object);
         if object.kind() == "NetworkPolicy" && object.cluster.is_empty() {
-            limits_egress |= policies::admit_addons(layout, &published, &mut object.value);
+            limits_egress |= policies::admit_addons(layout, &open, &mut object.value);
         }
     }
     for addon in &layout.addons {
@@ -63,7 +66,7 @@ pub fn add<'a>(
                 continue;
             };
             let ports = addon.ports_of(&subject.kind);
-            let policy = policies::of_pod(layout, addon, name, ports, &published, limits_egress);
+            let policy = policies::of_pod(layout, addon, name, ports, &open, limits_egress);
             let bodies = services(layout, addon, subject, name)
                 .into_iter()
                 .chain([policy]);

@@ -14,8 +14,8 @@ use super::protocol;
 use crate::manifest::input::{AddonLayout, ChainLayout};
 use crate::manifest::labels;
 
-/// The names of the add-ons to which a Service, an Ingress or a route leads from outside the cluster.
-pub(super) type Published<'a> = BTreeSet<&'a str>;
+/// The names of the add-ons that admit every client, because they are published or because the nodes have no NetworkPolicy.
+pub(super) type Open<'a> = BTreeSet<&'a str>;
 
 /// Returns a network policy peer that matches all pods of the chain. It matches every namespace, because a chain may use several
 /// namespaces.
@@ -31,10 +31,10 @@ fn addon_pods(layout: &ChainLayout, addon: &AddonLayout) -> Value {
 }
 
 /// Returns the pods that may use an add-on's client ports, or `None` for everyone. An add-on can forward requests to the nodes, so it
-/// admits the same clients as they do, unless it is `published`.
-fn clients(layout: &ChainLayout, addon: &AddonLayout, published: &Published<'_>) -> Option<Value> {
+/// admits the same clients as they do, unless it is `open`.
+fn clients(layout: &ChainLayout, addon: &AddonLayout, open: &Open<'_>) -> Option<Value> {
     match addon.clients_from.as_str() {
-        _ if published.contains(addon.name.as_str()) => None,
+        _ if open.contains(addon.name.as_str()) => None,
         "auto" | "namespace" => Some(json!({"podSelector": {}})),
         "chain" => Some(json!({"podSelector": {"matchLabels": {labels::CHAIN: layout.chain}}})),
         _ => None,
@@ -67,11 +67,7 @@ fn ingress(ports: &[Port], clients: Option<Value>, trusted: &Value) -> Vec<Value
 
 /// Adds rules to one of the stack's network policies, to allow the traffic that add-ons need. Returns whether the policy restricts
 /// egress.
-pub(super) fn admit_addons(
-    layout: &ChainLayout,
-    published: &Published<'_>,
-    policy: &mut Value,
-) -> bool {
+pub(super) fn admit_addons(layout: &ChainLayout, open: &Open<'_>, policy: &mut Value) -> bool {
     let types = list(policy, &["spec", "policyTypes"]);
     let (limits_ingress, limits_egress) = if types.is_empty() {
         (true, !list(policy, &["spec", "egress"]).is_empty())
@@ -92,7 +88,7 @@ pub(super) fn admit_addons(
             rules.push(json!({"from": own, "ports": ports}));
         }
         if addon.has_sidecars {
-            let clients = clients(layout, addon, published);
+            let clients = clients(layout, addon, open);
             rules.extend(ingress(addon.ports_of(ADDON), clients, &chain_pods(layout)));
         }
         for rule in rules.into_iter().filter(|_| limits_ingress) {
@@ -112,7 +108,7 @@ pub(super) fn of_pod(
     addon: &AddonLayout,
     name: &str,
     ports: &[Port],
-    published: &Published<'_>,
+    open: &Open<'_>,
     limits_egress: bool,
 ) -> Value {
     let trusted = if addon.has_sidecars {
@@ -137,7 +133,7 @@ pub(super) fn of_pod(
             {"ipBlock": {"cidr": "fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128"}},
         ]}),
     ];
-    let clients = clients(layout, addon, published);
+    let clients = clients(layout, addon, open);
     for rule in ingress(ports, clients, &trusted).into_iter().chain(istio) {
         push(&mut policy, &["spec"], "ingress", rule);
     }
