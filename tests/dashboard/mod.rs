@@ -359,6 +359,8 @@ async fn the_page_of_a_besu_chain_is_not_healthy_while_its_data_is_stale() {
 
     server.set_paused(true);
     browser.wait(&stale("API server"));
+    let chain = state(&page, |_| true);
+    assert_eq!(chain["ready"], chain["nodeCount"], "{chain}");
     server.set_paused(false);
     browser.wait(healthy);
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use super::board::Board;
-use chain_cluster::Connection;
+use chain_cluster::{ClusterError, Connection};
 
 /// The time between two requests, and the time that the API server has to respond.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -24,11 +24,16 @@ pub async fn recovery(connection: &Connection, board: &Board) {
     while next_failure(connection, board).await.is_some() {}
 }
 
+/// Sends the cheapest request that the API server has.
+pub async fn request(connection: &Connection) -> Result<(), ClusterError> {
+    connection.get_path("/version").await.map(drop)
+}
+
 /// Sends a request as soon as one is due and a page is open.
 async fn next_failure(connection: &Connection, board: &Board) -> Option<String> {
     sleep(INTERVAL).await;
     board.viewer().await;
-    let reason = match timeout(INTERVAL, connection.get_path("/version")).await {
+    let reason = match timeout(INTERVAL, request(connection)).await {
         Ok(response) => response
             .err()
             .filter(|error| !error.is_forbidden())?

@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::stream::{BoxStream, StreamExt as _};
 use serde::Serialize;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until};
 
 use super::board::{Board, Snapshot};
@@ -34,6 +35,7 @@ use chain_engine::network_view::Member;
 use chain_engine::status::id_of;
 use chain_engine::status::{CommitState, Commits, SeenChains, Selection, Survey};
 use chain_engine::stored::ChainContext;
+use chain_model::object::set;
 use chain_model::state::{Head, Phase};
 
 /// The refresh interval for the status of a small chain when no watch reports a change. Other namespaces and clusters are not watched.
@@ -165,11 +167,10 @@ impl<'a> Observer<'a> {
     async fn observe_through_outages(mut self) {
         let (connection, board) = (self.connection.clone(), Arc::clone(&self.board));
         loop {
-            self.problem = tokio::select! {
-                () = self.observe() => None,
-                problem = heartbeat::outage(&connection, &board) => Some(problem),
-            };
-            self.show();
+            tokio::select! {
+                () = self.observe() => {}
+                problem = heartbeat::outage(&connection, &board) => self.show_as_stale(problem),
+            }
             heartbeat::recovery(&connection, &board).await;
             (self.changed, self.next_status) = (true, Instant::now());
         }
@@ -189,7 +190,12 @@ impl<'a> Observer<'a> {
                 // Publish the status now, because querying the nodes may take several seconds.
                 self.show();
             }
+            let asked_at = Instant::now();
             self.ask_nodes().await;
+            if asked_at.elapsed() > PAUSE {
+                // Requests to nodes pass through the API server. If it hangs, their timeouts say nothing about the nodes.
+                let _ = heartbeat::request(&self.connection).await;
+            }
             self.show();
             let next = Instant::now() + PAUSE;
             while let Some(change) = next_change(&mut changes, next).await {
@@ -272,6 +278,19 @@ impl<'a> Observer<'a> {
                 .ask(self.context, home, head, chain, &self.loaded)
                 .await;
         }
+    }
+
+    /// Publishes the last state again, with a notice. Newer results may come from requests that the outage has failed.
+    fn show_as_stale(&mut self, problem: String) {
+        self.problem = Some(problem);
+        let Ok(mut state) = serde_json::from_slice::<Value>(&self.shown.json) else {
+            return self.show();
+        };
+        self.shown.version += 1;
+        set(&mut state, &[], "version", json!(self.shown.version));
+        set(&mut state, &[], "problem", json!(self.problem));
+        self.shown.json = state.to_string().into_bytes().into();
+        self.board.show(self.shown.clone());
     }
 
     /// Publishes the state if it has changed.
