@@ -121,6 +121,24 @@ fn a_pod_is_replaced_only_when_its_kubernetes_node_is_known_to_be_off() {
 }
 
 #[test]
+fn the_hint_for_a_dead_kubernetes_node_also_replaces_the_pod_of_an_addon() {
+    let mut world = World::new(Chain::find("goquorum"));
+    let host = world.host_of("gateway");
+    world.set_power(&host, false);
+    world
+        .expect("repair gateway", &[1])
+        .assert_contains("--original-is-gone");
+    let report = world.run("doctor").output;
+    let (_, hint) = report
+        .split_once("to replace the pods, run: kubectl chain ")
+        .unwrap();
+    let (command, _) = hint.split_once(" --chain").unwrap();
+    command.assert_contains("gateway");
+    world.expect(&format!("{command} --original-is-gone"), &[0]);
+    assert_ne!(world.host_of("gateway"), host);
+}
+
+#[test]
 fn restore_spreads_local_volumes_and_repair_replaces_a_lost_one() {
     let mut world = World::new(&LOCAL);
     for claim in world.now.claims.keys() {

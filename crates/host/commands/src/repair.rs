@@ -1,5 +1,6 @@
 //! Brings back nodes that lost their data, or whose data no longer matches the network.
 
+mod addons;
 mod discard;
 mod infrastructure;
 mod keys;
@@ -173,6 +174,11 @@ async fn repair_each(
         // pod.
         Box::pin(repair.recover_keys()).await?;
     }
+    for name in node_arguments::without_chain(request.nodes, &chain.head) {
+        if let Some(namespace) = addons::namespace_of(chain, name) {
+            Box::pin(addons::recover(chain, request, name, namespace)).await?;
+        }
+    }
     let expanding = Box::pin(infrastructure::recover(
         engine,
         chain,
@@ -220,7 +226,8 @@ fn selected_nodes<'a>(chain: &'a ChainContext, words: &[String]) -> Result<Vec<&
         let node = chain.nodes().find(|node| node.id == id);
         node.ok_or_else(|| RepairError::NotANode(word.clone(), status.clone()).into())
     };
-    words.iter().map(find).collect()
+    let is_node = |word: &&String| addons::namespace_of(chain, word).is_none();
+    words.iter().filter(is_node).map(find).collect()
 }
 
 /// Asks the data-loss guard to approve a destructive step. In a dry run, only reports the step.

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_model::addon::is_addon_kind;
 use chain_model::finding::{Code, Finding};
 use chain_model::object::{list, text};
-use chain_model::state::labels::NODE;
+use chain_model::state::labels::{KIND, NODE};
 use serde_json::Value;
 
 use super::{HostState, Outage, host_of, repair_command};
@@ -86,8 +87,9 @@ impl Advice {
             .is_ok_and(|since| {
                 crate::clock::now().duration_since(since).as_secs() > SCALE_UP_SECONDS
             });
+        let is_addon = is_addon_kind(label(&outage.pod, KIND));
         outage.unreachable_claims.is_empty()
-            || (self.has_other_copy && (is_local || is_overdue || self.is_repair))
+            || (self.has_other_copy && !is_addon && (is_local || is_overdue || self.is_repair))
     }
 
     /// Returns a single hint that covers all failed nodes. They are handled together, because one blockchain node may need the others in
