@@ -125,9 +125,9 @@ fn the_hint_for_a_dead_kubernetes_node_also_replaces_the_pod_of_an_addon() {
     let mut world = World::new(Chain::find("goquorum"));
     let host = world.host_of("gateway");
     world.set_power(&host, false);
-    world
-        .expect("repair gateway", &[1])
-        .assert_contains("--original-is-gone");
+    let refused = world.run("repair gateway");
+    assert_eq!(refused.code, Some(1));
+    refused.output.assert_contains("--original-is-gone");
     let report = world.run("doctor").output;
     let (_, hint) = report
         .split_once("to replace the pods, run: kubectl chain ")

@@ -14,7 +14,7 @@ use super::protocol;
 use crate::manifest::input::{AddonLayout, ChainLayout};
 use crate::manifest::labels;
 
-/// The names of the add-ons that admit every client, because they are published or because the nodes have no NetworkPolicy.
+/// The names of the add-ons that admit every client, because they are published or because the nodes have no network policy.
 pub(super) type Open<'a> = BTreeSet<&'a str>;
 
 /// Returns a network policy peer that matches all pods of the chain. It matches every namespace, because a chain may use several
