@@ -114,16 +114,13 @@ async fn review(
     }
     let lacks_consent = |outage: &&Outage| {
         let mut claims = outage.unreachable_claims.iter();
-        (outage.host == Some(HostState::Silent)
-            && !request.operator.confirms_power_off(host_of(&outage.pod)))
+        may_still_run(outage, request)
             || !claims.all(|claim| request.operator.allows_deletion(claim))
     };
     if !request.dry_run && found.iter().any(lacks_consent) {
         advice.has_other_copy = step.copies.unseen().is_empty() || engine.consent.allow_data_loss;
         advice.is_repair = true;
-        let (chain, problems) = (name.clone(), advice.findings(&found, name, home));
-        return Err(OperationError::Unhealthy { chain, problems })
-            .context("the repair needs a confirmation");
+        return Err(needs_confirmation(chain, &advice, &found));
     } else if !request.dry_run {
         engine.consent.check_copies(&step)?;
     }
@@ -153,6 +150,32 @@ async fn review(
         engine.consent.check_copies(&step)?;
     }
     Ok(())
+}
+
+/// Returns whether the pod's Kubernetes node may only be cut off, and the operator has not confirmed that it is powered off.
+pub(super) fn may_still_run(outage: &Outage, request: &Request<'_>) -> bool {
+    outage.host == Some(HostState::Silent)
+        && !request.operator.confirms_power_off(host_of(&outage.pod))
+}
+
+/// Returns the error for outages whose repair lacks a confirmation. Its hints name the flags.
+pub(super) fn needs_confirmation(
+    chain: &ChainContext,
+    advice: &Advice,
+    outages: &[&Outage],
+) -> anyhow::Error {
+    let problems = advice.findings(outages, &chain.head.chain, &chain.resolved.namespace);
+    let chain = chain.head.chain.clone();
+    anyhow::Error::new(OperationError::Unhealthy { chain, problems })
+        .context("the repair needs a confirmation")
+}
+
+/// Returns the plan's entry for replacing the pod, or `None` if the pod is not scheduled.
+pub(super) fn replacement(outage: &Outage) -> Option<String> {
+    let host = host_of(&outage.pod);
+    outage
+        .host
+        .map(|_| format!("replace the pod on Kubernetes node {host}"))
 }
 
 /// Waits for starting nodes, so that the plugins do not mistake them for broken nodes. A node that fails to start is still examined.
@@ -209,11 +232,7 @@ async fn replace(node: &LiveNode<'_>, outage: &Outage) -> Result<()> {
 impl NodeRepair<'_> {
     async fn review_replacement(&mut self, node: &LiveNode<'_>, outage: &Outage) -> Result<()> {
         let mut plan = Plan::default();
-        plan.actions.extend(
-            outage
-                .host
-                .map(|_| format!("replace the pod on Kubernetes node {}", host_of(&node.pod))),
-        );
+        plan.actions.extend(replacement(outage));
         let claims: Vec<&str> = lost_claims(node, outage)
             .map(|claim| meta(claim, "name"))
             .collect();
