@@ -8,6 +8,7 @@ mod halt;
 mod heartbeat;
 mod lookups;
 mod node_log;
+mod observed;
 mod observer;
 mod page;
 mod probes;

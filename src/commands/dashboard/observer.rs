@@ -15,28 +15,25 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until};
 
 use super::board::{Board, Snapshot};
-use super::endpoints::{self, ShownEndpoint};
+use super::endpoints::ShownEndpoint;
 use super::events::{Events, ShownEvent};
-use super::halt::Halt;
 use super::heartbeat;
 use super::lookups::Loaded;
 use super::node_log::Homes;
-use super::probes::Probes;
+use super::observed::{Observed, graph};
 use super::turns::{PAUSE, Turns, pause_for};
 use crate::commands::Context;
 use chain_cluster::Connection;
 use chain_cluster::changes::{Change, watch_changes};
-use chain_cluster::status::{ChainStatus, FaultTolerance, ScheduleStatus};
-use chain_commands::network_graph::observed_chain::ObservedChain;
-use chain_commands::network_graph::{Health, NetworkGraph, Observations, SeenTransaction};
+use chain_cluster::status::{FaultTolerance, ScheduleStatus};
+use chain_commands::network_graph::{Health, NetworkGraph, SeenTransaction};
 use chain_diagnostic::{suggest, text, with_causes};
 use chain_engine::finding::{Code, Remedy};
 use chain_engine::network_view::Member;
 use chain_engine::status::id_of;
-use chain_engine::status::{CommitState, Commits, SeenChains, Selection, Survey};
-use chain_engine::stored::ChainContext;
+use chain_engine::status::{Commits, SeenChains, Selection};
 use chain_model::object::set;
-use chain_model::state::{Head, Phase};
+use chain_model::state::Phase;
 
 /// The refresh interval for the status of a small chain when no watch reports a change. Other namespaces and clusters are not watched.
 const LONGEST_AGE: Duration = Duration::from_secs(30);
@@ -46,12 +43,6 @@ const SHORTEST_AGE: Duration = Duration::from_secs(1);
 
 /// The minimum interval between two status reads, as a multiple of the last read's duration, up to [`LONGEST_AGE`].
 const SHARE: u32 = 25;
-
-/// The delay before retrying nodes that could not be queried.
-const RETRY_PAUSE: Duration = Duration::from_secs(30);
-
-/// The interval between two health checks of the whole network, for a chain with few nodes.
-const SURVEY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Observes the chains of a namespace.
 pub struct Observer<'a> {
@@ -75,25 +66,6 @@ pub struct Observer<'a> {
     /// The time of the last status read.
     read_at: Instant,
     shown: Snapshot,
-}
-
-/// The observer's state for one chain.
-#[derive(Default)]
-struct Observed {
-    /// `None` if the nodes cannot be queried or have not been queried yet.
-    nodes: Option<ObservedChain>,
-    /// The endpoints, or the reason why they are unknown. `None` until `nodes` is read.
-    endpoints: Option<Result<Vec<ShownEndpoint>, String>>,
-    turns: Turns,
-    survey: Survey,
-    probes: Probes,
-    halt: Halt,
-    /// Whether a cluster was unreachable when `nodes` was read.
-    is_partial: bool,
-    /// When the health of the whole network was last checked. `None` if the status was read again after that check.
-    surveyed_at: Option<Instant>,
-    /// Set if the nodes cannot be queried. Holds the time of the next attempt, and the reason.
-    refused: Option<(Instant, String)>,
 }
 
 /// The state of the page.
@@ -407,103 +379,4 @@ fn node_count(seen: &SeenChains) -> usize {
         .iter()
         .map(|chain| chain.nodes.len() + chain.ready);
     ready.sum()
-}
-
-/// Builds the network graph of a chain. If its nodes cannot be queried, the graph includes the reason.
-fn graph(
-    chain: &ChainStatus,
-    head: Option<&Head>,
-    observed: Option<&mut Observed>,
-) -> NetworkGraph {
-    let Some(observed) = observed else {
-        return NetworkGraph::new(chain, head, &Observations::default());
-    };
-    let mut graph = match &mut observed.nodes {
-        Some(nodes) => nodes.graph(chain),
-        None => NetworkGraph::new(chain, head, &Observations::default()),
-    };
-    graph.faults.extend(
-        observed
-            .refused
-            .iter()
-            .map(|(_, why)| Code::CheckFailed.error(format!("cannot query the nodes: {why}"))),
-    );
-    if let Some(Err(message)) = &observed.endpoints {
-        graph.faults.push(Code::CheckFailed.error(message.clone()));
-    }
-    graph
-}
-
-impl Observed {
-    /// Queries the nodes that are next in the rotation.
-    async fn ask(
-        &mut self,
-        context: &mut Context,
-        home: &Connection,
-        head: &Head,
-        chain: &ChainStatus,
-        loaded: &Loaded,
-    ) {
-        if self
-            .refused
-            .as_ref()
-            .is_some_and(|(until, _)| *until > Instant::now())
-        {
-            return;
-        }
-        let is_current = |nodes: &ObservedChain| nodes.is_current(head);
-        let is_partial = !chain.unreached.is_empty();
-        if !self.nodes.as_ref().is_some_and(is_current) || self.is_partial != is_partial {
-            let opening = ChainContext::reachable(
-                &mut context.engine,
-                home,
-                head.clone(),
-                chain,
-                &context.progress,
-            );
-            match Box::pin(opening).await.map(ObservedChain::of) {
-                Ok(nodes) => {
-                    self.is_partial = is_partial;
-                    loaded
-                        .borrow_mut()
-                        .insert(head.chain.clone(), nodes.stored().clone());
-                    self.endpoints = Some(endpoints::read(&nodes).await);
-                    self.nodes = Some(nodes.after(self.nodes.take()).with_transactions());
-                }
-                Err(fault) => return self.refuse(&fault),
-            }
-        }
-        let Some(nodes) = &mut self.nodes else { return };
-        let resumes = self.halt.ends_at(nodes.blocks());
-        if resumes {
-            self.probes.repeat();
-        }
-        let has_news = self.probes.advance(nodes, chain) || resumes;
-        let pause = pause_for(chain.nodes.len(), SURVEY_PAUSE);
-        if has_news || self.surveyed_at.is_none_or(|time| time.elapsed() >= pause) {
-            let surveying = nodes.survey_after(chain, self.probes.last());
-            self.survey = Box::pin(surveying).await.unwrap_or_default();
-            self.halt.judge(&mut self.survey.commits, nodes.blocks());
-            if self.survey.commits.state == CommitState::Yes {
-                self.probes.recovered();
-            }
-            self.surveyed_at = Some(Instant::now());
-        }
-        let (asked, connections) = self.turns.next(&nodes.askable(chain), Instant::now());
-        if asked.is_empty() {
-            return;
-        }
-        match Box::pin(nodes.ask(asked, connections)).await {
-            Ok(()) => self.refused = None,
-            Err(fault) => self.refuse(&fault.into()),
-        }
-    }
-
-    /// Records why the nodes cannot be queried, for example because a plugin is missing or the server does not respond.
-    fn refuse(&mut self, error: &anyhow::Error) {
-        let words = with_causes(error.as_ref());
-        let words = words.to_string();
-        let first = words.lines().next().unwrap_or_default();
-        self.refused = Some((Instant::now() + RETRY_PAUSE, first.to_owned()));
-    }
 }
