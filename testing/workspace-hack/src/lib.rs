@@ -3,12 +3,15 @@
 //! dev-dependency of every other crate. So `cargo test -p CRATE` reuses what other test builds compiled. Plugins, `make build` and
 //! `cargo install` do not use it.
 //!
+//! A procedural macro must not depend on this crate. Selecting the macro would then change the features of all build dependencies, and
+//! Cargo would compile Cranelift and the host crates a second time.
+//!
 //! We do not use `cargo hakari`, because it would also enable our optional features and compile Cranelift for every CPU architecture.
 #![cfg(test)]
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cargo_metadata::{MetadataCommand, Package};
+use cargo_metadata::{MetadataCommand, Package, Target};
 
 const UPDATE: &str = "BLESS=1 cargo test -p workspace-hack\n";
 
@@ -58,15 +61,17 @@ fn the_manifest_has_all_dependencies_and_their_features() {
 }
 
 #[test]
-fn every_package_depends_on_this_one() {
+fn every_package_except_a_macro_depends_on_this_one() {
     for package in other_packages() {
         let mut names = package
             .dependencies
             .iter()
             .map(|dependency| &dependency.name);
+        let is_macro = package.targets.iter().any(Target::is_proc_macro);
         assert!(
-            names.any(|name| name == env!("CARGO_PKG_NAME")),
-            "add `workspace-hack.workspace = true` to the dev-dependencies in {}",
+            names.any(|name| name == env!("CARGO_PKG_NAME")) != is_macro,
+            "{} the dev-dependency `workspace-hack.workspace = true` in {}",
+            if is_macro { "remove" } else { "add" },
             package.manifest_path
         );
     }
